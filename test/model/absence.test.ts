@@ -3,14 +3,14 @@ import { absenceCountsFrom } from '../../src/model/absence.ts'
 
 describe('a not-found', () => {
   const deadlineAt = 60_000
-  it('counts six times the visibility after the create had ended at the latest (decisions, Defaults)', () => {
+  it('counts six visibility windows after the latest end of the create', () => {
     expect(absenceCountsFrom({ deadlineAt, knownAt: null }, 10)).toBe(120_000)
   })
-  it('counts earlier where its identity was on record before the deadline, and never later for that', () => {
+  it('counts earlier, never later, if the identity was recorded before the deadline', () => {
     expect(absenceCountsFrom({ deadlineAt, knownAt: 5_000 }, 10)).toBe(65_000)
     expect(absenceCountsFrom({ deadlineAt, knownAt: 900_000 }, 10)).toBe(120_000)
   })
-  it('counts at once where everything is shown at once', () => {
+  it('counts at once on a provider without a consistency window', () => {
     expect(absenceCountsFrom({ deadlineAt, knownAt: null }, 0)).toBe(0)
   })
 })

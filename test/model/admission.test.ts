@@ -12,7 +12,7 @@ const lease = (owner: string, provisioning = false, endsInSeconds = 30): LiveLea
 const ask = (live: LiveLease[], caps: Partial<AdmissionCaps>) => admit(live, { ...noCaps, ...caps }, 'ci', 'ann', now)
 
 describe('admission', () => {
-  it('says which cap is reached, how full it is, and what to wait for', () => {
+  it('reports which cap is reached, the current count, and what to wait for', () => {
     const live = [lease('ann', false, 90), lease('ann', true, 20), lease('bob')]
     expect(ask(live, { leasesPerOwner: 2 })).toMatchObject({
       code: 'cap_reached',
@@ -26,7 +26,7 @@ describe('admission', () => {
       details: { retryAfterSeconds: 5 },
     })
     expect(ask(live, { createsPerProject: 1 })?.details).toMatchObject({ cap: 'maxCreatesPerProject' })
-    // The twins: one more fits.
+    // Negative twins: one more lease fits.
     expect(ask(live, { leasesPerOwner: 3, leasesPerProject: 4, createsPerOwner: 2, createsPerProject: 2 })).toBeNull()
     expect(ask(live, {})).toBeNull()
   })

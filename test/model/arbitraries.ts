@@ -1,4 +1,4 @@
-/** Worlds for the property tests of the model. */
+/** Generators for the model's property tests. */
 import fc from 'fast-check'
 import type { LeaseFacts } from '../../src/model/lease.ts'
 import { leaseStates } from '../../src/model/wire/index.ts'
@@ -8,7 +8,7 @@ export const t0 = Date.UTC(2026, 5, 1, 12)
 /** ms within three days of `t0`. */
 export const time = fc.integer({ min: t0, max: t0 + 3 * 86_400_000 })
 export const seconds = fc.integer({ min: 1, max: capSeconds })
-/** What a client may send where a number belongs: the good, the bad, and the ugly. */
+/** Valid and invalid values that a client may send for a number. */
 export const anyNumber = fc.oneof(
   fc.double(),
   fc.integer(),
@@ -19,7 +19,7 @@ export const clocks = fc
   .record({ createdAt: time, sinceTouch: fc.integer({ min: 0, max: 86_400_000 }), ttlSeconds: seconds, idleSeconds: seconds })
   .map(({ sinceTouch, ...rest }) => ({ ...rest, lastTouchedAt: rest.createdAt + sinceTouch }))
 
-/** A lease as the store may hold it: its end is what R13 says. */
+/** A lease as it may be stored, with a consistent expiry time. */
 export const leaseFacts: fc.Arbitrary<LeaseFacts> = fc
   .record({
     clocks,

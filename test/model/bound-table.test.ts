@@ -103,12 +103,12 @@ const world = fc.record({
     attachedTo: fc.array(text, { maxLength: 2 }),
     reportOnly: fc.constant(null),
   }),
-  // How much of the resource is taken from what is bound, so that many worlds come close to a match.
+  // The fields that are copied from the bound resource, so that many cases nearly match.
   like: fc.subarray(['ref', 'installation', 'attempt', 'fixed', 'scope', 'location', 'kind', 'immutableId'] as const),
 })
 
-describe('the table of what is bound', () => {
-  it('lets go of nothing that the look into the ledger would not call plainly tracked, and counts as seen what that look would (orphans R49)', () => {
+describe('the table of bound resources', () => {
+  it('skips only what a ledger lookup would call plainly tracked, and marks the same refs as seen', () => {
     let letGo = 0
     fc.assert(
       fc.property(world, ({ salt, words: bound, bound: of, others, seen, like }) => {
@@ -132,7 +132,7 @@ describe('the table of what is bound', () => {
           expect(tracked).toBe(true)
           expect(table.wasSeen(of)).toBe(showsBound(one, evidence))
         }
-        // What it does not let go of although it is tracked is an attached resource that says so by its attachment only.
+        // The only tracked resource that it does not skip is one that is identified by its attachment alone.
         if (tracked && !gone) expect(one.fixedAttemptToken).not.toBe(bound.token)
       }),
       { numRuns: 20_000 },
@@ -151,13 +151,13 @@ describe('the table of what is bound', () => {
     ['unreadable labels', seenAs({ labels: null })],
     ['what is on its way out', seenAs({ existence: 'going' })],
     ['a disk that only its tag says to be of the attempt', seenAs({ fixedAttemptToken: null }, { kind: 'disk', immutableId: 'd1' })],
-  ])('does not let go of %s', (_, seen) => {
+  ])('does not skip %s', (_, seen) => {
     const table = filled()
     expect(table.letsGo(seen, policy)).toBe(false)
     expect(table.wasSeen(ref)).toBe(false)
   })
 
-  it('lets go of the resource itself, and of a disk that was made by the same attempt, which is not the resource', () => {
+  it('skips the bound resource and a disk of the same attempt, which does not count as that resource', () => {
     const table = filled()
     expect(table.letsGo(seenAs({}, { kind: 'disk', immutableId: 'd1' }), policy)).toBe(true)
     expect(table.wasSeen(ref)).toBe(false)
@@ -165,7 +165,7 @@ describe('the table of what is bound', () => {
     expect(table.wasSeen(ref)).toBe(true)
   })
 
-  it('vouches for nothing of which it is in doubt, or of which nothing is recorded (orphans R62)', () => {
+  it('skips nothing for an entry that is doubtful or has no recorded identity', () => {
     const table = filled()
     const bare = 'abcdefghijk2'
     table.add({ ref: bare, place: null, identity: null })
@@ -173,13 +173,13 @@ describe('the table of what is bound', () => {
     table.doubt('abcdefghijk3')
     expect(table.letsGo(seenAs(), policy)).toBe(false)
     expect(table.letsGo(seenAs({ tags: { ...tags, ref: bare } }), policy)).toBe(false)
-    // Seen it can be all the same: by the look-up.
+    // A database lookup can still mark it as seen.
     table.markSeen(ref)
     expect(table.wasSeen(ref)).toBe(true)
     expect([...table.unseen()]).toEqual([bare])
   })
 
-  it('names exactly those of its refs that were not seen, whatever stands in them', () => {
+  it('lists exactly the refs that were not seen, whatever their characters', () => {
     const refs = ['a00000000000', 'a00000zzzzzz', 'z0000z000000', 'zzzzzzzzzzzz', 'abc012def345']
     const table = createBoundTable(3)
     for (const one of refs) put(table, one, words)
@@ -188,7 +188,7 @@ describe('the table of what is bound', () => {
     expect(new Set(table.unseen())).toEqual(new Set(refs.filter((one) => one !== 'z0000z000000')))
   })
 
-  it('takes what was seen otherwise, known to it or not, and keeps it while it grows', () => {
+  it('remembers refs marked as seen, known or not, while it grows', () => {
     const table = createBoundTable(1)
     const name = (i: number): string => `r${i.toString(36).padStart(11, '0')}`
     table.add({ ref: name(1), place: 'p', identity: 'i' })

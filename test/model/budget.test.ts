@@ -29,7 +29,7 @@ const headers = (limit: number, remaining: number, resetMs: number): RateReport 
   resetMs,
 })
 
-/** As many calls as are granted from `from` on, asked for one by one every 10 ms. */
+/** Requests one call every 10 ms from `from` on, and counts the grants. */
 const spend = (given: Budget, operation: 'create' | 'read' | 'delete', limit: number | null, from: number, ms: number) => {
   let budget = given
   let granted = 0
@@ -42,17 +42,17 @@ const spend = (given: Budget, operation: 'create' | 'read' | 'delete', limit: nu
 }
 
 describe('a budget', () => {
-  it('that nothing limits grants whatever is asked for, and stays so', () => {
+  it('without a limit grants every request and stays unlimited', () => {
     expect(isLimited({}, 'delete', null, t0)).toBe(false)
     expect(reserve({}, 'delete', 10_000, null, t0)).toMatchObject({ granted: 10_000, until: null })
   })
 
-  it('waits as long as it is told to, but asks again after an hour', () => {
+  it('honours the retry delay of the provider, up to an hour', () => {
     const waits = (ms: number) => (learn({}, 'delete', throttled(ms), 5, t0).delete?.blockedUntil ?? 0) - t0
     expect([waits(600_000), waits(365 * 86_400_000)]).toEqual([600_000, 3_600_000])
   })
 
-  it('with a setting grants that rate over time, and says when the next call has room', () => {
+  it('with a setting grants that rate over time, and reports when the next call is allowed', () => {
     const { budget, granted } = spend({}, 'create', 10, t0, 60_000)
     expect(granted).toBeGreaterThanOrEqual(600)
     expect(granted).toBeLessThanOrEqual(600 + burstOf(10))
@@ -63,13 +63,13 @@ describe('a budget', () => {
     expect(next).toBeLessThanOrEqual(t0 + 60_000 + 110)
   })
 
-  it('keeps a share for creates that deletes and reads can not use up', () => {
+  it('reserves a share for creates that deletes and reads cannot use up', () => {
     const afterReads = spend({}, 'read', 10, t0, 30_000).budget
     const { budget } = spend(afterReads, 'delete', 10, t0 + 30_000, 30_000)
     const at = t0 + 59_995
     expect(reserve(budget, 'delete', 1, 10, at).granted).toBe(0)
     expect(reserve(budget, 'create', 100, 10, at).granted).toBeGreaterThanOrEqual(Math.floor(burstOf(10) * createShare))
-    // The twin: creates may use up all of it.
+    // Negative twin: creates may use all of it.
     const byCreates = spend({}, 'create', 10, t0, 60_000).budget
     expect(reserve(byCreates, 'create', 1, 10, at).granted).toBe(0)
   })
@@ -91,7 +91,7 @@ describe('a budget', () => {
     expect(granted.create / 800).toBeCloseTo(1 - share, 1)
   })
 
-  it('halves the rate when it is throttled, and gives it back bit by bit until nothing limits it', () => {
+  it('halves the rate when throttled, and recovers gradually until it is unlimited', () => {
     const once = learn({}, 'delete', throttled(), 40, t0)
     expect(once.delete).toMatchObject({ rate: 20, peak: 40, throttles: 1, blockedUntil: t0 + 1000 })
     const twice = learn(once, 'delete', throttled(), 40, t0 + 5_000)
@@ -103,32 +103,32 @@ describe('a budget', () => {
     for (const [i, rate] of rates.entries()) expect(rate).toBeGreaterThan(i === 0 ? 10.5 : (rates[i - 1] ?? 0))
     expect(refilled(bucket, t0 + 600_000).rate).toBeNull()
     expect(isLimited(twice, 'delete', null, t0 + 600_000)).toBe(false)
-    // Another class is none the worse for it.
+    // Other classes are not affected.
     expect(isLimited(twice, 'create', null, t0 + 5_000)).toBe(false)
   })
 
-  it('counts the answers to calls that were under way together as one', () => {
+  it('counts throttled responses to concurrent calls as one', () => {
     let budget: Budget = {}
     for (let i = 0; i < 50; i++) budget = learn(budget, 'read', throttled(), 64, t0 + i)
     expect(budget.read?.throttles).toBe(1)
     expect(budget.read?.rate).toBeCloseTo(32, 0)
   })
 
-  it('leaves the account alone for as long as its provider says, whatever was saved up', () => {
+  it('pauses for the retry delay of the provider, even with tokens available', () => {
     const budget = learn({}, 'create', throttled(90_000), 12, t0)
     expect(reserve(budget, 'create', 1, null, t0 + 89_999)).toMatchObject({ granted: 0, until: t0 + 90_000 })
     const after = reserve(budget, 'create', 1, null, t0 + 90_000)
     expect(after.granted).toBe(1)
   })
 
-  it('goes by what headers tell: nothing left waits for the window, little left lasts until its end, much left changes nothing', () => {
+  it('follows the headers: waits for the reset if no calls remain, spreads a few until then, and ignores many', () => {
     expect(learn({}, 'read', headers(100, 0, 30_000), 5, t0).read?.blockedUntil).toBe(t0 + 30_000)
     expect(learn({}, 'read', headers(100, 20, 40_000), 5, t0).read?.rate).toBe(0.5)
     const none: Budget = {}
     expect(learn(none, 'read', headers(100, 80, 40_000), 5, t0)).toBe(none)
   })
 
-  it('what was granted and not called comes back, and what was called on credit is paid first', () => {
+  it('takes unused grants back into the bucket, and repays borrowed calls first', () => {
     const { budget } = spend({}, 'create', 10, t0, 60_000)
     const at = t0 + 60_000
     expect(reserve(budget, 'create', 5, 10, at, 6).granted).toBeGreaterThanOrEqual(5)

@@ -13,8 +13,8 @@ import {
 import { mentions } from '../support/mentions.ts'
 import { anyNumber, clocks, time } from './arbitraries.ts'
 
-describe('the two clocks of a lease', () => {
-  it('its end is the earlier of createdAt + ttl and lastTouchedAt + idle (leases R13)', () => {
+describe('the TTL and idle timeout of a lease', () => {
+  it('expire it at the earlier of createdAt + ttl and lastTouchedAt + idle', () => {
     fc.assert(
       fc.property(clocks, (own) => {
         const end = expiresAt(own)
@@ -25,7 +25,7 @@ describe('the two clocks of a lease', () => {
     )
   })
 
-  it('no touch and no idle time moves it past createdAt + ttl (leases R16)', () => {
+  it('never let a heartbeat or idle timeout extend it past createdAt + ttl', () => {
     fc.assert(
       fc.property(clocks, time, fc.integer({ min: 1, max: capSeconds }), (own, lastTouchedAt, idleSeconds) => {
         expect(expiresAt({ ...own, lastTouchedAt, idleSeconds })).toBeLessThanOrEqual(hardEnd(own))
@@ -33,7 +33,7 @@ describe('the two clocks of a lease', () => {
     )
   })
 
-  it('a later touch never brings the end forward', () => {
+  it('never let a later heartbeat shorten it', () => {
     fc.assert(
       fc.property(clocks, fc.nat(), (own, later) => {
         expect(expiresAt({ ...own, lastTouchedAt: own.lastTouchedAt + later })).toBeGreaterThanOrEqual(expiresAt(own))
@@ -41,7 +41,7 @@ describe('the two clocks of a lease', () => {
     )
   })
 
-  it('at its end it is over, one millisecond before it is not (leases R20, case G13)', () => {
+  it('expire it exactly at its expiry time, and not a millisecond earlier', () => {
     fc.assert(
       fc.property(time, (end) => {
         expect([isExpired(end, end - 1), isExpired(end, end), isExpired(end, end + 1)]).toEqual([false, true, true])
@@ -51,7 +51,7 @@ describe('the two clocks of a lease', () => {
 })
 
 describe('seconds that a client sends', () => {
-  it('are always whole, at least 1 and at most a day, whatever was sent (leases R14, R15, case G7)', () => {
+  it('always become an integer from 1 s to a day', () => {
     fc.assert(
       fc.property(anyNumber, (value) => {
         const { seconds } = normaliseSeconds('ttlSeconds', value, defaultTtlSeconds)
@@ -63,7 +63,7 @@ describe('seconds that a client sends', () => {
   })
 
   it.each([null, undefined, 0, -0, -1, -86_400, Number.NaN, Infinity, -Infinity])(
-    '%s gives the default, without a warning: null is not for ever (case G7, leases R14)',
+    '%s gives the default without a warning, and never means unlimited',
     (value) => {
       expect(normaliseSeconds('ttlSeconds', value, defaultTtlSeconds)).toEqual({ seconds: 5400, warning: null })
       expect(normaliseSeconds('idleTimeoutSeconds', value, defaultIdleSeconds)).toEqual({ seconds: 1800, warning: null })
@@ -79,11 +79,11 @@ describe('seconds that a client sends', () => {
     [89.5, 89],
     [86_399.9, 86_399],
     [86_400, 86_400],
-  ])('%d becomes %d: fractions are cut, the least is 1', (value, seconds) => {
+  ])('%d becomes %d: fractions are truncated, to at least 1', (value, seconds) => {
     expect(normaliseSeconds('ttlSeconds', value, defaultTtlSeconds)).toEqual({ seconds, warning: null })
   })
 
-  it.each([86_400.5, 86_401, 1e12, Number.MAX_VALUE])('%d is capped, and a warning says so (leases D7)', (value) => {
+  it.each([86_400.5, 86_401, 1e12, Number.MAX_VALUE])('%d is capped with a warning', (value) => {
     expect(normaliseSeconds('idleTimeoutSeconds', value, defaultIdleSeconds)).toEqual({
       seconds: 86_400,
       warning: mentions('idleTimeoutSeconds', String(value), '86400'),
@@ -91,14 +91,14 @@ describe('seconds that a client sends', () => {
   })
 })
 
-describe('downtime is not idleness (decisions 1)', () => {
+describe('downtime does not count as idle time', () => {
   const now = Date.UTC(2026, 5, 1, 12)
 
-  it('after an hour, deadlines that fell into it move to two minutes from now', () => {
+  it('after an hour of downtime, deadlines within it move to two minutes from now', () => {
     expect(forgiveness(now - 3_600_000, now)).toEqual({ from: now - 3_600_000, to: now + 120_000, until: now + 120_000 })
   })
 
-  it('a deadline that comes so soon after the gap that a lost beat would have moved it is moved too, but not one beyond the gap', () => {
+  it('a deadline shortly after the gap, which a lost heartbeat would have moved, moves too, but a later one does not', () => {
     expect(forgiveness(now - 30_000, now)).toEqual({ from: now - 30_000, to: now + 30_000, until: now + 120_000 })
   })
 
@@ -110,7 +110,7 @@ describe('downtime is not idleness (decisions 1)', () => {
     expect(forgiveness(mark, now)).toBeNull()
   })
 
-  it('what had ended before the last mark is never moved, and nothing is moved to an earlier time', () => {
+  it('a deadline before the last mark never moves, and none moves to an earlier time', () => {
     fc.assert(
       fc.property(time, fc.nat({ max: 10 * 86_400_000 }), (mark, gap) => {
         const moved = forgiveness(mark, mark + gap)

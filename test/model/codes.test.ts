@@ -7,7 +7,7 @@ import { mentions } from '../support/mentions.ts'
 const payloadOf = (value: unknown): never => new Proxy({}, { get: () => value }) as never
 const codes = Object.keys(eventCodes) as EventCode[]
 
-describe('event texts (orphans R85)', () => {
+describe('event texts', () => {
   it.each(codes)('%s: one line, not empty, begins with a capital, no full stop at the end', (code) => {
     for (const value of ['box-1', '', 3, null, true, false]) {
       const text = eventText(code, payloadOf(value))
@@ -15,7 +15,7 @@ describe('event texts (orphans R85)', () => {
       expect(text).not.toMatch(/[\r\n]/)
       if (typeof value === 'string' && value !== '') expect(text).toMatch(/^[A-Z]|^box-1/)
       expect(text).not.toMatch(/undefined|\[object/)
-      // orphans R96, R97 give the two texts of a give-up word for word, and those are sentences.
+      // The two texts for exhausted retries are full sentences.
       if (!code.startsWith('terminate.')) expect(text).not.toMatch(/\.$/)
     }
   })
@@ -28,13 +28,13 @@ describe('event texts (orphans R85)', () => {
     }
   })
 
-  it('keeps what was said', () => {
+  it('keep the text of the payload', () => {
     expect(eventText('lease.failed', { code: 'create_failed', error: 'no room:\n  try elsewhere' })).toEqual(
       mentions('create_failed', 'no room: try elsewhere'),
     )
   })
 
-  it('a give-up says what, where, for how long and why, and what is next (orphans R96, R97)', () => {
+  it('for exhausted retries give the instance, backend, duration, cause and next step', () => {
     const payload = { name: 'calm-otter', id: 'in_1', backend: 'local', minutes: 15, error: 'HTTP 500.' }
     expect(eventText('terminate.gave-up.cleanup-retries', payload)).toEqual(
       mentions('calm-otter', 'in_1', 'local', '15 min', 'HTTP 500. ', 'retry'),
@@ -44,25 +44,25 @@ describe('event texts (orphans R85)', () => {
     )
   })
 
-  it('the events of a deletion last, and no others (orphans R86)', () => {
+  it('only deletion events are kept forever', () => {
     expect(codes.filter(isLasting)).toEqual(codes.filter((code) => /^(removal|terminate)\./.test(code)))
     expect(isLasting('lease.created')).toBe(false)
   })
 
-  it('every code has a level, and is written object.what', () => {
+  it('every code has a level and the form object.event', () => {
     for (const code of codes) {
       expect(code).toMatch(/^[a-z]+(\.[a-z-]+){1,2}$/)
       expect(['info', 'warning', 'error']).toContain(eventCodes[code].level)
     }
   })
 
-  it('every finding says in one line what stands', () => {
+  it('every finding has a one-line description', () => {
     for (const text of Object.values(findingCodes)) expect(text).toMatch(/^[A-Z][^\n]*\.$/)
   })
 })
 
 describe('errors', () => {
-  it('each code has a refusing status and a sentence', () => {
+  it('each code has an error status and a sentence', () => {
     for (const { status, text } of Object.values(errorCodes)) {
       expect(status).toBeGreaterThanOrEqual(400)
       expect(status).toBeLessThan(600)

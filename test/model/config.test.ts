@@ -23,7 +23,7 @@ const problem = (changes: Partial<ConfigSources>): string => {
 const file = (key: string, value: unknown, line = 1) => ({ path: '/etc/leasehold.yml', entries: [{ key, value, line }] })
 
 describe('settings', () => {
-  it('have defaults, and say so', () => {
+  it('have defaults, with the origin "default"', () => {
     const settings = resolve()
     expect(settings.port).toEqual({ value: 7400, origin: 'default' })
     expect(settings.host.value).toBe('127.0.0.1')
@@ -36,18 +36,18 @@ describe('settings', () => {
     expect(resolve({ environment: { XDG_STATE_HOME: 'state' } }).data.value).toBe('/home/ada/.local/state/leasehold')
   })
 
-  it('prefer flags to the environment, the environment to the file, the file to the default, and name the place', () => {
+  it('prefer flags to the environment, the environment to the file, the file to the default, and report the origin', () => {
     const environment = { LEASEHOLD_PORT: '2' }
     expect(resolve({ flags: { port: '1' }, environment, file: file('port', 3, 9) }).port).toEqual({ value: 1, origin: 'flag --port' })
     expect(resolve({ environment, file: file('port', 3, 9) }).port).toEqual({ value: 2, origin: 'environment LEASEHOLD_PORT' })
     expect(resolve({ file: file('port', 3, 9) }).port).toEqual({ value: 3, origin: 'file /etc/leasehold.yml:9' })
   })
 
-  it('take an empty environment variable for unset', () => {
+  it('treat an empty environment variable as unset', () => {
     expect(resolve({ environment: { LEASEHOLD_PORT: '' } }).port.origin).toBe('default')
   })
 
-  it('take a key without a value for the default', () => {
+  it('use the default for a key without a value', () => {
     expect(resolve({ file: file('port', null) }).port).toEqual({ value: 7400, origin: 'default' })
   })
 
@@ -58,7 +58,7 @@ describe('settings', () => {
     expect(problem({ file: file('constructor', 1, 4) })).toContain('unknown key')
   })
 
-  it('refuse a bad value in the file also where a flag hides it', () => {
+  it('refuse a bad value in the file even if a flag overrides it', () => {
     expect(problem({ flags: { port: '1' }, file: file('port', 'x', 4) })).toContain('/etc/leasehold.yml:4')
   })
 
@@ -70,7 +70,7 @@ describe('settings', () => {
     expect(problem({ flags: { url } })).toContain('flag --url: url must')
   })
 
-  it('know none for no coordinator, and drop the slash at the end of an address (leases R2)', () => {
+  it('accept "none" for no coordinator, and drop the trailing slash of an address', () => {
     expect(resolve({ environment: { LEASEHOLD_URL: 'none' } }).url.value).toBe('none')
     expect(resolve({ environment: { LEASEHOLD_URL: 'http://x:1/lease/' } }).url.value).toBe('http://x:1/lease')
   })
@@ -90,7 +90,7 @@ describe('settings', () => {
     expect(problem({ environment: { LEASEHOLD_URL: 'http://u:canary@h' } })).not.toContain('canary')
   })
 
-  it('always answer each setting with an origin, or a problem', () => {
+  it('always give every setting an origin, or report a problem', () => {
     fc.assert(
       fc.property(fc.dictionary(fc.constantFrom('LEASEHOLD_PORT', 'LEASEHOLD_URL', 'LEASEHOLD_LOG_LEVEL'), fc.string()), (environment) => {
         const result = resolveConfig(sources({ environment }))
@@ -112,7 +112,7 @@ describe('the settings of applications', () => {
     expect(resolve().controllerId.value).toBe('default')
   })
 
-  it('take an id of at most 40 characters that a Swarm can keep (prune R3, R13)', () => {
+  it('accept a controller id of at most 40 characters that a Swarm can store', () => {
     expect(resolve({ flags: { controllerId: 'c'.repeat(40) } }).controllerId.value).toHaveLength(40)
     for (const id of ['c'.repeat(41), 'a/b', 'a:b', 'a b', 'ä', 'prod-'])
       expect(problem({ environment: { LEASEHOLD_CONTROLLER_ID: id } })).toMatch(
@@ -120,7 +120,7 @@ describe('the settings of applications', () => {
       )
   })
 
-  it('take a mapping of Swarms in the file, and in no other key', () => {
+  it('accept a mapping of Swarms in the file, but not under a scalar key', () => {
     const swarms = { west: 'ssh://ops@west' }
     expect(resolve({ file: file('swarms', swarms) }).swarms.value).toBe(JSON.stringify(swarms))
     expect(problem({ file: file('swarms', { west: 5 }, 7) })).toMatch(/^\/etc\/leasehold\.yml:7: swarms .*"west"/)

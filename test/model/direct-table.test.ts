@@ -6,12 +6,12 @@ import { tableCases, tableNowSeconds } from '../support/direct-table.ts'
 
 const nowMs = tableNowSeconds * 1000
 
-describe('the decision table (leases R95, leases case 17)', () => {
-  it.each(tableCases)('says $action ($reason) of $name, for the whole of that second', ({ labels, action, reason }) => {
+describe('the decision table', () => {
+  it.each(tableCases)('gives $action ($reason) for $name, throughout that second', ({ labels, action, reason }) => {
     for (const at of [nowMs, nowMs + 999]) expect(decideDirect(labels, at)).toMatchObject({ action, reason })
   })
 
-  it('tells unreadable labels from none, and deletes for neither (case I2)', () => {
+  it('distinguishes unreadable labels from none, and deletes for neither', () => {
     expect(decideDirect(null, nowMs)).toMatchObject({ action: 'skip', reason: 'labels_unreadable' })
     expect(decideDirect({}, nowMs)).toEqual({ action: 'skip', reason: 'labels_missing', why: 'missing labels' })
   })
@@ -25,7 +25,7 @@ describe('the labels of a direct box', () => {
   const clocks = { createdAt: 1_000_500, lastTouchedAt: 1_000_500, ttlSeconds: 600, idleSeconds: 60 }
   const facts: DirectFacts = { ...clocks, leaseId: 'lh_0123456789ab', slug: 'blue-crab', provider: 'docker', state: 'leased', keep: false }
 
-  it('say whose it is, its state and its expiry, and name no owner (leases R97)', () => {
+  it('give its lease, state and expiry, and name no owner', () => {
     const labels = directLabels(facts, { team: 'web' })
     expect(labels).toMatchObject({
       leasehold: 'true',
@@ -39,7 +39,7 @@ describe('the labels of a direct box', () => {
     expect(labels).not.toHaveProperty('owner')
   })
 
-  it('move the expiry with a touch, never past the lifetime (leases R98)', () => {
+  it('extend the expiry with a heartbeat, never past the TTL', () => {
     expect(movingLabels({ ...facts, lastTouchedAt: 1_100_000 })).toMatchObject({ last_touched_at: '1100', expires_at: '1160' })
     expect(movingLabels({ ...facts, lastTouchedAt: 1_590_000 })).toMatchObject({ last_touched_at: '1590', expires_at: '1600' })
   })

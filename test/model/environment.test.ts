@@ -5,7 +5,7 @@ import { sweepSettings, sweepVariables } from '../../src/model/settings/sweep.ts
 
 const unknown = (environment: Record<string, string>) => unknownVariables(environment, ['process', 'my-cloud'])
 
-describe('a variable that nobody reads', () => {
+describe('an unknown environment variable', () => {
   it.each([
     ['LEASEHOLD_ORPHAN_CLEANUP_MDOE', 'LEASEHOLD_ORPHAN_CLEANUP_MODE', true],
     ['LEASEHOLD_ORPHAN_CLEAN_UP_MODE', 'LEASEHOLD_ORPHAN_CLEANUP_MODE', true],
@@ -22,7 +22,7 @@ describe('a variable that nobody reads', () => {
     ['LEASEHOLD_TOKENS', 'LEASEHOLD_TOKEN', false],
     ['LEASEHOLD_MAX_LEASES_PER_PROJETC', 'LEASEHOLD_MAX_LEASES_PER_PROJECT', false],
     ['LEASEHOLD_SOMETHING_ELSE_ALTOGETHER', null, false],
-  ])('%s is told with the nearest known name, and stops a start where it looks like a rule of what is deleted', (name, nearest, safety) => {
+  ])('%s is reported with the nearest known name, and prevents startup if it resembles a deletion setting', (name, nearest, safety) => {
     const told = unknown({ [name]: 'secret' })
     expect(told).toEqual([{ name, nearest, safety }])
     const refused = refusedVariables(told)
@@ -30,7 +30,7 @@ describe('a variable that nobody reads', () => {
     else expect(refused).toBeNull()
   })
 
-  it('the settings of a provider that this program does not have concern nothing here, and stop no start', () => {
+  it('does not prevent startup if it is for a provider that is not installed', () => {
     expect(unknown({ LEASEHOLD_DIGITALOCEAN_ORPHAN_SWEEP_GRACE_SECONDS: '60' }).map((one) => one.safety)).toEqual([false])
   })
 
@@ -41,18 +41,18 @@ describe('a variable that nobody reads', () => {
     'LEASEHOLD_SWEEPER_PORT',
     'LEASEHOLD_SWEEPER_PORT_80_TCP',
     'LEASEHOLD_SWEEPER_PORT_80_TCP_ADDR',
-  ])('%s, which Kubernetes sets for a service of that name, stops no start', (name) => {
+  ])('%s, which Kubernetes sets for a service of that name, does not prevent startup', (name) => {
     expect(refusedVariables(unknown({ [name]: 'x' }))).toBeNull()
-    // The twin: without the service's ending it looks like a rule.
+    // Negative twin: without the service suffix, it resembles a deletion setting.
     expect(refusedVariables(unknown({ LEASEHOLD_SWEEPER: 'x' }))).toContain('LEASEHOLD_SWEEPER')
   })
 
-  it('the refusal is two whole sentences, whether a name is near or none', () => {
+  it('is refused in two complete sentences, with or without a similar name', () => {
     expect(refusedVariables(unknown({ LEASEHOLD_FOR_EYES: 'x' }))).toMatch(/LEASEHOLD_FOUR_EYES\? [A-Z]/)
     expect(refusedVariables(unknown({ LEASEHOLD_FREEZE: 'x' }))).toMatch(/LEASEHOLD_FREEZE\. [A-Z]/)
   })
 
-  it('whatever is read, empty, of a box, of our tests, or not ours is none', () => {
+  it('excludes variables that are known, empty, set in a box, used by tests, or without the prefix', () => {
     const read = [...settingNames.map(environmentOf), ...sweepVariables(['process', 'my-cloud']).map((one) => one.name)]
     const environment = Object.fromEntries(read.map((name) => [name, 'x']))
     expect(
@@ -60,7 +60,7 @@ describe('a variable that nobody reads', () => {
     ).toEqual([])
   })
 
-  it('every variable that sweeps read is in the registry: a bad value of it is refused, and nothing else is (orphans R74)', () => {
+  it('the registry lists exactly the variables that sweeps read and validate', () => {
     for (const { name } of sweepVariables(['my-cloud'])) {
       const result = sweepSettings({ [name]: 'nonsense' }, { name: 'my-cloud' }, false)
       expect(result.ok ? name : result.problem, name).toContain(`environment ${name}: must be`)

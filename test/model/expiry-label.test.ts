@@ -8,7 +8,7 @@ const createdAt = now - hourMs
 const seconds = (ms: number): string => String(ms / 1000)
 const word = (labels: Record<string, string>, made: number | null = createdAt) => expiryLabel(labels, { createdAt: made, now })
 
-describe('labels that say until when something is wanted (case H6)', () => {
+describe('expiry labels', () => {
   it.each([
     'expires_at',
     'expiresAt',
@@ -47,7 +47,7 @@ describe('labels that say until when something is wanted (case H6)', () => {
     'extend-to',
     'retire-on',
     'sunset',
-  ])('the key %j is one: what can not be read protects', (key) => {
+  ])('the key %j is an expiry key, and protects with an unreadable value', (key) => {
     expect(word({ a: 'b', [key]: '7 days' })).toEqual({ label: key, until: null })
   })
 
@@ -67,7 +67,7 @@ describe('labels that say until when something is wanted (case H6)', () => {
     'updated_by',
     'message',
     'leasehold_attempt',
-  ])('the key %j is none', (key) => {
+  ])('the key %j is not an expiry key', (key) => {
     expect(isExpiryKey(key)).toBe(false)
   })
 
@@ -87,7 +87,7 @@ describe('labels that say until when something is wanted (case H6)', () => {
     '2026-02-31',
     '2026-06-01T25:00:00Z',
     '1780315200000',
-  ])('the value %j can not be read, and protects', (value) => {
+  ])('the value %j is unreadable, and protects', (value) => {
     expect(word({ expires_at: value })).toEqual({ label: 'expires_at', until: null })
   })
 
@@ -102,7 +102,7 @@ describe('labels that say until when something is wanted (case H6)', () => {
     ['delete_after', '1h30m', now + hourMs / 2],
     ['ttl_hours', '2', now + hourMs],
     ['lifetime_secs', '3601', now + 1000],
-  ])('%s=%s is not past, and protects until then', (key, value, until) => {
+  ])('%s=%s is in the future, and protects until then', (key, value, until) => {
     expect(word({ [key]: value })).toEqual({ label: key, until })
   })
 
@@ -113,11 +113,11 @@ describe('labels that say until when something is wanted (case H6)', () => {
     ['delete_after', '2026-05-31'],
     ['ttl', '59m'],
     ['ttl_secs', '3599'],
-  ])('%s=%s is past, and says nothing', (key, value) => {
+  ])('%s=%s is in the past, and does not protect', (key, value) => {
     expect(word({ [key]: value })).toBeNull()
   })
 
-  it('a duration runs from the making, and where that is not known nobody can say until when', () => {
+  it('a duration counts from the creation time, and has an unknown end without one', () => {
     expect(word({ ttl: '59m' }, null)).toEqual({ label: 'ttl', until: null })
   })
 
@@ -125,13 +125,13 @@ describe('labels that say until when something is wanted (case H6)', () => {
     expect(word({ ttl })).toEqual({ label: 'ttl', until: null })
   })
 
-  it('one that is past does not undo another that is not, the latest counts, and one that can not be read counts most', () => {
+  it('a past label does not cancel a future one; the latest wins, and an unreadable one wins over all', () => {
     const labels = { expires_at: seconds(now - 1000), ttl: '2h', delete_after: '2026-06-01' }
     expect(word(labels)).toEqual({ label: 'delete_after', until: now + 12 * hourMs })
     expect(word({ ...labels, expiry: '?' })).toEqual({ label: 'expiry', until: null })
   })
 
-  it('what we write ourselves protects nothing, however long the lease was to last; what somebody made of it does (leases 2.3, R95)', () => {
+  it('the expiry labels that Leasehold writes protect nothing, unless someone else changed them', () => {
     const facts = {
       leaseId: 'lh_1',
       slug: 's',
@@ -147,7 +147,7 @@ describe('labels that say until when something is wanted (case H6)', () => {
     expect(word({ ...ours, expires_at: '' })).toEqual({ label: 'expires_at', until: null })
     expect(word({ ...ours, ttl_secs: '7 days' })).toMatchObject({ until: null })
     expect(word({ ...ours, ttl: '7d' })).toMatchObject({ label: 'ttl' })
-    // A stranger's `expires_at` is a stranger's word.
+    // On a resource without Leasehold's labels, `expires_at` counts.
     expect(word({ expires_at: ours['expires_at'] as string })).toMatchObject({ label: 'expires_at' })
   })
 })

@@ -5,7 +5,7 @@ import { fairShares, projectsAFetch, shareAlone } from '../../src/model/fair.ts'
 const names = fc.uniqueArray(fc.string({ unit: fc.constantFrom('a', 'b', 'c', 'd'), minLength: 1, maxLength: 4 }), { maxLength: 40 })
 
 describe('shares of a fetch', () => {
-  it('give each project in turn a part, never more places than there are, and none to who has its part while others wait', () => {
+  it('go to each project in turn, never exceed the free slots, and skip a project that has its share while others wait', () => {
     fc.assert(
       fc.property(
         names,
@@ -30,7 +30,7 @@ describe('shares of a fetch', () => {
     )
   })
 
-  it('come to every project within as many fetches as it takes, whoever comes first in the alphabet', () => {
+  it('reach every project within the minimum number of fetches, regardless of alphabetical order', () => {
     fc.assert(
       fc.property(names, (due) => {
         const served = new Set<string>()
@@ -45,7 +45,7 @@ describe('shares of a fetch', () => {
     )
   })
 
-  it('leave a fifth of the places when a project is alone, for whoever comes next', () => {
+  it('leave a fifth of the slots free when only one project has work', () => {
     expect(fairShares(['a'], new Map([['a', 350]]), 150, 500, 'a')).toEqual([{ project: 'a', limit: 50 }])
     expect(fairShares(['a'], new Map([['a', 400]]), 100, 500, 'a')).toEqual([])
   })

@@ -32,14 +32,14 @@ const youngEnd = (agoMs: number, over: Partial<MemberFacts> = {}): MemberFacts =
   member({ state: 'terminated', createdAt: now - agoMs - 60_000, changedAt: now - agoMs, ...over })
 
 describe('a fleet', () => {
-  it('makes what is missing: what leases have does not count, what is under way or being wiped does', () => {
+  it('creates missing boxes, counting those being created or wiped but not leased ones', () => {
     expect(decideFleet(fleet(), [], now)).toMatchObject({ create: 2, remove: [], hold: null })
     expect(decideFleet(fleet(), [taken(), taken()], now).create).toBe(2)
     expect(decideFleet(fleet(), [member({ state: 'pending' }), taken({ wiping: true })], now).create).toBe(0)
     expect(decideFleet(fleet({ size: 50 }), [], now)).toMatchObject({ create: 20, lookMs: 0 })
   })
 
-  it('counts nothing that is set aside, neither removes it for its age or number, nor makes more than one in the stead of each', () => {
+  it('does not count set-aside boxes, does not delete them as old or surplus, and replaces each only once', () => {
     const aside = () => member({ aside: true, deadAt: now, changedAt: now - 20 * hour })
     expect(decideFleet(fleet(), [aside(), aside()], now)).toMatchObject({ create: 2, remove: [] })
     expect(decideFleet(fleet(), [taken({ wiping: true, aside: true })], now).create).toBe(2)
@@ -48,21 +48,21 @@ describe('a fleet', () => {
     expect(decideFleet(fleet({ size: 0 }), [aside()], now)).toMatchObject({ create: 0, remove: [] })
   })
 
-  it('makes nothing while it is paused or held, and takes nothing back for its age then', () => {
+  it('neither creates boxes nor deletes old ones while it is paused or held', () => {
     const old = member({ deadAt: now + 10 })
     for (const over of [{ paused: true }, { held: true }])
       expect(decideFleet(fleet(over), [old], now)).toMatchObject({ create: 0, remove: [] })
     expect(decideFleet(fleet(), [old], now)).toMatchObject({ create: 2, remove: [{ id: old.id, cause: 'fleet-old' }] })
   })
 
-  it('calls nothing old by the clock of its last holder: the first look at what was given back moves that', () => {
+  it('does not call a returned box old before its first check has extended its backstop', () => {
     const back = member({ served: 1, changedAt: now - 10, checkedAt: now - 10, deadAt: now + 60_000 })
     expect(decideFleet(fleet({ size: 1 }), [back], now).remove).toEqual([])
     const looked = { ...back, checkedAt: now - 5 }
     expect(decideFleet(fleet({ size: 1 }), [looked], now).remove).toEqual([{ id: back.id, cause: 'fleet-old' }])
   })
 
-  it('removes at once what a person asked away, the oldest first, and lets rest what came back by itself', () => {
+  it('scales down at once, oldest first, but keeps a surplus of returned boxes for a while', () => {
     const [older, newer] = [member({ createdAt: now - 3 * hour }), member()]
     expect(decideFleet(fleet({ size: 1, changedAt: now }), [newer, older], now).remove).toEqual([{ id: older.id, cause: 'fleet-surplus' }])
     const back = member({ changedAt: now - 599_999, served: 1 })
@@ -71,7 +71,7 @@ describe('a fleet', () => {
     expect(decideFleet(fleet(), [...enough, back], now + 1).remove).toEqual([{ id: back.id, cause: 'fleet-surplus' }])
   })
 
-  it('drains when it is deleted: what nobody has goes, what is under way is settled, and it looks until nothing is left', () => {
+  it('drains when deleted: deletes unleased boxes, settles creates in progress, and checks until none is left', () => {
     const [idle, pending] = [member(), member({ state: 'pending' })]
     expect(decideFleet(fleet({ deleted: true }), [idle, pending, taken()], now)).toMatchObject({
       create: 0,
@@ -81,7 +81,7 @@ describe('a fleet', () => {
     expect(decideFleet(fleet({ deleted: true }), [], now).lookMs).toBeNull()
   })
 
-  it('holds at the third box in 30 min that ended young without having served anybody (case M2)', () => {
+  it('is held after three boxes in 30 min ended early without being leased', () => {
     const two = [youngEnd(1_000_000), youngEnd(500_000)]
     expect(decideFleet(fleet(), two, now)).toMatchObject({ create: 2, hold: null })
     expect(decideFleet(fleet(), [...two, youngEnd(0)], now)).toMatchObject({
@@ -90,7 +90,7 @@ describe('a fleet', () => {
     })
   })
 
-  it('holds for no box that served, grew old, ended long ago, or was made before a person last had a word (case M2)', () => {
+  it('is not held for boxes that were leased, lived long, ended long ago, or predate its last change', () => {
     const two = [youngEnd(1_000_000), youngEnd(500_000)]
     for (const other of [
       youngEnd(0, { served: 1 }),
@@ -102,14 +102,14 @@ describe('a fleet', () => {
     expect(decideFleet(fleet({ changedAt: now }), [...two, youngEnd(0)], now).hold).toBeNull()
   })
 
-  it('waits a minute after a box that ended young, two after the second', () => {
+  it('waits one minute after a box ended early, and two after the second', () => {
     expect(decideFleet(fleet(), [youngEnd(59_999)], now).create).toBe(0)
     expect(decideFleet(fleet(), [youngEnd(60_000)], now).create).toBe(2)
     expect(decideFleet(fleet(), [youngEnd(60_000), youngEnd(119_999)], now).create).toBe(0)
     expect(decideFleet(fleet(), [youngEnd(120_000), youngEnd(300_000)], now).create).toBe(2)
   })
 
-  it('never removes what a lease has or what is being wiped, whatever its state and size (I10)', () => {
+  it('never deletes a box that is leased or being wiped, whatever its state and size (I10)', () => {
     const facts = fc.record({
       size: fc.nat(5),
       ttlSeconds: fc.constantFrom(60, 3600, 80_000),
@@ -154,7 +154,7 @@ describe('a box', () => {
     expect(isReady({ ...box, checkedAt: null }, 1, now)).toBe(false)
   })
 
-  it('goes back to its fleet only if that is there, its provider can wipe, and it would live long enough', () => {
+  it('returns to its fleet only if the fleet exists, its provider can wipe, and it would live long enough', () => {
     const living = { deleted: false, ttlSeconds: 3600 }
     const can = { wipes: true, rearms: true }
     expect(decideReturned(living, can, now, now)).toBe('wipe')

@@ -42,9 +42,9 @@ const facts = (given: Partial<GroupFacts> & { gone?: string[] } = {}): GroupFact
   ...given,
 })
 
-describe('the progress of a removal (leases R81)', () => {
+describe('the progress of a removal', () => {
   const list = fc.array(fc.constantFrom('a', 'b', 'c', 'd'), { maxLength: 6 })
-  it('is merged into the longer of two of which one begins with the other, and never gets shorter', () => {
+  it('merges to the longer of two lists if one is a prefix of the other, and never shrinks', () => {
     fc.assert(
       fc.property(list, fc.nat(6), (whole, cut) => {
         const prefix = whole.slice(0, cut)
@@ -58,7 +58,7 @@ describe('the progress of a removal (leases R81)', () => {
       }),
     )
   })
-  it('of two that diverge is an error, whichever is longer', () => {
+  it('fails to merge two lists that diverge, whichever is longer', () => {
     fc.assert(
       fc.property(list, list, (stored, mine) => {
         const shorter = Math.min(stored.length, mine.length)
@@ -72,13 +72,13 @@ describe('the progress of a removal (leases R81)', () => {
 })
 
 describe('one step of a removal of several members', () => {
-  it('is the first survivor in order, when every survivor is as it was bound (leases R78)', () => {
+  it('selects the first remaining member in order, if all remaining members are unchanged', () => {
     expect(judgeGroup(facts())).toMatchObject({ kind: 'next', member: { nativeId: 'm' } })
     expect(judgeGroup(facts({ progress: ['m#1', 'n#1'] }))).toMatchObject({ kind: 'next', member: { nativeId: 'i' } })
     expect(judgeGroup(facts({ progress: members.map((one) => one.immutableId) }))).toEqual({ kind: 'done' })
   })
 
-  it('a missing member is explained by a recorded answer or a person, and by nothing else (leases R80, R91)', () => {
+  it('explains a missing member only by a recorded outcome or an acknowledgement', () => {
     expect(judgeGroup(facts({ gone: ['n'] }))).toMatchObject({ kind: 'unexplained', members: [{ nativeId: 'n' }] })
     expect(judgeGroup(facts({ gone: ['n'], answered: new Set(['m#1']) }))).toMatchObject({ kind: 'unexplained' })
     expect(judgeGroup(facts({ gone: ['n'], answered: new Set(['n#1']) }))).toMatchObject({ kind: 'append', proof: 'not found' })
@@ -86,7 +86,7 @@ describe('one step of a removal of several members', () => {
       kind: 'append',
       proof: mentions('acknowledged', 'ann: moved it'),
     })
-    // Of one member alone the exact not-found is the proof.
+    // For a single member, a not-found by id is sufficient proof.
     expect(judgeGroup({ ...facts({ gone: ['m'] }), members: [bound('m')] })).toMatchObject({ kind: 'missing', member: { nativeId: 'm' } })
   })
 
@@ -97,7 +97,7 @@ describe('one step of a removal of several members', () => {
     expect(judgeGroup({ ...given, reads })).toMatchObject({ kind: 'failed', member: { nativeId: 'd' } })
   })
 
-  it('what goes with a member that is gone is explained by it, and not before', () => {
+  it('explains a cascaded member by the member that it is deleted with, but only once that is gone', () => {
     const cascading = members.map((one) => (one.nativeId === 'm' ? { ...one, takesAlong: ['d'] } : one))
     expect(judgeGroup(facts({ members: cascading, gone: ['d'] }))).toMatchObject({ kind: 'unexplained' })
     expect(judgeGroup(facts({ members: cascading, gone: ['d'], progress: ['m#1'] }))).toMatchObject({
@@ -106,7 +106,7 @@ describe('one step of a removal of several members', () => {
     })
   })
 
-  it('what goes with a member is explained by the recorded answer for that one, once it is on its way out; by no intent, and by nothing that stands (leases R80)', () => {
+  it('explains a cascaded member by the recorded outcome of a parent that is being deleted, not by an intent or a live parent', () => {
     const cascading = members.map((one) => (one.nativeId === 'm' ? { ...one, takesAlong: ['n', 'd'] } : one))
     const answered = new Set(['m#1'])
     const reads = (m: MemberRead) => new Map(facts({ gone: ['n'] }).reads).set('m#1', m)
@@ -119,12 +119,12 @@ describe('one step of a removal of several members', () => {
     expect(judged({ reads: reads(absent), answered })).toMatchObject({ kind: 'append', member: { nativeId: 'm' } })
     expect(judged({ reads: reads(going) })).toMatchObject({ kind: 'unexplained', members: [{ nativeId: 'n' }] })
     expect(judged({ reads: reads(there('m')), answered })).toMatchObject({ kind: 'unexplained' })
-    // Accepted just now, and a read that lags: it is looked at again, and nothing else is touched meanwhile.
+    // The delete was just accepted and the read lags, so it is checked again before any other member.
     expect(judged({ reads: reads(there('m')), answered, underWay: 'm#1' })).toMatchObject({ kind: 'next', member: { nativeId: 'm' } })
     expect(judged({ reads: reads(there('m')), underWay: 'm#1' })).toMatchObject({ kind: 'unexplained' })
   })
 
-  it("a person's word that something is gone lapses once it is read again, and explains nothing then (leases R91)", () => {
+  it('drops an acknowledged absence once the member is seen again', () => {
     const acknowledged = new Map([['n#1', 'ann: moved it']])
     expect(judgeGroup(facts({ acknowledged }))).toMatchObject({ kind: 'lapsed', members: [{ nativeId: 'n' }] })
     expect(judgeGroup(facts({ acknowledged, gone: ['n'] }))).toMatchObject({ kind: 'append' })
@@ -132,7 +132,7 @@ describe('one step of a removal of several members', () => {
     expect(judgeGroup(facts({ acknowledged, reads }))).toMatchObject({ kind: 'failed' })
   })
 
-  it('a stale reference is tolerated to what is in the progress only (leases R84)', () => {
+  it('tolerates a stale reference only to a member that is verified gone', () => {
     const stale = (progress: string[], now: string[]) =>
       memberChange(bound('i'), { kind: 'present', attachedTo: now }, { members, progress })
     expect(stale(['m#1', 'n#1'], ['n'])).toBeNull()
@@ -152,55 +152,52 @@ describe('one step of a removal of several members', () => {
     expect([judged({}).kind, judged({ onMissingMember: 'stop' }).kind]).toEqual(['next', 'changed'])
   })
 
-  it('labels that changed on any survivor stop it, not only those of the next (leases R70, R78)', () => {
+  it('stops if the labels of any remaining member changed, not only those of the next', () => {
     const reads = new Map(facts().reads).set('d#1', { kind: 'present', labelsHash: 'other' })
     expect(judgeGroup(facts({ reads }))).toMatchObject({ kind: 'changed', member: { nativeId: 'd' } })
   })
 
-  it.each(missingMemberPolicies)(
-    'never goes on to a member while one is unread, missing, contradicted or changed: %s',
-    (onMissingMember) => {
-      const read = fc.constantFrom<MemberRead>(
-        absent,
-        { kind: 'unknown', error: 'HTTP 500' },
-        { kind: 'contradiction', why: 'another id' },
-        { kind: 'present', labelsHash: 'other' },
-        { kind: 'present', labelsHash: 'h' },
-      )
-      fc.assert(
-        fc.property(fc.tuple(read, read, read, read), fc.subarray([...ids]), fc.subarray([...ids]), (answers, inProgress, answered) => {
-          const reads = new Map(ids.map((id, i) => [`${id}#1`, answers[i] as MemberRead]))
-          const given = facts({ reads, progress: inProgress.map((id) => `${id}#1`), answered: new Set(answered.map((id) => `${id}#1`)) })
-          const judged = judgeGroup({ ...given, onMissingMember })
-          const survivors = members.filter((one) => !given.progress.includes(one.immutableId))
-          switch (judged.kind) {
-            case 'next':
-              expect(judged.member).toBe(survivors[0])
-              for (const one of survivors) expect(reads.get(one.immutableId)).toEqual({ kind: 'present', labelsHash: 'h' })
-              break
-            case 'append':
-              expect(reads.get(judged.member.immutableId)?.kind).toBe('absent')
-              expect(given.answered.has(judged.member.immutableId)).toBe(true)
-              expect(given.progress).not.toContain(judged.member.immutableId)
-              break
-            case 'missing':
-              expect([onMissingMember, reads.get(judged.member.immutableId)?.kind]).toEqual(['continue', 'absent'])
-              expect(survivors).toContain(judged.member)
-              break
-            case 'done':
-              expect(survivors).toEqual([])
-              break
-            case 'changed':
-            case 'failed':
-            case 'lapsed':
-            case 'unexplained':
-              expect(survivors.length).toBeGreaterThan(0)
-          }
-        }),
-        { numRuns: 2000 },
-      )
-    },
-  )
+  it.each(missingMemberPolicies)('never proceeds while a member is unread, missing, contradicted or changed: %s', (onMissingMember) => {
+    const read = fc.constantFrom<MemberRead>(
+      absent,
+      { kind: 'unknown', error: 'HTTP 500' },
+      { kind: 'contradiction', why: 'another id' },
+      { kind: 'present', labelsHash: 'other' },
+      { kind: 'present', labelsHash: 'h' },
+    )
+    fc.assert(
+      fc.property(fc.tuple(read, read, read, read), fc.subarray([...ids]), fc.subarray([...ids]), (answers, inProgress, answered) => {
+        const reads = new Map(ids.map((id, i) => [`${id}#1`, answers[i] as MemberRead]))
+        const given = facts({ reads, progress: inProgress.map((id) => `${id}#1`), answered: new Set(answered.map((id) => `${id}#1`)) })
+        const judged = judgeGroup({ ...given, onMissingMember })
+        const survivors = members.filter((one) => !given.progress.includes(one.immutableId))
+        switch (judged.kind) {
+          case 'next':
+            expect(judged.member).toBe(survivors[0])
+            for (const one of survivors) expect(reads.get(one.immutableId)).toEqual({ kind: 'present', labelsHash: 'h' })
+            break
+          case 'append':
+            expect(reads.get(judged.member.immutableId)?.kind).toBe('absent')
+            expect(given.answered.has(judged.member.immutableId)).toBe(true)
+            expect(given.progress).not.toContain(judged.member.immutableId)
+            break
+          case 'missing':
+            expect([onMissingMember, reads.get(judged.member.immutableId)?.kind]).toEqual(['continue', 'absent'])
+            expect(survivors).toContain(judged.member)
+            break
+          case 'done':
+            expect(survivors).toEqual([])
+            break
+          case 'changed':
+          case 'failed':
+          case 'lapsed':
+          case 'unexplained':
+            expect(survivors.length).toBeGreaterThan(0)
+        }
+      }),
+      { numRuns: 2000 },
+    )
+  })
 })
 
 describe('members with one immutable id', () => {
@@ -215,13 +212,13 @@ describe('members with one immutable id', () => {
       [disk, d],
     ])
 
-  it('are named by all that makes them themselves, and what is alone with its id by that (leases R79)', () => {
+  it('are keyed by their full identity, while a unique immutable id is its own key', () => {
     expect(machine).not.toBe(disk)
     expect(members.map(memberNames(members))).toEqual(['m#1', 'n#1', 'i#1', 'd#1'])
     expect(memberNames(members)({ ...bound('m'), kind: 'disk' })).not.toBe('m#1')
   })
 
-  it('go one after the other: that one is gone says nothing of the other', () => {
+  it('are deleted one by one, and the absence of one proves nothing about the other', () => {
     const reads = readAs(there('m'), still)
     expect(judged({ reads })).toMatchObject({ kind: 'next', member: { kind: 'machine' } })
     expect(judged({ reads: new Map([[disk, still]]), progress: [machine] })).toMatchObject({ kind: 'next', member: { kind: 'disk' } })
@@ -233,7 +230,7 @@ describe('members with one immutable id', () => {
     ).toMatchObject({ kind: 'unexplained' })
   })
 
-  it('that an older version did not tell apart: its progress proves neither gone, and its recorded answer explains the one that is (leases R80)', () => {
+  it('from an older version: the progress proves neither gone, and the recorded outcome explains the absent one', () => {
     const progress = ['m#1']
     const reads = readAs(absent, still)
     expect(judged({ reads, progress, answered: new Set([machine]) })).toMatchObject({ kind: 'append', member: { kind: 'machine' } })
@@ -246,14 +243,14 @@ describe('members with one immutable id', () => {
     ).toMatchObject({ kind: 'next', member: { kind: 'machine' } })
   })
 
-  it('that went with an earlier removal are each on record by themselves', () => {
+  it('are recorded separately if an earlier removal deleted them', () => {
     expect(goneBefore([{ bound: twins, progress: [disk] }])).toEqual([twins[1]])
     expect(goneBefore([{ bound: twins, progress: ['m#1'] }])).toEqual([])
     expect(goneBefore([{ bound: [twins[0]], progress: ['m#1'] }])).toEqual([twins[0]])
   })
 })
 
-describe('the fingerprint that a person confirms (leases R91)', () => {
+describe('the fingerprint that an operator confirms', () => {
   const removal = { id: 'rm_1', version: 2, identity: '[]', progress: '["a"]', missing: ['n#1'] }
   it('changes with the progress, the members and what is missing, and with nothing else', () => {
     const text = removalFingerprintText(removal)
@@ -264,8 +261,8 @@ describe('the fingerprint that a person confirms (leases R91)', () => {
 })
 
 describe('a removal of very many members', () => {
-  it('shows how far it is after each of them, and whoever goes on begins where it is, not anew (case M6, leases R79)', () => {
-    // Workers that die in the middle: an odd number of steps, two a member.
+  it('records its progress after each member, and resumes from there', () => {
+    // Workers die midway through a member: each runs an odd number of steps, and a member takes two.
     const { stored, calls } = longRemoval(60, 7)
     expect(stored).toEqual(Array.from({ length: 60 }, (_, i) => i + 1))
     expect(calls.size).toBe(60)

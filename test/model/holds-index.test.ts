@@ -7,8 +7,8 @@ const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const
 const hold = fc.record({ id: fc.string(), targetType: fc.constantFrom(...types), targetId: fc.constantFrom('a', 'b', 'c', 'd') })
 const name = fc.constantFrom('a', 'b', 'c', 'x')
 
-describe('whether something is held', () => {
-  it('is what a look at one hold after the other says, and the first of them (I10)', () => {
+describe('the index of holds', () => {
+  it('finds the same first hold as a linear search (I10)', () => {
     const asked = fc.record({
       resourceKeys: fc.array(name, { maxLength: 4 }),
       instanceId: name,
@@ -30,15 +30,15 @@ describe('whether something is held', () => {
     )
   })
 
-  it('of thousands of resources is asked of hundreds of holds by looking at each hold once, not once for each of them (case M8)', () => {
+  it('reads each of hundreds of holds once for thousands of resources, not once per resource', () => {
     const { holds, looks } = countingHolds(500)
     const found = membership(holds, 5_000)
-    // Every tenth is held.
+    // Every tenth resource has a hold.
     expect(found).toBe(500)
     const afterAll = looks()
     expect(afterAll).toBeLessThan(500 * 20)
     holdAmong(holds, targetOf(1))
-    // The negative twin: a search through the list costs as many looks as it has holds, each time.
+    // Negative twin: each linear search reads every hold.
     holds.find((one) => one.targetId === 'nobody')
     expect(looks() - afterAll).toBeGreaterThanOrEqual(500)
   })

@@ -26,7 +26,7 @@ describe('a heartbeat', () => {
     [-1, 'accepted'],
     [0, 'lease_expired'],
     [1, 'lease_expired'],
-  ])('%d ms from the end: %s (leases R20, case G13)', (offset, answer) => {
+  ])('%d ms from the expiry: %s', (offset, answer) => {
     for (const state of live) {
       const own = lease({ state })
       const decision = decideHeartbeat(own, false, (state === 'active' ? own.expiresAt : hardEnd(own)) + offset)
@@ -34,7 +34,7 @@ describe('a heartbeat', () => {
     }
   })
 
-  it('moves the end to now + idle, never past createdAt + ttl, however long the idle time that it asks for (leases R16, R19)', () => {
+  it('moves the expiry to now + idle, never past createdAt + ttl, whatever idle timeout it requests', () => {
     fc.assert(
       fc.property(leaseFacts, time, anyNumber, (own, now, idle) => {
         const decision = decideHeartbeat(own, false, now, idle)
@@ -47,7 +47,7 @@ describe('a heartbeat', () => {
     )
   })
 
-  it.each([null, undefined, 0, -5, Number.NaN, Infinity, -Infinity])('an idle time of %s is ignored (leases R23, case G7)', (idle) => {
+  it.each([null, undefined, 0, -5, Number.NaN, Infinity, -Infinity])('an idle timeout of %s is ignored', (idle) => {
     expect(decideHeartbeat(lease(), false, t0 + 1000, idle)).toEqual({
       kind: 'accepted',
       idleSeconds: 1800,
@@ -59,29 +59,29 @@ describe('a heartbeat', () => {
     [0.4, 1],
     [5.9, 5],
     [86_401, 86_400],
-  ])('an idle time of %d s is taken as %d s (leases R23)', (idle, seconds) => {
+  ])('an idle timeout of %d s becomes %d s', (idle, seconds) => {
     const decision = decideHeartbeat(lease({ ttlSeconds: 86_400 }), false, t0, idle)
     expect(decision).toEqual({ kind: 'accepted', idleSeconds: seconds, expiresAt: t0 + seconds * 1000 })
   })
 
-  it('a shorter idle time brings the end forward; a plain beat never takes back what a downtime gave (leases R23, decisions 1)', () => {
+  it('shortens the lease with a shorter idle timeout, but otherwise keeps an extension after downtime', () => {
     const forgiven = lease({ expiresAt: t0 + 1_900_000 })
     expect(decideHeartbeat(forgiven, false, t0 + 10_000)).toMatchObject({ expiresAt: t0 + 1_900_000 })
     expect(decideHeartbeat(forgiven, false, t0 + 10_000, 60)).toMatchObject({ expiresAt: t0 + 70_000 })
   })
 
-  it.each(terminal)('is refused on a lease that is %s, with a removal open or not (leases R21, I9)', (state) => {
+  it.each(terminal)('is refused on a lease that is %s, with or without an open removal (I9)', (state) => {
     for (const open of [true, false])
       expect(decideHeartbeat(lease({ state }), open, t0)).toMatchObject({ kind: 'refused', code: 'lease_ended' })
   })
 
-  it('a removal that is under way comes before state and expiry (leases R21)', () => {
+  it('reports an open removal before the state and the expiry', () => {
     for (const now of [t0, t0 + 1_800_000])
       expect(decideHeartbeat(lease(), true, now)).toMatchObject({ kind: 'refused', code: 'cleanup_in_progress' })
   })
 })
 
-describe('a release (leases R30-R33)', () => {
+describe('a release', () => {
   const now = { kind: 'remove', endsNow: true }
   const later = { kind: 'remove', endsNow: false }
   const retain = { kind: 'retain' }
@@ -101,7 +101,7 @@ describe('a release (leases R30-R33)', () => {
     [live, true, 'none', undefined, retain],
     [live, true, 'none', true, now],
     [live, true, 'none', false, retain],
-    // Its expiry has ordered a removal, which may have failed: the release ends the lease, and can no longer keep the box.
+    // Its expiry has ordered a removal, which may have failed. The release ends the lease but can no longer keep the box.
     [live, false, 'open', undefined, now],
     [live, false, 'open', true, now],
     [live, false, 'open', false, conflict],
@@ -135,25 +135,22 @@ describe('a release (leases R30-R33)', () => {
     [true, later],
     [false, same],
     [undefined, same],
-  ] as const)('of a retained box with delete %s: %j (leases R32)', (remove, expected) => {
+  ] as const)('of a retained box with delete %s: %j', (remove, expected) => {
     for (const keep of [true, false])
       expect(decideRelease(lease({ state: 'released', keep, releaseDeletes: false, retainUntil: t0 }), 'none', remove)).toMatchObject(
         expected,
       )
   })
 
-  it.each(['none', 'open', 'gone'] as const)(
-    'is safe to repeat: with removal %s the second answer changes nothing (leases R31)',
-    (removal) => {
-      for (const remove of [true, undefined]) {
-        const again = decideRelease(lease({ state: 'released', releaseDeletes: true }), removal, remove)
-        expect(again).toEqual(same)
-      }
-    },
-  )
+  it.each(['none', 'open', 'gone'] as const)('is idempotent: with removal %s, a second release changes nothing', (removal) => {
+    for (const remove of [true, undefined]) {
+      const again = decideRelease(lease({ state: 'released', releaseDeletes: true }), removal, remove)
+      expect(again).toEqual(same)
+    }
+  })
 })
 
-describe('what the due time of a lease means', () => {
+describe('a lease that is due', () => {
   it.each([
     ['active', -360_001, { kind: 'later', at: t0 + 1_440_000 }],
     ['active', -1, { kind: 'warn-idle', at: t0 + 1_800_000, leftSeconds: 1 }],
@@ -164,10 +161,10 @@ describe('what the due time of a lease means', () => {
     ['released', 0, { kind: 'nothing' }],
     ['expired', 0, { kind: 'nothing' }],
     ['failed', 0, { kind: 'nothing' }],
-  ] as const)('%s, %d ms from its end: %j', (state, offset, expected) => {
+  ] as const)('%s, %d ms from its expiry: %j', (state, offset, expected) => {
     const own = lease({ state })
     expect(decideDue(own, own.expiresAt + offset)).toEqual(expected)
-    // keep exempts from neither clock (leases R36).
+    // `keep` exempts it from neither the TTL nor the idle timeout.
     expect(decideDue({ ...own, keep: true }, own.expiresAt + offset)).toEqual(expected)
   })
 
@@ -175,7 +172,7 @@ describe('what the due time of a lease means', () => {
     [t0 - 1, false],
     [t0, true],
     [t0 + 1, true],
-  ])('a retained box at %d: overdue %s, and never a removal (leases R37)', (now, overdue) => {
+  ])('a retained box at %d: overdue %s, and never a removal', (now, overdue) => {
     expect(decideDue(lease({ state: 'released', releaseDeletes: false, retainUntil: t0 }), now)).toEqual({ kind: 'retained', overdue })
   })
 
@@ -189,7 +186,7 @@ describe('what the due time of a lease means', () => {
     )
   })
 
-  it('looking again is never put off past the end', () => {
+  it('the next check is never scheduled past the expiry', () => {
     fc.assert(
       fc.property(leaseFacts, time, (own, now) => {
         const due = decideDue(own, now)
@@ -201,7 +198,7 @@ describe('what the due time of a lease means', () => {
   })
 })
 
-describe('an end is an end (I9)', () => {
+describe('an ended lease stays ended (I9)', () => {
   type Step =
     | { do: 'beat'; idle: number | null }
     | { do: 'release'; remove: boolean | undefined; removal: 'none' | 'open' | 'gone' }
@@ -222,7 +219,7 @@ describe('an end is an end (I9)', () => {
     if (decision.kind !== 'remove') return own
     return { ...own, state: decision.endsNow ? 'released' : own.state, releaseDeletes: true }
   }
-  /** Carries a decision out, as hosts and pipelines do. */
+  /** Applies a decision, as request handlers and pipelines do. */
   const take = (own: LeaseFacts, at: Step, now: number): LeaseFacts => {
     switch (at.do) {
       case 'beat': {
@@ -242,7 +239,7 @@ describe('an end is an end (I9)', () => {
     }
   }
 
-  it('no sequence of heartbeats, releases and due decisions revives a lease, or lets one that is past its end beat again', () => {
+  it('no sequence of heartbeats, releases and due decisions revives a lease, or renews an expired one', () => {
     fc.assert(
       fc.property(leaseFacts, fc.array(fc.tuple(step, fc.nat({ max: 4_000_000 })), { maxLength: 40 }), (start, steps) => {
         let own = start
@@ -262,7 +259,7 @@ describe('an end is an end (I9)', () => {
     )
   })
 
-  it('what has ended is not asked to end once more', () => {
+  it('an ended lease is not ended again', () => {
     fc.assert(
       fc.property(leaseFacts, time, fc.constantFrom(true, false, undefined), (own, now, remove) => {
         fc.pre(!isLive(own.state))

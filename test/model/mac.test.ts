@@ -6,13 +6,13 @@ import { claimedEpoch, formatMac, macText, parseMac, whyNotOurs, type MacClaim }
 const claim: MacClaim = { installation: 'inst0001', scope: 'machine:0f3a', ref: 'rabcdefghijk', attempt: 'token-1', epoch: 3 }
 const key = { id: 'a1b2c3', secret: 's'.repeat(43) }
 
-describe('the keyed tag', () => {
-  it('is what every provider takes as a label: at most 63 of a-z, 0-9 and -, with a letter or digit at both ends', () => {
+describe('the signed tag', () => {
+  it('is a valid label on every provider: at most 63 of a-z, 0-9 and -, with a letter or digit at both ends', () => {
     const longest = makeMac(key, { ...claim, epoch: 999_999_999 })
     expect(longest).toMatch(/^[a-z0-9][a-z0-9-]{0,61}[a-z0-9]$/)
   })
 
-  it('is an HMAC-SHA-256 that anyone with the key can work out', () => {
+  it('is an HMAC-SHA-256 that anyone with the key can compute', () => {
     // printf '%s' '["leasehold_mac",1,"inst0001","machine:0f3a","rabcdefghijk","token-1",3]' | openssl dgst -sha256 -hmac sssssssssssssssssssssssssssssssssssssssssss
     expect(makeMac(key, claim)).toBe('1-a1b2c3-3-0c7031a961bc0a0c7341840788c2e37313008a99')
   })
@@ -37,7 +37,7 @@ describe('the keyed tag', () => {
     expect(macText({ ...claim, scope: 'a', ref: 'bc' })).not.toBe(macText({ ...claim, scope: 'ab', ref: 'c' }))
   })
 
-  it('is read back as it was written, and anything else is none of ours', () => {
+  it('parses back to what was written, and any other value is rejected', () => {
     const value = { keyId: 'a1b2c3', epoch: 12, digits: '0'.repeat(40) }
     expect(parseMac(formatMac(value))).toEqual(value)
     const good = formatMac(value)
@@ -56,7 +56,7 @@ describe('the keyed tag', () => {
     expect([claimedEpoch(good), claimedEpoch('x'), claimedEpoch(null)]).toEqual([12, null, null])
   })
 
-  it('a wrong one, one by an unknown key, and a missing one where one was written speak against it; a missing one that never was does not', () => {
+  it('is a problem if it is wrong, has an unknown key, or was written and is missing, but not if it was never written', () => {
     expect(whyNotOurs({ kind: 'valid', epoch: 3 }, true)).toBeNull()
     expect(whyNotOurs({ kind: 'none' }, false)).toBeNull()
     expect(whyNotOurs({ kind: 'none' }, true)).toMatch(/is missing/)

@@ -9,7 +9,7 @@ import { t0 } from './arbitraries.ts'
 
 const anyText = fc.oneof(fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }), fc.string({ maxLength: 200 }))
 
-describe('slugs (leases R1)', () => {
+describe('slugs', () => {
   it('are lower case, [a-z0-9] with single dashes between, at most 41 characters, or nothing', () => {
     fc.assert(
       fc.property(anyText, (text) => {
@@ -38,7 +38,7 @@ describe('slugs (leases R1)', () => {
     expect(slugify(text)).toBe(slug)
   })
 
-  it('an invented one is one already, and is never empty', () => {
+  it('a generated slug is valid and never empty', () => {
     const unit = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true })
     fc.assert(
       fc.property(unit, unit, (a, b) => {
@@ -53,7 +53,7 @@ describe('slugs (leases R1)', () => {
     expect(withSuffix('web', 'a1b2')).toBe('web-a1b2')
   })
 
-  it('no slug is ever a lease id: an id and a slug can not be mixed up', () => {
+  it('no slug is ever a lease id, so the two cannot be confused', () => {
     fc.assert(
       fc.property(anyText, (text) => {
         expect(isLeaseId(slugify(text) ?? '')).toBe(false)
@@ -62,7 +62,7 @@ describe('slugs (leases R1)', () => {
   })
 })
 
-describe('label values (leases 2.3)', () => {
+describe('label values', () => {
   it('are 1 to 63 of [A-Za-z0-9_.-] that begin and end with a letter or digit', () => {
     fc.assert(
       fc.property(anyText, (text) => {
@@ -84,7 +84,7 @@ describe('label values (leases 2.3)', () => {
     expect(labelValue(text)).toBe(value)
   })
 
-  it('a value that is one already stays as it is', () => {
+  it('a valid value is unchanged', () => {
     fc.assert(
       fc.property(anyText, (text) => {
         expect(labelValue(labelValue(text))).toBe(labelValue(text))
@@ -105,29 +105,29 @@ describe("a user's labels", () => {
   }
 
   it.each(reservedKeys.flatMap((key) => [key, key.toUpperCase(), key.replaceAll('_', '.'), key.replaceAll('_', '-'), ` ${key} `]))(
-    'the key %j is ours in every spelling: nobody plants a ref (orphans U19)',
+    'the key %j is reserved in every spelling, so that a user cannot forge a ref',
     (key) => {
       expect(refused({ [key]: 'x' })).toBe('bad_request')
     },
   )
 
-  it.each(['leasehold_new', 'leasehold.dev/ref', 'Leasehold-Anything', 'leasehold/x'])('so is %j, of which nothing is known yet', (key) => {
+  it.each(['leasehold_new', 'leasehold.dev/ref', 'Leasehold-Anything', 'leasehold/x'])('the unused key %j is reserved too', (key) => {
     expect(refused({ [key]: 'x' })).toBe('bad_request')
   })
 
   it.each(['team', 'my-leasehold', 'leaseholder', 'x_leasehold_ref', 'a.b/c-d_e', 'k'.repeat(63)])(
-    '%j is taken, with its value unchanged',
+    '%j is accepted, with its value unchanged',
     (key) => {
       const labels = { [key]: 'Some value, with anything: in it' }
       expect(checkUserLabels(labels)).toEqual(labels)
     },
   )
 
-  it.each(['', ' ', '-a', 'a b', 'ä', 'k'.repeat(64), 'a\n'])('%j is no key', (key) => {
+  it.each(['', ' ', '-a', 'a b', 'ä', 'k'.repeat(64), 'a\n'])('%j is not a valid key', (key) => {
     expect(refused({ [key]: 'x' })).toBe('bad_request')
   })
 
-  it('takes 32 of them with values up to 256 characters, and no more', () => {
+  it('are limited to 32, with values of up to 256 characters', () => {
     const many = (count: number): Record<string, string> => Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, 'v']))
     expect(refused(many(32))).toBe('accepted')
     expect(refused(many(33))).toBe('bad_request')
@@ -135,7 +135,7 @@ describe("a user's labels", () => {
     expect(refused({ k: 'v'.repeat(257) })).toBe('bad_request')
   })
 
-  it('never overwrite ours: who owns it and when it ends is ours to say', () => {
+  it('never overwrite the owner and expiry labels that Leasehold writes', () => {
     const facts = {
       leaseId: 'lh_0123456789ab',
       slug: 'web',
@@ -155,7 +155,7 @@ describe("a user's labels", () => {
 })
 
 describe('ids', () => {
-  it('what the makers make passes, and nothing beside it does', () => {
+  it('generated ids are valid, and no others', () => {
     expect(isRef(letterFirst(12))).toBe(true)
     expect(isInstallationId(letterFirst(8))).toBe(true)
     expect(isLeaseId(`lh_${hex(6)}`)).toBe(true)
@@ -172,18 +172,18 @@ describe('ids', () => {
     'r000000abcd1\n',
     'r000000abc_1',
     'r00000-abcd1',
-  ])('%j is no ref (case B4, K2)', (text) => {
+  ])('%j is not a ref', (text) => {
     expect(isRef(text)).toBe(false)
     expect(isRef('r000000abcd1')).toBe(true)
   })
 
   it.each(['lh_0123456789a', 'lh_0123456789abc', 'lh_0123456789AB', 'cbx_0123456789ab', 'lh_0123456789ab ', 'lh_0123456789ag'])(
-    '%j is no lease id',
+    '%j is not a lease id',
     (text) => expect(isLeaseId(text)).toBe(false),
   )
 
   it.each(['cat_', `cat_${'0'.repeat(31)}`, `cat_${'0'.repeat(33)}`, `cat_${'G'.repeat(32)}`, `dog_${'0'.repeat(32)}`])(
-    '%j is no request key',
+    '%j is not an idempotency key',
     (text) => expect(isRequestKey(text)).toBe(false),
   )
 })

@@ -11,14 +11,14 @@ const file: FilePlace = {
 }
 const server: ServerPlace = { kind: 'server', systemId: '7300000000000000001', timeline: 1, databaseOid: '16384' }
 
-describe('where an SQLite file lives (decisions 6)', () => {
+describe('the location of an SQLite file', () => {
   it.each<[string, Partial<FilePlace>]>([
     ['nothing: a plain restart, a VACUUM, a folder that was renamed', {}],
     ['a reboot, which gives devices new numbers', { bootId: 'boot-2', device: '64768' }],
     ['a mount that was made anew in the same boot', { device: '2050' }],
     ['a machine that says no id any more', { machineId: null }],
     ['a file system that keeps no time of birth', { bornAt: null }],
-  ])('is the same place after %s', (_, change) => {
+  ])('is the same after %s', (_, change) => {
     expect(comparePlaces(file, { ...file, ...change })).toEqual({ kind: 'same' })
     expect(comparePlaces({ ...file, ...change }, file)).toEqual({ kind: 'same' })
   })
@@ -37,8 +37,8 @@ describe('where an SQLite file lives (decisions 6)', () => {
   })
 })
 
-describe('where a PostgreSQL database lives (decisions 6)', () => {
-  it('is the same place while cluster, database and timeline are', () => {
+describe('the location of a PostgreSQL database', () => {
+  it('is the same while cluster, database and timeline are unchanged', () => {
     expect(comparePlaces(server, { ...server })).toEqual({ kind: 'same' })
   })
 
@@ -50,7 +50,7 @@ describe('where a PostgreSQL database lives (decisions 6)', () => {
     expect(comparePlaces(server, { ...server, ...change })).toEqual({ kind: 'elsewhere', why: expect.stringMatching(why) as string })
   })
 
-  it('is not known to be the same where the server may not be asked, and says what is missing', () => {
+  it('is unknown if the server may not be queried, and names the missing fields', () => {
     const blind = { ...server, systemId: null, timeline: null }
     for (const [then, now] of [
       [server, blind],
@@ -60,7 +60,7 @@ describe('where a PostgreSQL database lives (decisions 6)', () => {
         kind: 'unknown',
         why: expect.stringMatching(/system identifier and the timeline/) as string,
       })
-    // What can be told still counts.
+    // The readable fields still count.
     expect(comparePlaces(blind, { ...blind, databaseOid: '1' }).kind).toBe('elsewhere')
   })
 
@@ -70,7 +70,7 @@ describe('where a PostgreSQL database lives (decisions 6)', () => {
   })
 })
 
-it('a look that can read less forgets nothing, so that a difference shows once it can be read again', () => {
+it('keeps fields that a later observation cannot read, so that a difference shows once they are readable again', () => {
   const blind = { ...server, systemId: null, timeline: null }
   expect(remember(server, blind)).toEqual(server)
   expect(comparePlaces(remember(server, blind), { ...server, systemId: '1' }).kind).toBe('elsewhere')
@@ -78,7 +78,7 @@ it('a look that can read less forgets nothing, so that a difference shows once i
   expect(remember(null, blind)).toEqual(blind)
 })
 
-it('people see a place in one line', () => {
+it('a location is described in one line', () => {
   expect(describePlace(file)).toBe(`file inode 131 on device 2049 of machine ${'a'.repeat(32)}`)
   expect(describePlace({ ...server, systemId: null })).toContain('cluster (not readable), timeline 1')
 })

@@ -28,7 +28,7 @@ const replayable: Wanted = { kind: 'wanted', replayable: true }
 const wanted: Wanted = { kind: 'wanted', replayable: false }
 const ended: Wanted = { kind: 'ended', cause: 'released', keepsBox: false }
 
-describe('what comes next for an instance that is being made (decisions 3)', () => {
+describe('the next step for an instance that is being created', () => {
   const open = attempt()
   const called = attempt({ calledAt: t0 })
   const bound = attempt({ outcome: 'bound', calledAt: t0, hasIdentity: true })
@@ -55,7 +55,7 @@ describe('what comes next for an instance that is being made (decisions 3)', () 
     expect(nextStep(own, want)).toEqual({ kind: step })
   })
 
-  it('an attempt that was called is never called again: only a look tells what became of it (case orphan 1)', () => {
+  it('an attempt that was called is looked up, and never called again', () => {
     fc.assert(
       fc.property(fc.constantFrom(replayable, wanted, ended), fc.integer({ min: 1, max: 9 }), (want, number) => {
         expect(nextStep(attempt({ calledAt: t0, number }), want)).toEqual({ kind: 'look-up' })
@@ -64,7 +64,7 @@ describe('what comes next for an instance that is being made (decisions 3)', () 
   })
 })
 
-describe('which of what carries our ref is this attempt’s (leases R9, orphans R103)', () => {
+describe('finding the resource of an attempt among those with its ref', () => {
   const mine: Candidate = {
     tags: { ref: 'rabcdefghijk', installation: 'inst0001', attempt: 'token-1' },
     fixedAttemptToken: 'token-1',
@@ -73,12 +73,12 @@ describe('which of what carries our ref is this attempt’s (leases R9, orphans 
   const judge = (...found: Candidate[]) => judgeLookUp(found, 'token-1', 'rabcdefghijk', 'inst0001')
   const other: Candidate = { ...mine, tags: { ...mine.tags, attempt: 'token-2' }, fixedAttemptToken: 'token-2' }
 
-  it('none of nothing, and none of what another attempt made', () => {
+  it('finds none in an empty list, or among the resources of another attempt', () => {
     expect(judge()).toEqual({ kind: 'none' })
     expect(judge(other)).toEqual({ kind: 'none' })
   })
 
-  it('the one whose tags and fixed fact both name it, whatever stands beside it', () => {
+  it('finds the one whose tags and immutable token both match, whatever else is listed', () => {
     expect(judge(mine)).toEqual({ kind: 'one', candidate: mine, adoptable: true })
     expect(judge(other, mine, { ...other, fixedAttemptToken: null })).toEqual({ kind: 'one', candidate: mine, adoptable: true })
   })
@@ -88,16 +88,16 @@ describe('which of what carries our ref is this attempt’s (leases R9, orphans 
     expect(judge(mine, { ...mine, fixedAttemptToken: null }).kind).toBe('contradiction')
   })
 
-  it.each([null, 'token-2'])('a tag alone is no proof: with the fixed fact %s it is a contradiction (orphans R103)', (fixed) => {
+  it.each([null, 'token-2'])('tags alone are not proof: with the immutable token %s, it is a contradiction', (fixed) => {
     expect(judge({ ...mine, fixedAttemptToken: fixed }).kind).toBe('contradiction')
   })
 
-  it.each(['ref', 'installation', 'attempt'] as const)('a living one whose %s tag names somebody else is a contradiction', (tag) => {
+  it.each(['ref', 'installation', 'attempt'] as const)('an existing resource whose %s tag does not match is a contradiction', (tag) => {
     for (const value of ['other', null]) expect(judge({ ...mine, tags: { ...mine.tags, [tag]: value } }).kind).toBe('contradiction')
   })
 
   it.each(['going', 'gone'] as const)(
-    'one that is %s has no tags left: it is ours by the fixed fact, and can not be adopted',
+    'a resource that is %s and has no tags is identified by its immutable token, and cannot be adopted',
     (existence) => {
       const going: Candidate = { ...mine, existence, tags: { ref: null, installation: null, attempt: null } }
       expect(judge(going)).toEqual({ kind: 'one', candidate: going, adoptable: false })
@@ -126,7 +126,7 @@ describe('which of what carries our ref is this attempt’s (leases R9, orphans 
   })
 })
 
-describe('when an attempt may be called absent (decisions, Defaults)', () => {
+describe('when an attempt counts as absent', () => {
   const looked = { absentSince: t0, absentCount: 2, deadlineAt: t0 + 60_000 }
   const visibility = 10
   const settled = t0 + visibility * 6000
@@ -144,7 +144,7 @@ describe('when an attempt may be called absent (decisions, Defaults)', () => {
     expect(provedAbsent(own, visibility, dead, now)).toBe(absent)
   })
 
-  it('where everything is visible at once, two looks are enough, and one is not', () => {
+  it('without a consistency window, two look-ups are enough, and one is not', () => {
     expect(provedAbsent(looked, 0, true, t0)).toBe(true)
     expect(provedAbsent({ ...looked, absentCount: 1 }, 0, true, t0 + 86_400_000)).toBe(false)
   })
@@ -155,7 +155,7 @@ describe('when an attempt may be called absent (decisions, Defaults)', () => {
     [10, 10_000],
     [300, 300_000],
     [900, 300_000],
-  ])('with a visibility of %d s it is looked for again after %d ms', (seconds, ms) => {
+  ])('with a visibility of %d s, it is looked up again after %d ms', (seconds, ms) => {
     expect(nextLookMs(seconds)).toBe(ms)
   })
 })

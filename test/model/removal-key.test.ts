@@ -5,7 +5,7 @@ const key: RemovalKey = { scope: 's:1', ref: 'abc', attemptId: 'at_1', instanceI
 const member = { scope: 's:1', kind: 'machine', nativeId: 'i-1' }
 
 describe('the key of a removal', () => {
-  it('is its account, attempt, ref and instance, and of every member the account: one that differs is named (leases R75)', () => {
+  it('covers account, attempt, ref, instance and the account of every member, and names the one that differs', () => {
     expect(keyMismatch(key, { attempt: key, members: [member] })).toBeNull()
     for (const field of ['scope', 'ref', 'attemptId', 'instanceId'] as const)
       expect(keyMismatch(key, { attempt: { ...key, [field]: 'other' }, members: [member] }), field).toMatch(/other/)

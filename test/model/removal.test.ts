@@ -22,7 +22,7 @@ import {
 import type { HoldFacts } from '../../src/model/removal/holds-index.ts'
 import { forkStop } from '../../src/model/stop.ts'
 
-describe('when a failed removal is tried again (leases R40, R47)', () => {
+describe('the retry delay of a failed removal', () => {
   it.each<[number, number]>([
     ...Array.from({ length: 12 }, (_, i): [number, number] => [i + 1, 300]),
     [13, 600],
@@ -37,7 +37,7 @@ describe('when a failed removal is tried again (leases R40, R47)', () => {
   })
 })
 
-describe('who wants a removal, and so how long it is tried (orphans R88, leases R40)', () => {
+describe('the cause of a removal decides how long it is retried', () => {
   it.each([
     ['released', 'lh_1', 'ordered'],
     ['expired', 'lh_1', 'ordered'],
@@ -45,7 +45,7 @@ describe('who wants a removal, and so how long it is tried (orphans R88, leases 
     ['leftover', 'lh_1', 'ordered'],
     ['leftover', null, 'unheld'],
     ['admin', null, 'unheld'],
-    // The lease of an interrupted create has failed: it is linked, and orders nothing.
+    // The lease of an interrupted create has failed, so it is linked but did not order the removal.
     ['create-interrupted', 'lh_1', 'unheld'],
     ['create-interrupted', null, 'unheld'],
     ['orphan.owner-ended', null, 'found'],
@@ -54,7 +54,7 @@ describe('who wants a removal, and so how long it is tried (orphans R88, leases 
     expect(removalKind({ cause, leaseId })).toBe(kind)
   })
 
-  it('only what nobody holds is tried every 30 s; the others go by 300 s and further apart, without an end (orphans R88, R98)', () => {
+  it('only an unleased resource is retried every 30 s; others back off from 300 s and never stop', () => {
     for (const failures of [1, 12, 100]) {
       expect(nextTryMs('unheld', failures)).toBe(30_000)
       expect(nextTryMs('ordered', failures)).toBe(retryDelayMs(failures))
@@ -62,7 +62,7 @@ describe('who wants a removal, and so how long it is tried (orphans R88, leases 
     }
   })
 
-  it('it gives up when the next try would come at or after 15 min (orphans R89)', () => {
+  it('retries are exhausted when the next one would come at or after 15 min', () => {
     const first = 1_000_000
     expect(givesUp(first, first)).toBe(false)
     expect(givesUp(first, first + 869_999)).toBe(false)
@@ -70,7 +70,7 @@ describe('who wants a removal, and so how long it is tried (orphans R88, leases 
     expect(givesUp(first, first + 870_001)).toBe(true)
   })
 
-  it('its clock begins with the first failure or acceptance, whichever was earlier (orphans R90)', () => {
+  it('the retry window starts with the first failure or acceptance, whichever was earlier', () => {
     expect(budgetSince({ firstFailedAt: null, acceptedAt: null })).toBeNull()
     expect(budgetSince({ firstFailedAt: 5, acceptedAt: null })).toBe(5)
     expect(budgetSince({ firstFailedAt: null, acceptedAt: 7 })).toBe(7)
@@ -78,7 +78,7 @@ describe('who wants a removal, and so how long it is tried (orphans R88, leases 
     expect(budgetSince({ firstFailedAt: 9, acceptedAt: 7 })).toBe(7)
   })
 
-  it('cleanup is promised where the mode deletes, sweeps can see it, nothing bars them and it is proved ours, and nowhere else (orphans R96, R97)', () => {
+  it('cleanup is promised only in delete mode, for a verified resource that sweeps can list and nothing blocks', () => {
     const promised: unknown[] = []
     for (const mode of ['report', 'delete', 'off'] as const)
       for (const lists of [true, false])
@@ -90,11 +90,11 @@ describe('who wants a removal, and so how long it is tried (orphans R88, leases 
     expect(promised).toEqual([{ mode: 'delete', lists: true, protectedBy: null, contradiction: false }])
   })
 
-  it('what was given up is looked at after a minute, and ever less often, at least once an hour', () => {
+  it('after retries are exhausted, it is checked after a minute, then less often, but at least hourly', () => {
     expect([0, 1, 2, 5, 6, 1000].map(givenUpLookMs)).toEqual([60_000, 120_000, 240_000, 1_920_000, 3_600_000, 3_600_000])
   })
 
-  it('one that gave up is not gone, and bars no other', () => {
+  it('a removal with exhausted retries is not gone, and blocks no other', () => {
     expect((['preparing', 'removing', 'verifying', 'gone', 'gave-up'] as const).filter(isOpenRemoval)).toEqual([
       'preparing',
       'removing',
@@ -103,7 +103,7 @@ describe('who wants a removal, and so how long it is tried (orphans R88, leases 
   })
 })
 
-describe('between two looks for proof', () => {
+describe('the delay between verification checks', () => {
   it.each([
     [0, 2],
     [1, 4],
@@ -112,7 +112,7 @@ describe('between two looks for proof', () => {
     [4, 30],
     [5, 30],
     [5000, 30],
-  ])('after %d looks: %d s', (polls, seconds) => {
+  ])('after %d checks: %d s', (polls, seconds) => {
     expect(pollDelayMs(polls)).toBe(seconds * 1000)
   })
 })
@@ -125,22 +125,22 @@ const fresh: FreshRead = {
 }
 
 describe('the fresh read before a destructive call (I6)', () => {
-  it('goes on when identity and tags both agree', () => {
+  it('proceeds when identity and tags both match', () => {
     expect(preflight(bound, fresh, true)).toEqual({ kind: 'go' })
   })
 
   it.each(['scope', 'location', 'kind', 'nativeId', 'immutableId'] as const)(
-    'stops when the %s differs, with all tags copied (case leases 8)',
+    'stops when the %s differs, even with all tags copied',
     (fact) => {
       const other = { ...fresh, resource: { ...resource, [fact]: 'other' } }
       expect(sameResource(resource, other.resource)).toBe(false)
       expect(preflight(bound, other, true).kind).toBe('contradiction')
-      // Also where the provider has no tags left to read: identity alone must then carry it.
+      // The same holds if the provider has no tags left to read, so that only the identity counts.
       expect(preflight(bound, other, false).kind).toBe('contradiction')
     },
   )
 
-  it.each(['ref', 'installation', 'attempt'] as const)('stops when the %s tag is another one, is cut off, or can not be read', (tag) => {
+  it.each(['ref', 'installation', 'attempt'] as const)('stops when the %s tag is different, truncated or unreadable', (tag) => {
     for (const value of ['other', '', ` ${fresh.tags[tag] as string}`, (fresh.tags[tag] as string).toUpperCase(), null]) {
       const verdict = preflight(bound, { ...fresh, tags: { ...fresh.tags, [tag]: value } }, true)
       expect(verdict).toEqual({ kind: 'contradiction', why: expect.stringContaining(`its ${tag} tag`) })
@@ -152,13 +152,13 @@ describe('the fresh read before a destructive call (I6)', () => {
     expect(verdict).toMatchObject({ why: expect.stringContaining('ref, installation, attempt tag') })
   })
 
-  it('goes on without tags only where the provider has none left to read and the identity agrees', () => {
+  it('proceeds without tags only if the provider has none left to read and the identity matches', () => {
     const untagged = { ...fresh, tags: { ref: null, installation: null, attempt: null } }
     expect(preflight(bound, untagged, false)).toEqual({ kind: 'go' })
     expect(preflight(bound, untagged, true).kind).toBe('contradiction')
   })
 
-  it('goes on for no read but the exact one', () => {
+  it('proceeds only on an exactly matching read', () => {
     const text = fc.constantFrom<(string | null)[]>(
       'abc-1',
       'machine:one',
@@ -191,7 +191,7 @@ describe('the fresh read before a destructive call (I6)', () => {
   })
 })
 
-describe('what holds a removal back', () => {
+describe('what blocks a removal', () => {
   const target = {
     resourceKeys: [resourceKey('process', 'here', 'abc-1'), resourceKey('process', 'here', 'its-disk')],
     instanceId: 'in_1',
@@ -207,12 +207,12 @@ describe('what holds a removal back', () => {
     ['lease', 'lh_0123456789ab'],
     ['project', 'default'],
     ['scope', 'machine:one'],
-  ] as const)('a hold on its %s; one on another does not', (type, id) => {
+  ] as const)('a hold on its %s, but not one on another', (type, id) => {
     expect(heldBy(target, [hold(type, id)], [])).toBe('hold hd_1')
     expect(heldBy(target, [hold(type, `${id}x`)], [])).toBeNull()
   })
 
-  it('an id counts only for the kind of thing that it names', () => {
+  it('a hold applies only to its own target type', () => {
     expect(heldBy(target, [hold('project', 'in_1'), hold('instance', 'default'), hold('lease', 'machine:one')], [])).toBeNull()
   })
 
@@ -227,7 +227,7 @@ describe('what holds a removal back', () => {
     expect(heldBy(target, [], [])).toBeNull()
   })
 
-  it('a stop holds everything, or its scope, before any freeze; what a fork left holds only what was made before it (decisions 6)', () => {
+  it('a stop blocks everything or its scope, ahead of any freeze; a fork blocks only what was created before it', () => {
     const stop = { scope: '*', by: 'a stop' }
     expect(heldBy(target, [hold('instance', 'in_1')], ['*', stop])).toBe('a stop')
     expect(heldBy(target, [], [{ ...stop, scope: 'machine:one' }])).toBe('a stop')
@@ -236,18 +236,18 @@ describe('what holds a removal back', () => {
     if (!fork) throw new Error('a fork stops what was made before it')
     expect(heldBy({ ...target, madeAt: 999 }, [], [fork])).toContain('it belongs to installation k3f9a1bc')
     expect(heldBy({ ...target, madeAt: 1000 }, [], [fork])).toBeNull()
-    // Nobody says when it was made.
+    // The creation time is unknown.
     expect(heldBy(target, [], [fork])).not.toBeNull()
     expect(forkStop([], 0)).toEqual([])
   })
 
-  it('it stands among any number of others', () => {
+  it('a block is found among any number of others', () => {
     const others = Array.from({ length: 50 }, (_, i) => hold('instance', `in_${i + 2}`))
     expect(heldBy(target, [...others, { ...hold('instance', 'in_1'), id: 'hd_9' }], ['elsewhere'])).toBe('hold hd_9')
   })
 })
 
-describe('what cleanup.state says (leases D8)', () => {
+describe('cleanup.state', () => {
   it.each([
     [null, 'none'],
     [{ state: 'preparing', failedAt: null, heldBy: null }, 'preparing'],

@@ -29,7 +29,7 @@ describe('a filter of a report', () => {
     ['a label that one shows although another is unreadable', { label: 'team=web' }, { labels: [null, { team: 'web' }] }, []],
     ['two that nobody can answer', { owner: 'ann', label: 'a=b' }, { owner: null, labels: null }, ['owner', 'label']],
     ['one no beside one unknown', { owner: 'bob', label: 'a=b' }, { labels: null }, null],
-  ])('%s: what is unknown is shown and marked, what is answered no is not', (_, filter, patch, expected) => {
+  ])('%s: unknown rows are shown and marked, and excluded rows are hidden', (_, filter, patch, expected) => {
     expect(shownBy(filter, facts(patch))).toEqual(expected)
   })
 
@@ -40,7 +40,7 @@ describe('a filter of a report', () => {
     ['=b', null],
     ['a', null],
     ['', null],
-  ])('%j is a label, or none', (text, expected) => {
+  ])('parses or rejects the label filter %j', (text, expected) => {
     expect(parseLabel(text)).toEqual(expected)
   })
 })

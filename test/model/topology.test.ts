@@ -28,8 +28,8 @@ const kinds = (members: readonly ShapeMember[]): string[] => members.map((one) =
 const change = (kind: string, more: Partial<ShapeMember>): ShapeMember[] =>
   group().map((one) => (one.kind === kind ? { ...one, ...more } : one))
 
-describe('the shape that may be taken back', () => {
-  it('is the exact group in the order of its provider, whatever order it is seen in (leases R64, R78)', () => {
+describe('the shape of a deletable group', () => {
+  it('is the exact group in the order of its provider, whatever the listing order', () => {
     fc.assert(
       fc.property(fc.shuffledSubarray(group(), { minLength: 4 }), fc.constantFrom(found, ended), (members, question) => {
         const shape = shapeOf(whole, members, question)
@@ -38,7 +38,7 @@ describe('the shape that may be taken back', () => {
     )
   })
 
-  it('may have lost its owner, and nothing else (leases R64)', () => {
+  it('may lack its owner, but no other member', () => {
     const ownerless = change('nic', { attachedTo: [] }).filter((one) => one.kind !== 'machine')
     const rest = ownerless.map((one) => (one.kind === 'disk' ? { ...one, attachedTo: [] } : one))
     expect(shapeOf(whole, rest, found)).toMatchObject({ kind: 'exact' })
@@ -48,12 +48,12 @@ describe('the shape that may be taken back', () => {
         .map((one) => ({ ...one, attachedTo: one.attachedTo.filter((id) => id !== `${kind}-1`) }))
       for (const question of [found, ended])
         expect(shapeOf(whole, members, question)).toMatchObject({ kind: 'incomplete', missing: [kind] })
-      // The twin: what a removal's progress or a person explains is not missing.
+      // Negative twin: a member that a removal's progress or an acknowledgement explains is not missing.
       expect(shapeOf(whole, members, { entrance: 'found', gone: [{ kind, nativeId: `${kind}-1` }] })).toMatchObject({ kind: 'exact' })
     }
   })
 
-  it('is refused with a data disk, a cascade out of the group, a foreign attachment or an odd edge (leases R66, case L5)', () => {
+  it('is refused with a data disk, a cascade out of the group, a foreign attachment or an unexpected edge', () => {
     const cases: [string, ShapeMember[], RegExp][] = [
       ['a data disk', [...group(), member('disk', ['machine-1'], { nativeId: 'disk-2' })], /a second disk/],
       ['a cascade', change('machine', { takesAlong: ['theirs'] }), /deletes theirs/],
@@ -69,13 +69,13 @@ describe('the shape that may be taken back', () => {
       }
   })
 
-  it("the provider's word that it is report-only stops a sweep, and not what its holder gave up", () => {
+  it('a report-only mark of the provider stops a sweep, but not the removal of a released lease', () => {
     const members = change('disk', { reportOnly: 'it is deleted with machine machine-1 (cascade option)' })
     expect(shapeOf(whole, members, found)).toMatchObject({ kind: 'refused' })
     expect(shapeOf(whole, members, ended)).toMatchObject({ kind: 'exact' })
   })
 
-  it('what stands on each other is blocked, with the names of exactly those in the ring (case L1)', () => {
+  it('a dependency cycle is blocked, and exactly its members are named', () => {
     const disks = (...edges: [number, number][]): ShapeMember[] =>
       [0, 1, 2, 3].map((i) =>
         member(
@@ -84,14 +84,14 @@ describe('the shape that may be taken back', () => {
           { nativeId: `disk-${i}` },
         ),
       )
-    // 1 and 2 stand on each other, 0 on the ring, 3 on nothing.
+    // 1 and 2 depend on each other, 0 on the cycle, and 3 on nothing.
     const shape = shapeOf(loose, disks([1, 2], [2, 1], [0, 1]), ended)
     expect(shape).toMatchObject({ kind: 'blocked', by: ['disk disk-1', 'disk disk-2'] })
-    // The twin: a chain has an end.
+    // Negative twin: a chain has an end.
     expect(shapeOf(loose, disks([1, 2], [2, 3], [0, 1]), ended)).toMatchObject({ kind: 'exact' })
   })
 
-  it('what stands on something goes after it, in any graph without a ring', () => {
+  it('the order follows the attachments in any acyclic graph', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(7), fc.nat(7)), { maxLength: 12 }),
@@ -100,7 +100,7 @@ describe('the shape that may be taken back', () => {
           const members = of.map((kind, i) =>
             member(
               kind,
-              // Only from a higher number to a lower one: no ring.
+              // Edges go only from a higher number to a lower one, so there is no cycle.
               edges.filter(([from, to]) => from === i && to < from).map(([, to]) => `m-${to}`),
               { nativeId: `m-${i}` },
             ),
@@ -116,7 +116,7 @@ describe('the shape that may be taken back', () => {
     )
   })
 
-  it('of a provider that removes a whole group in one call is its one member', () => {
+  it('is a single member for a provider that deletes a whole group in one call', () => {
     expect(shapeOf(oneMember('box'), [member('box')], found)).toMatchObject({ kind: 'exact' })
     expect(shapeOf(oneMember('box'), [member('box'), member('disk')], found)).toMatchObject({ kind: 'refused' })
   })

@@ -1,4 +1,4 @@
-/** Whatever stands in the files, the answer is objects or faults with places: nothing throws, and nothing hangs. */
+/** Any file content gives either objects or errors with positions. Nothing throws or hangs. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
@@ -12,7 +12,7 @@ import { parsed, render } from '../support/releases.ts'
 
 const full = parsed(readFileSync(join(import.meta.dirname, 'fixtures/full/docker-compose.yml'), 'utf8')).value
 
-/** Every place of a value. */
+/** Every path in a value. */
 const places = (value: Json, path: (string | number)[] = []): (string | number)[][] => {
   const inner = Array.isArray(value) ? [...value.entries()] : isMap(value) ? Object.entries(value) : []
   return [path, ...inner.flatMap(([key, one]) => places(one, [...path, key]))]
@@ -58,8 +58,8 @@ const anything: fc.Arbitrary<Json> = fc.oneof(
 const placed = (faults: readonly Fault[]): boolean =>
   faults.length > 0 && faults.every((one) => one.line >= 1 && one.column >= 1 && one.message !== '')
 
-describe('files that nobody should have written', () => {
-  it('a Compose file with anything anywhere is rendered or refused', async () => {
+describe('malformed files', () => {
+  it('a Compose file with any value at any path is rendered or refused', async () => {
     const files = { 'c.txt': 'c', 's.txt': 's', 'e.env': 'A=1' }
     await fc.assert(
       fc.asyncProperty(fc.array(fc.tuple(fc.constantFrom(...all), anything), { minLength: 1, maxLength: 3 }), async (changes) => {
@@ -71,7 +71,7 @@ describe('files that nobody should have written', () => {
     )
   }, 120_000)
 
-  it('any text is a document or refused, and so is what is read from it', () => {
+  it('any text is parsed or refused, and so is the content read from it', () => {
     const words = fc.constantFrom(
       'applications',
       'releases',

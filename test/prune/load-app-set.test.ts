@@ -40,7 +40,7 @@ describe('the app set', { timeout: 120_000 }, () => {
     }
   })
 
-  it('stands as it was while its file is broken or gone, says so on every try, and goes on once it is well (prune 2.1, R20)', async () => {
+  it('keeps its last good version while its file is broken or missing, reports that on every load, and recovers', async () => {
     const path = join(scratch.folder, 'apps.yaml')
     const kept = keepLastGood(() => loadAppSet({ mode: 'file', path }))
     expect(await kept.refresh(1)).toMatchObject({ good: null, stale: false, faults: [{ message: 'file not found' }] })
@@ -67,7 +67,7 @@ describe('the app set', { timeout: 120_000 }, () => {
     })
   })
 
-  it('stands while a repository can not be fetched, and the failure is no empty set (case C4)', async () => {
+  it('keeps its last good version while its repository cannot be fetched, and is not read as empty', async () => {
     const repository = makeRepository(join(scratch.folder, 'repo'))
     repository.commit({ 'apps.yaml': set('a') })
     const opened = openRepository({
@@ -87,7 +87,7 @@ describe('the app set', { timeout: 120_000 }, () => {
     expect(namesOf(await kept.refresh(3))).toEqual(['a', 'b'])
   })
 
-  it('is not read through a link that leads out of its folder', async () => {
+  it('is not read through a symlink that leads out of its folder', async () => {
     const folder = join(scratch.folder, 'published')
     mkdirSync(folder)
     writeFileSync(join(scratch.folder, 'apps.yaml'), set('a'))
@@ -104,21 +104,21 @@ describe('a release file', () => {
     return loaded.ok ? [] : loaded.faults.map((one) => `${one.line}:${one.column}: ${one.message}`)
   }
 
-  it('names its files from its own folder', async () => {
+  it('resolves paths relative to its own folder', async () => {
     const loaded = await load('apiVersion: v1\nreleases:\n- {name: web, compose: [c.yml, ../base.yml], values: [v/a.yml], wave: 2}\n')
     expect(loaded.ok && loaded.releases).toEqual([
       { name: 'web', compose: ['deploy/c.yml', 'base.yml'], values: ['deploy/v/a.yml'], wave: 2, adopt: false, index: 0 },
     ])
   })
 
-  it('refuses charts and what belongs to them as not supported yet (decisions rule 10)', async () => {
+  it('refuses charts and their keys as not supported yet', async () => {
     expect(await faults('repositories: []\nreleases:\n- {name: web, compose: [c], chart: x}\n')).toEqual([
       '1:1: repositories: not supported yet',
       '3:29: chart: not supported yet',
     ])
   })
 
-  it('refuses two releases that a Swarm takes for one (prune R80)', async () => {
+  it('refuses two releases whose names differ only in case', async () => {
     expect(await faults('releases:\n- {name: web, compose: [c]}\n- {name: Web, compose: [c]}\n')).toEqual([
       mentions('3:10:', '"Web"', '"web"', 'case-insensitive'),
     ])

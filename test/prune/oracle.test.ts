@@ -1,6 +1,6 @@
 /**
- * The oracle of the conversion: what `docker stack deploy` makes of the same files on a real Swarm, read back from the Engine. Every field that we
- * would send must be there, and every field that is there must be one that we would send, or a default of the Engine.
+ * Checks the conversion against what `docker stack deploy` creates from the same files on a real Swarm. Every field that Leasehold would
+ * send must be in the Engine's spec, and every field there must be one that it would send, or an Engine default.
  */
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -37,7 +37,7 @@ const leaves = (value: unknown, path = ''): Map<string, Json> => {
   return new Map(value === undefined || value === null || value === false || value === 0 ? [] : [[path, value as Json]])
 }
 
-/** What an Engine writes where nobody said anything. */
+/** The Engine's defaults. */
 const defaults: ReadonlyMap<string, Json> = new Map<string, Json>([
   ['TaskTemplate.ContainerSpec.StopGracePeriod', 10e9],
   ['TaskTemplate.ContainerSpec.Isolation', 'default'],
@@ -54,7 +54,7 @@ const defaults: ReadonlyMap<string, Json> = new Map<string, Json>([
   ]),
 ])
 
-/** Ids for names, and lists without order in one. */
+/** Maps between ids and names, and sorts unordered lists. */
 const comparable = (spec: JsonMap, names: ReadonlyMap<string, string>): Map<string, Json> => {
   const copy = JSON.parse(JSON.stringify(spec)) as {
     TaskTemplate: {
@@ -159,15 +159,15 @@ serviceOr(
     }
   }
 
-  it('converts services, networks, configs, secrets and volumes as it does, object by object (decisions rule 10)', async () => {
+  it('converts services, networks, configs, secrets and volumes as it does, object by object', async () => {
     await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', '-c', join(folder, 'docker-compose.yml'), 'app'])
     await compare('app', await render('app', ['docker-compose.yml']))
   }, 180_000)
 
-  it('sees no difference to what it made, and sees each change', async () => {
+  it('finds no difference to what it deployed, and detects each change', async () => {
     const observed = await observe()
     const services = all(observed.services)
-    // As if it had been made with our stamp, which docker stack deploy does not write.
+    // Add the ownership labels, which docker stack deploy does not write.
     const stamp = (labels: Json | undefined): JsonMap => {
       const given = (labels ?? {}) as JsonMap
       return given['com.docker.stack.namespace'] === 'app' ? { ...given, 'leasehold.uid': 'u1' } : given
@@ -190,7 +190,7 @@ serviceOr(
     expect(plan.entries.filter((one) => one.action !== 'unchanged')).toEqual([])
     expect(plan.entries).toHaveLength(9)
     expect(plan.missing).toEqual([])
-    // The negative twin: every leaf of a service, changed, is seen.
+    // Negative twin: a change to any leaf of a service is detected.
     for (const one of services.filter(({ Spec }) => Spec['Name'] === 'app_web')) {
       for (const path of leaves(one.Spec).keys()) {
         if (/\.(?:Runtime|SecretID|ConfigID)$|^Name$/.test(path)) continue
@@ -203,7 +203,7 @@ serviceOr(
     }
   }, 180_000)
 
-  it('gives objects that the Engine takes, stamp and all, and that no plan wants to change afterwards', async () => {
+  it('produces objects that the Engine accepts with their ownership labels, and then plans no change', async () => {
     const jobs =
       'services:\n  once: {image: x, deploy: {mode: replicated-job, replicas: 2}}\n  each: {image: x, deploy: {mode: global-job}}\n  plain: {image: x}\n'
     const text = readFileSync(join(folder, 'docker-compose.yml'), 'utf8')
@@ -232,7 +232,7 @@ serviceOr(
   }, 180_000)
 
   it('merges several files as it does', async () => {
-    // Without what its versions merge differently.
+    // Leave out what its versions merge differently.
     const scratch = mkdtempSync(join(tmpdir(), 'leasehold-oracle-'))
     try {
       cpSync(folder, scratch, { recursive: true })
@@ -339,7 +339,7 @@ serviceOr(
   }, 60_000)
 })
 
-/** Creates all of it, as an apply will: names become ids. */
+/** Creates all objects as an apply does, with names resolved to ids. */
 const apply = async (swarm: Swarm, objects: ReleaseObjects, observed: Observed): Promise<void> => {
   const ids = new Map<string, string>()
   for (const kind of ['configs', 'secrets'] as const) {
@@ -360,7 +360,7 @@ const apply = async (swarm: Swarm, objects: ReleaseObjects, observed: Observed):
   }
 }
 
-/** Sets the leaf at a path of `leaves` to something else; names of labels have dots of their own. */
+/** Changes the leaf at a path from `leaves`. Label names can contain dots. */
 const set = (value: unknown, path: string): boolean => {
   if (typeof value !== 'object' || value === null) return false
   for (const [key, one] of Object.entries(value)) {

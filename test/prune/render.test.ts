@@ -72,7 +72,7 @@ describe('a release from Compose files', () => {
     expect(await renderFaults([web(`${line}\n`)])).toEqual([expect.stringContaining(`services.web.${message}`)])
   })
 
-  it('refuses a network of one node, unless it is external or unused', async () => {
+  it('refuses a node-local network, unless it is external or unused', async () => {
     const text = (uses: string, more = ''): string => `${web(uses)}networks: {lan: {driver: macvlan${more}}}\n`
     expect(await renderFaults([text('networks: [lan]\n')])).toEqual([
       expect.stringContaining('the macvlan driver creates a network on one node'),
@@ -100,7 +100,7 @@ describe('a release from Compose files', () => {
     ])
   })
 
-  it('says every fault of a file with its place, and what to do', async () => {
+  it('reports every error of a file with its position and fix', async () => {
     const text = web(
       'imag: x\nports: [80, {target: x}]\ndeploy: {replicas: "${MANY}", resources: {limits: {memory: 5}}}\nhealthcheck: {interval: 5}\nnetworks: 5\n',
     )
@@ -116,7 +116,7 @@ describe('a release from Compose files', () => {
     ])
   })
 
-  it('refuses what refers to nothing', async () => {
+  it('refuses undefined references', async () => {
     const text = web('networks: [net]\nvolumes: ["vol:/v"]\nconfigs: [c]\nsecrets: [s]\n')
     expect(said(await renderFaults([text]))).toEqual([
       mentions('network "net"', 'networks'),
@@ -126,7 +126,7 @@ describe('a release from Compose files', () => {
     ])
   })
 
-  it('refuses names that a Swarm would refuse half-way through (prune R79, R80)', async () => {
+  it('refuses names that a Swarm would reject midway', async () => {
     const long = 'x'.repeat(60)
     expect((await renderFaults([`services:\n  ${long}: {image: x}\n`])).join()).toMatch(/has 64 characters; .*at most 63/)
     expect(await renderFaults([`services:\n  ${long.slice(1)}: {image: x}\n`])).toEqual([])
@@ -135,7 +135,7 @@ describe('a release from Compose files', () => {
     expect((await renderFaults([twins], { files: { f: 'x' } })).join()).toMatch(/case-insensitive/)
   })
 
-  it('refuses labels that say whose a thing is', async () => {
+  it('refuses reserved ownership labels', async () => {
     for (const label of ['leasehold.uid', 'Leasehold.claim', 'com.docker.stack.namespace', 'leasehold_ref']) {
       expect(await renderFaults([web(`deploy: {labels: {${label}: x}}\n`)]), label).toHaveLength(1)
       expect(await renderFaults([`${web('networks: [net]\n')}networks: {net: {labels: ["${label}=x"]}}\n`]), label).toHaveLength(1)
@@ -143,7 +143,7 @@ describe('a release from Compose files', () => {
     expect(await renderFaults([web('deploy: {labels: {leaseholder: x}}\n')])).toEqual([])
   })
 
-  it('reads files beside the first Compose file, never out of the repository, and says which is missing', async () => {
+  it('reads files relative to the first Compose file, never outside the repository, and names a missing one', async () => {
     const text = `${web('env_file: e.env\nconfigs: [c]\n')}configs: {c: {file: sub/c.txt}}\n`
     const { objects } = await rendered([text], { files: { 'e.env': 'A=1\nB=\nC\nD\n', 'sub/c.txt': 'hi' }, values: 'B: b\nC: c' })
     expect(service(objects, 'app_web').TaskTemplate.ContainerSpec.Env).toEqual(['A=1', 'B=b', 'C=c'])
@@ -157,7 +157,7 @@ describe('a release from Compose files', () => {
     )
   })
 
-  it('takes nothing from the environment: a name without a value stays one', async () => {
+  it('takes nothing from the environment, so a bare name stays without a value', async () => {
     const { objects } = await rendered([web('environment: [PATH, HOME=]\n')])
     expect(service(objects, 'app_web').TaskTemplate.ContainerSpec.Env).toEqual(['HOME=', 'PATH'])
   })
@@ -169,7 +169,7 @@ describe('a release from Compose files', () => {
     expect(Buffer.from(objects.secrets[0]?.Data.reveal() ?? []).toString()).toBe('hunter22')
   })
 
-  it('reaches outside of itself only where its application may (prune 2.2)', async () => {
+  it('uses outside resources only if its application allows them', async () => {
     const text = `${web('networks: [pub]\nvolumes: [/srv/data:/d, "ext:/e"]\nsecrets: [s]\n')}networks: {pub: {external: true, name: public}}\nvolumes: {ext: {external: true}}\nsecrets: {s: {external: true}}\n`
     const none = { hostPaths: [], secrets: [], configs: [], volumes: [], networks: [] }
     expect(said(await renderFaults([text], { allow: none }))).toEqual([
@@ -193,14 +193,14 @@ describe('a release from Compose files', () => {
     ['{name: payroll_data}', { volumes: ['payroll_data'] }],
     ['{name: app_data2}', null],
     ['{driver_opts: {type: nfs, o: addr=10.0.0.1, device: ":/export"}}', null],
-  ])('does not get around that by a volume %s (prune 2.2)', async (volume, needed) => {
+  ])('cannot bypass that with a volume %s', async (volume, needed) => {
     const text = `${web('volumes: ["data:/d"]\n')}volumes: {data: ${volume}}\n`
     const allow = { hostPaths: ['/srv'], secrets: [], configs: [], volumes: [], networks: [] }
     expect(await renderFaults([text], { allow })).toHaveLength(needed === null ? 0 : 1)
     expect(await renderFaults([text], { allow: { ...allow, ...needed } })).toEqual([])
   })
 
-  it('stamps every object with what never changes, the same in every revision (prune 7.1, R64)', async () => {
+  it('gives every object ownership labels that are the same in every revision', async () => {
     const text = `${web('networks: [net]\nvolumes: ["data:/d"]\nconfigs: [c]\nsecrets: [s]\n')}networks: {net: }\nvolumes: {data: }\nconfigs: {c: {file: f}}\nsecrets: {s: {file: f}}\n`
     const options = { files: { f: 'x' }, stamp: { uid: 'u1' } }
     const { objects } = await rendered([text], options)
@@ -221,7 +221,7 @@ describe('a release from Compose files', () => {
     expect((await rendered([text.replace('web:1', 'web:2')], options)).objects.networks).toEqual(objects.networks)
   })
 
-  it('makes only the networks that a service is in, and every config and secret', async () => {
+  it('creates only the networks that a service uses, and every config and secret', async () => {
     const text = `${web('')}networks: {unused: }\nconfigs: {c: {file: f}}\n`
     const { objects } = await rendered([text], { files: { f: 'x' } })
     expect(objects.networks.map((one) => one.Name)).toEqual(['app_default'])
@@ -239,7 +239,7 @@ describe('several Compose files', () => {
   const merged = async (over: string, overTop = '') =>
     (await rendered([`${base}${top}`, `services:\n  web:\n${over.replace(/^(?=.)/gm, '    ')}${overTop}`])).compose
 
-  it('join maps, append lists, and replace what is at one place, as docker stack deploy does', async () => {
+  it('merge maps, append lists, and replace entries with the same key, as docker stack deploy does', async () => {
     const { services } = await merged(
       'command: [three]\nlabels: {a: "", b: x}\nenvironment: [A=9, C=3]\ndns: 2.2.2.2\nports: ["79:79", "80:8080"]\nvolumes: ["third:/v"]\nsecrets: [{source: s, uid: "5"}]\n' +
         'networks: {net: {aliases: [z]}}\nlogging: {options: {max-size: 2m}}\ndeploy: {replicas: 0, labels: {r: "2"}, update_config: {parallelism: 0}}\n',
@@ -263,7 +263,7 @@ describe('several Compose files', () => {
     expect(services['web']?.secrets?.[0]).not.toHaveProperty('target')
   })
 
-  it('replace what stands at the top as a whole', async () => {
+  it('replace top-level objects as a whole', async () => {
     const { networks, volumes } = await merged('dns: 2.2.2.2\n', 'networks: {net: {internal: true}}\nvolumes: {first: }\n')
     expect(networks['net']).toEqual({ external: false, internal: true })
     expect(volumes['first']).toEqual({ external: false })
@@ -275,7 +275,7 @@ describe('several Compose files', () => {
     'environment: [A]',
     'deploy: {update_config: {delay: 0s}}',
     'healthcheck: {test: "false"}',
-  ])('refuse the override "%s", which docker stack deploy would drop or garble without a word', async (line) => {
+  ])('refuse the override "%s", which docker stack deploy would silently drop or garble', async (line) => {
     const faults = await renderFaults([`${base}${top}`, `services:\n  web:\n    ${line}\n`])
     expect(faults).toHaveLength(1)
     expect(faults[0]).toMatch(/^b\.yml:3:\d+: docker stack deploy /)

@@ -3,7 +3,7 @@ import { mentions } from '../support/mentions.ts'
 import { faultsOf, parsed } from '../support/releases.ts'
 
 describe('YAML of applications', () => {
-  it('is read as Docker reads it: octal numbers, merged mappings, base-60 and dates as texts', () => {
+  it('is read as Docker reads it: octal numbers, merged mappings, and base-60 numbers and dates as strings', () => {
     const text = 'base: &b {mode: 0440, keep: 1}\none: {<<: *b, keep: 2}\nport: 22:30\nday: 2001-01-01\ndot: .\n'
     expect(parsed(text).value).toEqual({
       base: { mode: 0o440, keep: 1 },
@@ -14,11 +14,11 @@ describe('YAML of applications', () => {
     })
   })
 
-  it('refuses a key that is there twice, with its line and column (prune 2.2)', () => {
+  it('refuses a duplicate key, with its line and column', () => {
     expect(faultsOf('a: 1\nb:\n  c: 1\n  c: 2\n')).toEqual([mentions('4:3:', 'duplicate')])
   })
 
-  it('refuses what programs read differently, and what a number does not keep', () => {
+  it('refuses scalars that parsers read differently, and numbers that lose precision', () => {
     expect(faultsOf('a: yes\nb: 1e6\nc: 12345678901234567890\n1: x\n__proto__: y\n').map((one) => one.split('. ')[0])).toEqual([
       mentions('1:4:', '"yes"', 'ambiguous'),
       mentions('2:4:', '1e6'),
@@ -35,7 +35,7 @@ describe('YAML of applications', () => {
     expect(faultsOf('a: "half')).toHaveLength(1)
   })
 
-  it('does not let aliases or nesting eat the memory, and takes a few of either', () => {
+  it('limits aliases and nesting, and accepts a few of either', () => {
     const bomb = [
       'a: &a [1,1,1,1,1,1,1,1,1,1]',
       ...'bcdefgh'.split('').map((name, at) => `${name}: &${name} [${Array<string>(10).fill(`*${'abcdefg'[at]}`).join()}]`),
@@ -46,18 +46,18 @@ describe('YAML of applications', () => {
     expect(faultsOf('a: &a [1]\nb: *a\nc: *a\n')).toEqual([])
   })
 
-  it('takes a mapping of very many keys in time that does not grow with their square', () => {
-    // With the square of 30,000 this would take minutes.
+  it('parses a mapping with very many keys in less than quadratic time', () => {
+    // In quadratic time, 30,000 keys would take minutes.
     const many = Array.from({ length: 30_000 }, (_, at) => `k${at}: v`).join('\n')
     expect(faultsOf(`${many}\nk7: v`)).toEqual([mentions('30001:1:', 'duplicate')])
   })
 
-  it('refuses a file of more than 4 MiB, and takes one of less', () => {
+  it('refuses a file of more than 4 MiB, and accepts a smaller one', () => {
     expect(faultsOf(`a: ${'x'.repeat(4 * 1024 * 1024)}`)[0]).toMatch(/larger than 4 MiB/)
     expect(faultsOf(`a: ${'x'.repeat(1024 * 1024)}`)).toEqual([])
   })
 
-  it('knows where keys and values stand, and the nearest place of what was merged in', () => {
+  it('knows the positions of keys and values, and the nearest position for a merged value', () => {
     const document = parsed('base: &b {x: 1}\nlist:\n- k: v\n- <<: *b\n', 'f')
     expect(document.spotOf(['list', 0, 'k'], 'key')).toEqual({ file: 'f', line: 3, column: 3 })
     expect(document.spotOf(['list', 0, 'k'])).toEqual({ file: 'f', line: 3, column: 6 })

@@ -14,7 +14,7 @@ const set = (text: string) => {
 }
 
 describe('the app set file', () => {
-  it('gives every setting its default (prune 2.2)', () => {
+  it('gives every setting its default', () => {
     expect(set(application()).applications).toEqual([
       {
         name: 'edge',
@@ -37,7 +37,7 @@ describe('the app set file', () => {
     ])
   })
 
-  it('takes what is set', () => {
+  it('reads the values that are set', () => {
     const [one] = set(
       application(
         '  allow: {hostPaths: [/srv], networks: [public]}\n  destination: {swarm: ""}\n  driftDetection: live\n' +
@@ -51,14 +51,14 @@ describe('the app set file', () => {
     })
   })
 
-  it('an empty list is a set, a missing or null one is a fault, so that a misspelt key never reads as nothing (prune R18, case C1)', () => {
+  it('accepts an empty list but rejects a missing or null one, so that a misspelt key is never read as empty', () => {
     expect(set('applications: []').applications).toEqual([])
     for (const text of ['{}', 'applications:', 'application: []', 'applications: {}', '[]', '"<html>maintenance</html>"']) {
       expect(appSetFaults(text), text).not.toEqual([])
     }
   })
 
-  it('finds every fault at once, each with its place and what to do', () => {
+  it('reports all errors at once, each with its position and fix', () => {
     const text = application(
       '  syncPolicy: {intervall: 3m, pruneVolumes: true}\n- name: edge\n  self: true\n  registryAuth: ../x\n  source: {repoURL: /srv/ops, revision: -x, chart: {}}\n',
     )
@@ -73,17 +73,17 @@ describe('the app set file', () => {
     ])
   })
 
-  it('refuses two applications of one name', () => {
+  it('refuses two applications with the same name', () => {
     const twice = `${application()}- name: edge\n  source: {repoURL: /srv/ops, revision: main, releaseFile: r.yaml}\n`
     expect(appSetFaults(twice)).toEqual([mentions('4:9:', 'duplicate', '"edge"')])
     expect(appSetFaults(twice.replace('- name: edge\n  source: {repoURL: /srv', '- name: other\n  source: {repoURL: /srv'))).toEqual([])
   })
 
-  it.each(['Edge', 'a/b', 'a:b', 'a b', '-a', '', 'x'.repeat(64)])('refuses the name "%s" (prune R3)', (name) => {
+  it.each(['Edge', 'a/b', 'a:b', 'a b', '-a', '', 'x'.repeat(64)])('refuses the name "%s"', (name) => {
     expect(appSetFaults(application().replace('name: edge', `name: "${name}"`))).toHaveLength(1)
   })
 
-  it('takes the name of a Swarm, whether or not the settings know it, and nothing that looks like an address (prune R76)', () => {
+  it('accepts a Swarm name, configured or not, but nothing that looks like an address', () => {
     const to = (swarm: string): string => application(`  destination: {swarm: ${swarm}}\n`)
     expect(set(to('west-2')).applications[0]?.swarm).toBe('west-2')
     for (const named of ['""', 'null', '']) expect(set(to(named)).applications[0]?.swarm).toBe('')
@@ -117,7 +117,7 @@ describe('the app set file', () => {
     expect(revisionProblem(revision)).not.toBeNull(),
   )
 
-  it.each(['main', 'release/1.2', 'v1.0', 'refs/heads/main', 'a'.repeat(40)])('takes the revision %s', (revision) =>
+  it.each(['main', 'release/1.2', 'v1.0', 'refs/heads/main', 'a'.repeat(40)])('accepts the revision %s', (revision) =>
     expect(revisionProblem(revision)).toBeNull(),
   )
 })

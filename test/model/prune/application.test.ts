@@ -21,14 +21,14 @@ const ask = (changed: Partial<SyncQuestion>): string =>
 
 const asked = { approve: null }
 
-describe('whether a pass writes (prune 2.4)', () => {
+describe('whether a reconciliation writes', () => {
   it('a broken service is repaired only on request', () => {
     expect(ask({ sync: 'synced', broken: true, converges: true })).toBe('nothing')
     expect(ask({ sync: 'synced', broken: true, requested: asked })).toBe('apply')
     expect(ask({ sync: 'synced', broken: false, requested: asked })).toBe('nothing')
   })
 
-  it('an automated application that differs is applied, a manual one waits until a person asks', () => {
+  it('an out-of-sync automated application is applied, and a manual one waits for a request', () => {
     expect(ask({})).toBe('apply')
     expect(ask({ automated: false })).toBe('wait-for-person')
     expect(ask({ automated: false, requested: asked })).toBe('apply')
@@ -36,37 +36,37 @@ describe('whether a pass writes (prune 2.4)', () => {
     expect(ask({ sync: 'synced', requested: asked })).toBe('nothing')
   })
 
-  it('unknown never leads to a write, whoever asks', () => {
+  it('unknown state never causes a write, even on request', () => {
     for (const requested of [null, asked, { approve: 'h' }])
       for (const unknown of [{ sync: 'unknown' }, { unread: true }, { sync: 'unknown', drift: 'detected', repairable: true }] as const)
         expect(ask({ requested, converges: true, ...unknown })).toBe('unknown')
-    // The same with both known is written.
+    // With both known, it is applied.
     expect(ask({ requested: asked, converges: true })).toBe('apply')
     expect(ask({ requested: asked, converges: true, sync: 'synced', drift: 'unknown', repairable: true })).toBe('nothing')
   })
 
-  it('a deploy that was begun and not finished is gone on with: what drifted of it nobody knows (prune R79)', () => {
+  it('an unfinished deploy resumes although its drift is unknown', () => {
     expect(ask({ drift: 'unknown' })).toBe('apply')
     expect(ask({ drift: 'unknown', automated: false })).toBe('wait-for-person')
   })
 
-  it('what drifted is put right where the policy says so or a person asks, and only what writing puts right', () => {
+  it('repairable drift is corrected only by policy or on request', () => {
     const drifted = { sync: 'synced', drift: 'detected', repairable: true } as const
     expect(ask(drifted)).toBe('nothing')
     expect(ask({ ...drifted, converges: true })).toBe('apply')
     expect(ask({ ...drifted, requested: asked })).toBe('apply')
     expect(ask({ ...drifted, converges: true, automated: false })).toBe('wait-for-person')
-    // What the Swarm rolled back, and what is only too much, is not pushed (prune 2.4).
+    // Rollbacks and extra objects cause no apply.
     expect(ask({ ...drifted, converges: true, repairable: false })).toBe('nothing')
   })
 
-  it('exactly the plan that was approved, or nothing', () => {
+  it('an approval applies exactly the approved plan, or nothing', () => {
     expect(ask({ requested: { approve: 'h' } })).toBe('apply')
     expect(ask({ requested: { approve: 'other' } })).toBe('changed')
     expect(ask({ requested: { approve: 'other' }, sync: 'synced' })).toBe('changed')
   })
 
-  it('what stands in the way refuses it, and a lease that is not held bars it', () => {
+  it('a refusal rejects the sync, and a missing controller lease bars it', () => {
     expect(ask({ refusals: ['taken'] })).toBe('refused')
     expect(ask({ refusals: ['taken'], automated: false })).toBe('refused')
     expect(ask({ refusals: ['taken'], sync: 'synced' })).toBe('nothing')
@@ -75,8 +75,8 @@ describe('whether a pass writes (prune 2.4)', () => {
   })
 })
 
-describe('an application among its releases', () => {
-  it('is as the worst of them, and what is not known of one is not known of it', () => {
+describe('the status of an application', () => {
+  it('is that of its worst release, and unknown if that of any release is', () => {
     expect(syncOf(['synced', 'out-of-sync', 'unknown'])).toBe('unknown')
     expect(syncOf(['synced', 'out-of-sync'])).toBe('out-of-sync')
     expect(syncOf([])).toBe('synced')
@@ -85,16 +85,16 @@ describe('an application among its releases', () => {
     expect(driftOfAll([])).toBe('none')
   })
 
-  it('is tried again after its interval, doubled with each failure after the first, up to half an hour (prune 2.4, R28)', () => {
+  it('is retried after its interval, doubled for each failure after the first, up to half an hour', () => {
     const interval = 180_000
     expect([0, 1, 2, 3, 4, 5, 6, 1000].map((failures) => nextPassMs(interval, failures))).toEqual([
       180_000, 180_000, 360_000, 720_000, 1_440_000, 1_800_000, 1_800_000, 1_800_000,
     ])
-    // One that is looked at less often than that is not looked at more often because it fails.
+    // A failure never shortens an interval that is longer than the cap.
     expect(nextPassMs(86_400_000, 5)).toBe(86_400_000)
   })
 
-  it('is another one after any change of what the app set says of it', () => {
+  it('has a new spec hash after any change to its app set entry', () => {
     const hash = (text: string): string => {
       const read = readAppSet(parsed(`applications:\n- {name: a, source: {repoURL: /srv/x, revision: main, releaseFile: r.yaml}${text}}\n`))
       const [application] = read.ok ? read.appSet.applications : []

@@ -18,7 +18,7 @@ import { nameProblems } from '../../../src/model/prune/twins.ts'
 const claim = (name: string): Claim => ({ id: name, kind: 'config', name })
 const names = (claims: readonly Claim[]): string[] => claims.map((one) => one.name).toSorted()
 
-/** What deploys and verified deletions do to claims, as the records keep it. */
+/** Models how deploys and verified deletions change the recorded claims. */
 const next = (sources: readonly ClaimSource[], folded: readonly HeldClaim[], declared: readonly string[]): ClaimSource => {
   const live = liveClaims(sources, folded)
   const claims = declared.map(claim)
@@ -26,14 +26,14 @@ const next = (sources: readonly ClaimSource[], folded: readonly HeldClaim[], dec
 }
 
 describe('claims', () => {
-  it('of a new revision are those it declares and all that live (prune 7.1)', () => {
+  it('of a new revision are those that it declares plus all active ones', () => {
     const first = next([], [], ['a', 'b'])
     const second = next([{ ...first, objects: withObjects(first.objects, new Map([['a', 'id-a']])) }], [], ['b', 'c'])
     expect(names(second.claims)).toEqual(['b', 'c'])
     expect(second.carried).toEqual([{ ...claim('a'), object: 'id-a' }])
   })
 
-  it('end only when they are taken out after a verified deletion, and then in no older revision again', () => {
+  it('end only when they are dropped after a verified deletion, and no older revision revives them', () => {
     const first = next([], [], ['a', 'b'])
     const second = next([first], [], ['b'])
     expect(names(liveClaims([first, second], []))).toEqual(['a', 'b'])
@@ -42,7 +42,7 @@ describe('claims', () => {
     expect(names(next([first, shrunk], [], ['b']).carried)).toEqual([])
   })
 
-  it('take in no object that they do not name', () => {
+  it('ignore the id of an unclaimed object', () => {
     expect(withObjects({ a: '' }, new Map([['x', '1']]))).toEqual({ a: '' })
   })
 
@@ -57,7 +57,7 @@ describe('claims', () => {
     ),
     { maxLength: 30 },
   )
-  /** @returns after every step what there is by the records, and what there is */
+  /** @returns the claimed objects and the existing objects after every step */
   const play = (run: typeof steps extends fc.Arbitrary<infer S> ? S : never, fold: typeof foldInto): [string[], string[]][] => {
     let sources: ClaimSource[] = []
     let folded: HeldClaim[] = []
@@ -86,7 +86,7 @@ describe('claims', () => {
     })
   }
 
-  it('cover exactly what exists after any order of deploys, deletions and trims (prune R71)', () => {
+  it('cover exactly the existing objects after any sequence of deploys, deletions and trims', () => {
     fc.assert(
       fc.property(steps, (run) => {
         for (const [claimed, exists] of play(run, foldInto)) expect(claimed).toEqual(exists)
@@ -94,7 +94,7 @@ describe('claims', () => {
     )
   })
 
-  it('are kept by the fold also where no later revision carries them (prune R71), which a fold that forgets would lose', () => {
+  it('survive in the fold even if no later revision carries them, unlike with a fold that drops them', () => {
     const old: ClaimSource = { number: 1, claims: [claim('a'), claim('b')], carried: [], objects: { a: 'id-a', b: '' } }
     const current: ClaimSource = { number: 2, claims: [claim('b')], carried: [], objects: { b: '' } }
     expect(names(liveClaims([current], foldInto([], old)))).toEqual(['a', 'b'])
@@ -105,12 +105,12 @@ describe('claims', () => {
 describe('history', () => {
   const committed = (...numbers: number[]) => numbers.map((number) => ({ number, state: 'committed' as const }))
 
-  it('keeps the newest ones, and goes oldest first', () => {
+  it('keeps the newest revisions, and trims the oldest first', () => {
     expect(tooMany(committed(1, 2, 3, 4), 2).map((one) => one.number)).toEqual([1, 2])
     expect(tooMany(committed(1, 2, 3, 4), 0)).toEqual([])
   })
 
-  it('never gives up the current one, nor an intent after it (prune R39)', () => {
+  it('never trims the current revision or a later intent', () => {
     const all = [...committed(1, 2), { number: 3, state: 'intent' as const }]
     expect(currentOf(all)?.number).toBe(2)
     expect(tooMany(all, 1).map((one) => one.number)).toEqual([1])
@@ -119,7 +119,7 @@ describe('history', () => {
 })
 
 describe('canonical JSON', () => {
-  it('is one text whatever the order of keys, and reads back as the value (prune 7.1)', () => {
+  it('is the same for any key order, and parses back to the value', () => {
     const leaf = fc.oneof(
       fc.string({ unit: 'grapheme' }).map((text) => text.toWellFormed()),
       fc.maxSafeInteger(),
@@ -157,7 +157,7 @@ describe('canonical JSON', () => {
     )
   })
 
-  it.each([1.5, Number.NaN, Infinity, -0, 2 ** 60, '\ud800', { a: undefined }])('refuses %s, which has no one text', (value) => {
+  it.each([1.5, Number.NaN, Infinity, -0, 2 ** 60, '\ud800', { a: undefined }])('refuses %s, which has no canonical form', (value) => {
     expect(() => canonical(value as Json)).toThrow('cannot sign')
   })
 })
@@ -165,13 +165,13 @@ describe('canonical JSON', () => {
 describe('names on a Swarm', () => {
   const none = { planned: [], releases: [], present: [] }
 
-  it('of releases that differ in case only are refused, also against what is on the Swarm (prune R80)', () => {
+  it('of releases that differ only in case are refused, including existing releases', () => {
     expect(nameProblems({ ...none, release: 'web', releases: ['Web'] })).toHaveLength(1)
     expect(nameProblems({ ...none, release: 'web', releases: ['web', 'api'] })).toEqual([])
   })
 
   it.each(['config', 'secret', 'service', 'network'] as const)(
-    'of a %s that differ in case only are refused, planned or present (prune R80)',
+    'of a %s that differ only in case are refused, whether planned or live',
     (kind) => {
       const planned = [{ kind, name: 'web_a' }]
       expect(nameProblems({ ...none, release: 'web', planned, present: [{ kind, name: 'Web_A' }] })).toHaveLength(1)
@@ -180,7 +180,7 @@ describe('names on a Swarm', () => {
     },
   )
 
-  it('of different kinds, and of volumes, are nobody’s twins', () => {
+  it('of different kinds, and of volumes, do not conflict', () => {
     const planned = [{ kind: 'config' as const, name: 'web_a' }]
     expect(nameProblems({ ...none, release: 'web', planned, present: [{ kind: 'secret', name: 'Web_A' }] })).toEqual([])
     const volumes = [
@@ -190,7 +190,7 @@ describe('names on a Swarm', () => {
     expect(nameProblems({ ...none, release: 'web', planned: volumes })).toEqual([])
   })
 
-  it('that are too long are refused before any change, of objects and of the release (prune R79)', () => {
+  it('of objects and releases that are too long are refused before any change', () => {
     expect(nameProblems({ ...none, release: 'web', planned: [{ kind: 'config', name: `web_${'x'.repeat(61)}` }] })).toHaveLength(1)
     expect(nameProblems({ ...none, release: 'web', planned: [{ kind: 'config', name: `web_${'x'.repeat(60)}` }] })).toEqual([])
     expect(nameProblems({ ...none, release: 'w'.repeat(63) })).toEqual([])

@@ -90,7 +90,7 @@ describe('the short forms of Compose', () => {
     expect(found.ok ? found.mount : null).toEqual(expected)
   })
 
-  it('a file of env_file is taken as it is, names trimmed on the left and values not at all', () => {
+  it('an env_file is read literally, with names trimmed on the left and values untrimmed', () => {
     expect(parseEnvFile('\uFEFFA=1\n# c\n\n  B=x = "y" \nC\nD=\r\n')).toEqual({
       ok: true,
       lines: [
@@ -102,7 +102,7 @@ describe('the short forms of Compose', () => {
     })
   })
 
-  it('a wrong line of env_file is named, and its value is not', () => {
+  it('an invalid env_file line is reported without its value', () => {
     const found = parseEnvFile('A=1\nB C=hunter22\n')
     expect(found).toMatchObject({ ok: false, line: 2 })
     expect(JSON.stringify(found)).not.toContain('hunter22')

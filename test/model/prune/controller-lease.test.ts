@@ -21,7 +21,10 @@ const registrationOf = (world: World): Registration => ({
   writtenAt: '',
 })
 
-/** Three processes with one key and clocks of their own, which may run up to twice as fast as another's. @returns whether two ever might delete at once */
+/**
+ * Three processes with one key and their own clocks, which may run up to twice as fast as another's.
+ * @returns whether two could ever delete at once
+ */
 const twoAtOnce = (steps: readonly { who: number; ms: number; lost: boolean }[], lives: number): boolean => {
   const world: World = { version: 1, holder: null, beat: 0, epoch: 1 }
   const rates = [1, 2, 0.7]
@@ -48,7 +51,7 @@ const twoAtOnce = (steps: readonly { who: number; ms: number; lost: boolean }[],
     if (step.kind === 'stand-by') self.renewed = null
     else {
       Object.assign(world, { version: world.version + 1, holder: self.nonce, beat: world.beat + 1, epoch: step.epoch })
-      // Whose answer is lost does not know that it renewed.
+      // A process whose response was lost does not know that it renewed.
       if (!lost) self.renewed = clock()
     }
     if (processes.filter((one) => mayDelete(one.renewed, now * one.rate, leaseTtlMs)).length > 1) return true
@@ -58,7 +61,7 @@ const twoAtOnce = (steps: readonly { who: number; ms: number; lost: boolean }[],
 const steps = fc.array(fc.record({ who: fc.nat({ max: 2 }), ms: fc.nat({ max: 400_000 }), lost: fc.boolean() }), { maxLength: 60 })
 
 describe('the lease of a controller id', () => {
-  it('never lets two processes delete at once, whatever their clocks (prune 7.3)', () => {
+  it('never lets two processes delete at once, whatever their clocks', () => {
     fc.assert(
       fc.property(steps, (run) => {
         expect(twoAtOnce(run, patience)).toBe(false)
@@ -67,7 +70,7 @@ describe('the lease of a controller id', () => {
     )
   })
 
-  it('would, with less patience: the twin', () => {
+  it('would let them with a shorter takeover delay (negative twin)', () => {
     expect(() => {
       fc.assert(
         fc.property(steps, (run) => {
@@ -78,14 +81,14 @@ describe('the lease of a controller id', () => {
     }).toThrow('Property failed')
   })
 
-  it('begins its patience anew with every version that it sees, and with a config that was made anew', () => {
+  it('restarts the takeover delay for every new version, and for a recreated config', () => {
     const first = observe(null, { id: 'a', version: 1 }, 100)
     expect(observe(first, { id: 'a', version: 1 }, 900)).toBe(first)
     expect(observe(first, { id: 'a', version: 2 }, 900).sinceMs).toBe(900)
     expect(observe(first, { id: 'b', version: 1 }, 900).sinceMs).toBe(900)
   })
 
-  it('is taken at once from a process of the same database, but not by a copy that knows less than the Swarm', () => {
+  it('is taken over at once from a process of the same database, but not by a copy that is behind the Swarm', () => {
     const registration = registrationOf({ version: 5, holder: 'before', beat: 9, epoch: 4 })
     const seen = observe(null, registration, 0)
     const ask = (beat: number) => leaseStep(registration, { nonce: 'me', recorded: { nonce: 'before', beat } }, seen, 0, leaseTtlMs)

@@ -7,7 +7,7 @@ import { mentions } from '../../support/mentions.ts'
 const template: JsonMap = { ContainerSpec: { Image: 'web:1' } }
 const service = (mode: JsonMap, more: Partial<SeenObject> = {}, task: JsonMap = template): SeenObject => ({
   ID: 's1',
-  // Which kind of runtime it is an Engine writes into a service only.
+  // The Engine writes `Runtime` only into a service.
   Spec: { Name: 'web', Mode: mode, TaskTemplate: { ...task, Runtime: 'container' } },
   ...more,
 })
@@ -33,32 +33,32 @@ const of = (one: SeenObject, ...tasks: SeenTask[]): string => {
 const updating = { UpdateStatus: { State: 'updating', Message: 'update in progress' } }
 const old = { spec: { ContainerSpec: { Image: 'web:0' } } }
 
-describe('the health of a release (prune 2.4)', () => {
-  it('is healthy once each replica runs what is declared now', () => {
+describe('the health of a release', () => {
+  it('is healthy once every replica runs the current spec', () => {
     expect(of(service(replicas(2)), task(1, 'running'), task(2, 'running'))).toBe('healthy')
     expect(of(service(replicas(0)))).toBe('healthy')
-    // One for which nobody said how many there are has one.
+    // The default is one replica.
     expect(of(service({ Replicated: {} }), task(1, 'running'))).toBe('healthy')
     expect(of(service({ Replicated: {} }))).toBe('progressing: 0 of 1 running')
   })
 
-  it('is not healthy by tasks of an earlier template, which run until the update came to them', () => {
+  it('ignores tasks of an earlier template, which keep running until the update reaches them', () => {
     expect(of(service(replicas(2)), task(1, 'running', old), task(2, 'running', old))).toBe('progressing: 0 of 2 running')
     expect(of(service(replicas(1), updating), task(1, 'running'), task(1, 'running', old))).toMatch(/^progressing/)
   })
 
-  it('says what a task waits for, and what one failed of', () => {
+  it('reports what a task waits for, and why one failed', () => {
     expect(of(service(replicas(1)), task(1, 'pending', { message: 'no suitable node' }))).toEqual(
       mentions('progressing:', '0 of 1', 'no suitable node'),
     )
     expect(of(service(replicas(2)), task(1, 'running'), task(2, 'rejected', { message: 'no such image' }), task(2, 'preparing'))).toEqual(
       mentions('degraded:', '1 of 2', 'no such image'),
     )
-    // A failure of a replica that runs again is history.
+    // An earlier failure of a replica that runs again does not count.
     expect(of(service(replicas(1)), task(1, 'failed'), task(1, 'running'))).toBe('healthy')
   })
 
-  it('is degraded where an update or a rollback stands still', () => {
+  it('is degraded if an update or a rollback is paused', () => {
     for (const State of ['paused', 'rollback_paused'])
       expect(of(service(replicas(1), { UpdateStatus: { State, Message: 'because' } }), task(1, 'running'))).toMatch(
         /^degraded: (update|rollback) paused: because/,
@@ -66,13 +66,13 @@ describe('the health of a release (prune 2.4)', () => {
     expect(of(service(replicas(1), { UpdateStatus: { State: 'completed', Message: '' } }), task(1, 'running'))).toBe('healthy')
   })
 
-  it('of a service that runs once is healthy when it has run, and of one that is to run on is not', () => {
+  it('counts a completed task as healthy only for a service that runs once', () => {
     const once = { ...template, RestartPolicy: { Condition: 'none' } }
     expect(of(service(replicas(1), {}, once), task(1, 'complete', { spec: once }))).toBe('healthy')
     expect(of(service(replicas(1)), task(1, 'complete'))).toBe('progressing: 0 of 1 running')
   })
 
-  it('of a global service counts the nodes that the Swarm made tasks for', () => {
+  it('of a global service counts the nodes that the Swarm created tasks for', () => {
     const global = service({ Global: {} })
     expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'running', { nodeId: 'b' }))).toBe('healthy')
     expect(of(global, task(0, 'running', { nodeId: 'a' }), task(0, 'starting', { nodeId: 'b' }))).toBe('progressing: 1 of 2 running')
@@ -92,7 +92,7 @@ describe('the health of a release (prune 2.4)', () => {
     expect(of(global, task(0, 'complete'))).toBe('progressing: 0 of 1 running')
   })
 
-  it('of a job counts what has run to its end in its last run', () => {
+  it('of a job counts the completed tasks of its last run', () => {
     const job = service({ ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 2 } })
     const run = (state: string, jobIteration = 1): SeenTask => task(0, state, { jobIteration })
     expect(of(job, run('complete'), run('complete'))).toBe('healthy')
@@ -103,7 +103,7 @@ describe('the health of a release (prune 2.4)', () => {
     )
   })
 
-  it('is missing without its service, unknown without an answer, and that of the worst of all', () => {
+  it('is missing without its service, unknown after a failed listing, and otherwise that of the worst service', () => {
     const worst = (one: ReleaseHealth): string => one.health
     const well = seen(service(replicas(1)))
     const tasks = seen(task(1, 'running'))

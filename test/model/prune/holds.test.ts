@@ -11,8 +11,8 @@ const planned: Judged = {
   declaredFrom: { clusterId: 'A', specHash: 's1', commit: 'c1' },
 }
 
-describe('what is left over', () => {
-  it('may be judged where each application was planned as it is now, also long ago and by another process (prune R30)', () => {
+describe('pruning', () => {
+  it('is allowed if every application has a valid plan, even an old one from another process', () => {
     expect(judge([planned, { ...planned, application: 'shop', declared: [] }])).toEqual({
       heldBy: [],
       desired: [
@@ -31,23 +31,20 @@ describe('what is left over', () => {
     unresolved: [{ resolved: null }],
     'new-commit': [{ resolved: 'c2' }],
   }
-  it.each(holdReasons)(
-    'is held by one that is %s, named with why and where; the others’ lists go on counting (prune R20, R21, R22, R30)',
-    (reason) => {
-      for (const changed of cases[reason]) {
-        const one = { ...planned, ...changed, application: 'zoo' }
-        const { heldBy, desired } = judge([one, planned])
-        expect(heldBy).toMatchObject([{ application: 'zoo', reason, clusterId: one.clusterId }])
-        expect(heldBy[0]?.why).toMatch(/^[a-z]/)
-        expect(desired).toEqual([
-          { application: 'zoo', clusterId: one.clusterId, releases: null },
-          { application: 'edge', clusterId: 'A', releases: ['web'] },
-        ])
-      }
-    },
-  )
+  it.each(holdReasons)('is blocked by an application that is %s, with the reason and the Swarm, while other plans stay valid', (reason) => {
+    for (const changed of cases[reason]) {
+      const one = { ...planned, ...changed, application: 'zoo' }
+      const { heldBy, desired } = judge([one, planned])
+      expect(heldBy).toMatchObject([{ application: 'zoo', reason, clusterId: one.clusterId }])
+      expect(heldBy[0]?.why).toMatch(/^[a-z]/)
+      expect(desired).toEqual([
+        { application: 'zoo', clusterId: one.clusterId, releases: null },
+        { application: 'edge', clusterId: 'A', releases: ['web'] },
+      ])
+    }
+  })
 
-  it('is held by each of several, by name', () => {
+  it('lists every blocking application, sorted by name', () => {
     const names = judge(['b', 'c', 'a'].map((application) => ({ ...planned, application, resolved: null }))).heldBy.map(
       (one) => one.application,
     )

@@ -39,9 +39,9 @@ describe('variables in Compose files', () => {
     ['${', '! a "${" is not followed by a variable and "}"'],
     ['${a b}', '! a "${" is not followed by a variable and "}"'],
     ['${NONE:-${SET}}', '! the default of NONE contains a variable, which docker stack deploy does not expand'],
-  ])('%s becomes %s (decisions rule 10)', (text, expected) => expect(result(text)).toBe(expected))
+  ])('%s becomes %s', (text, expected) => expect(result(text)).toBe(expected))
 
-  it('come from the values files alone: nothing of the environment shows', () => {
+  it('come only from the values files, never from the environment', () => {
     process.env['LEASEHOLD_TEST_VALUE'] = 'from the environment'
     try {
       expect(result('${LEASEHOLD_TEST_VALUE:-no}')).toBe('no')
@@ -50,7 +50,7 @@ describe('variables in Compose files', () => {
     }
   })
 
-  it('become numbers and truth values where Compose wants those, and only if a variable was there', () => {
+  it('become numbers and booleans where Compose expects those, and only after a substitution', () => {
     const file = {
       services: { web: { tty: '${T:-yes}', deploy: { replicas: '$N' }, image: '$N', ports: [{ target: '${N}' }], user: '3' } },
     }

@@ -20,7 +20,7 @@ const applications = fc.stringMatching(/^[a-z0-9][a-z0-9._-]{0,20}$/)
 const releases = fc.stringMatching(/^[A-Za-z0-9][A-Za-z0-9_.-]{0,20}$/)
 
 describe('an owner id', () => {
-  it('is cd/<controller>/<application>, and read back by the same controller alone (prune R1, R4)', () => {
+  it('is cd/<controller>/<application>, and parses only for the same controller', () => {
     fc.assert(
       fc.property(controllerIds, applications, controllerIds, (controller, application, other) => {
         const id = ownerId(controller, application)
@@ -32,7 +32,7 @@ describe('an owner id', () => {
     )
   })
 
-  it('of an empty controller id is that of `default`, written and read (prune R1)', () => {
+  it('uses `default` for an empty controller id, when writing and when reading', () => {
     expect(controllerIdOf('')).toBe('default')
     expect(ownerId('', 'edge')).toBe('cd/default/edge')
     expect(applicationOf(ownerId('', 'edge'), '')).toBe('edge')
@@ -53,41 +53,41 @@ describe('an owner id', () => {
     'cd/prod/edge/extra',
     'CD/prod/edge',
     ' cd/prod/edge',
-  ])('that reads %j is none of the controller prod (prune R4)', (text) => {
+  ])('of %j does not belong to the controller prod', (text) => {
     expect(applicationOf(text, 'prod')).toBeNull()
   })
 
   it.each(['a/b', 'a:b', 'a b', 'a\tb', 'a\u00a0b', 'a\u2003b', 'a\u3000', '\ufeffa', 'a'.repeat(41)])(
-    'is never made for the controller id %j (prune R3, R13)',
+    'cannot be built for the controller id %j',
     (id) => {
       expect(controllerIdProblem(id)).not.toBeNull()
       expect(() => ownerId(id, 'edge')).toThrow('controller id')
     },
   )
 
-  it('takes any other controller id, an empty one being no id of its own (prune R3)', () => {
+  it('accepts any other controller id, but not an empty one as an id of its own', () => {
     for (const id of ['prod', 'Prod.1', 'é', 'a'.repeat(40), '-']) expect(controllerIdProblem(id)).toBeNull()
     expect(controllerIdProblem('')).not.toBeNull()
   })
 
-  it.each(['', 'Edge', '-edge', 'edge/x', 'ed ge', 'edge:x', '.e'])('is never made for the application %j (prune R3)', (application) => {
+  it.each(['', 'Edge', '-edge', 'edge/x', 'ed ge', 'edge:x', '.e'])('cannot be built for the application %j', (application) => {
     expect(() => ownerId('prod', application)).toThrow('not a valid application name')
   })
 
-  it('with a colon is refused before anything is written (prune R3)', () => {
+  it('with a colon is refused before anything is written', () => {
     expect(ownerProblem('cd/prod/ed:ge')).not.toBeNull()
     expect(ownerProblem('cd/prod/edge')).toBeNull()
     expect(() => stampOf('cd/prod/ed:ge', 'web')).toThrow('contains ":"')
   })
 
-  it('of a controller whose name a Swarm would not take as a config is refused before any change (prune R79)', () => {
+  it('of a controller whose id is not a valid config name is refused before any change', () => {
     for (const id of ['é', 'a-', 'a+b', '_']) expect(controllerNameProblem(id)).not.toBeNull()
     for (const id of ['default', 'prod', 'Prod.eu_1', '-a']) expect(controllerNameProblem(id)).toBeNull()
   })
 })
 
 describe('a stamp', () => {
-  it('names owner, kind and release, and is read back as written (prune R2)', () => {
+  it('names owner, kind and release, and parses back to them', () => {
     expect(stampOf('cd/prod/edge', 'web')).toBe('cd/prod/edge:release/web')
     fc.assert(
       fc.property(controllerIds, applications, releases, (controller, application, release) => {
@@ -113,15 +113,15 @@ describe('a stamp', () => {
     ['with another case', 'cd/prod/edge:Release/web'],
     ['without an owner', ':release/web'],
     ['that is garbage', '\u0000\uffff:::///'],
-  ])('%s leaves the release unowned (prune R5, R6, R10)', (_what, stamp) => {
+  ])('%s leaves the release unowned', (_what, stamp) => {
     expect(ownedBy({ release: 'web', stamp }, 'prod')).toBeNull()
   })
 
-  it('that is whole and in its place is not unowned: the twin of all of these', () => {
+  it('that is valid and on its own release gives an owner (negative twin)', () => {
     expect(ownedBy({ release: 'web', stamp: 'cd/prod/edge:release/web' }, 'prod')).toBe('edge')
   })
 
-  it('of no text whatever owns anything unless it is exactly the one that would be written (prune R5)', () => {
+  it('gives an owner only if it is exactly the text that would be written', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (text) => {
         const owner = ownedBy({ release: 'web', stamp: text }, 'prod')
@@ -130,14 +130,14 @@ describe('a stamp', () => {
     )
   })
 
-  it('of somebody else, or unreadable, is a difference to be written anew; none is no difference (prune R9)', () => {
+  it('of another owner, or an unreadable one, must be rewritten, but a missing one need not be', () => {
     const wanted = 'cd/prod/edge:release/web'
     expect(stampDiffers(wanted, wanted)).toBe(false)
     expect(stampDiffers(undefined, wanted)).toBe(false)
     for (const now of ['cd/prod/old:release/web', 'apply/x:release/web', 'garbage', '']) expect(stampDiffers(now, wanted)).toBe(true)
   })
 
-  it('that is missing where nothing else differs is told to a person, and not written (prune R11)', () => {
+  it('that is missing while nothing else differs is reported, not written', () => {
     expect(declaredButUnclaimed(undefined, true)).toBe(true)
     expect(declaredButUnclaimed(undefined, false)).toBe(false)
     expect(declaredButUnclaimed('cd/prod/edge:release/web', true)).toBe(false)

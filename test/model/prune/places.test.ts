@@ -5,12 +5,12 @@ const web = { clusterId: 'A', release: 'web' }
 const edge = (more: Partial<Desired> = {}): Desired => ({ application: 'edge', clusterId: 'A', releases: ['web'], ...more })
 
 describe('releases on several Swarms', () => {
-  it('are one by the Swarm’s own id and the name as a Swarm compares it (prune R76, R80)', () => {
+  it('are identified by cluster id and case-insensitive name', () => {
     expect(placeKey(web)).toBe(placeKey({ clusterId: 'A', release: 'WEB' }))
     expect(placeKey(web)).not.toBe(placeKey({ clusterId: 'B', release: 'web' }))
   })
 
-  it('that two applications declare are nobody’s, and the same name on two Swarms is none of it (prune R69, R76)', () => {
+  it('are contested if two applications declare them on one Swarm, but not on different Swarms', () => {
     const a = { ...web, application: 'edge' }
     expect(contested([a, { ...a, application: 'shop', release: 'Web' }])).toEqual([
       { clusterId: 'A', release: 'web', applications: ['edge', 'shop'] },
@@ -18,7 +18,7 @@ describe('releases on several Swarms', () => {
     expect(contested([a, a, { ...a, application: 'shop', clusterId: 'B' }])).toEqual([])
   })
 
-  it('of two names that turn out to be one Swarm both are told (prune 7.2)', () => {
+  it('reports both names if two names point to one Swarm', () => {
     const found = [
       { name: 'south', clusterId: 'A' },
       { name: 'north', clusterId: 'A' },
@@ -29,28 +29,28 @@ describe('releases on several Swarms', () => {
   })
 })
 
-describe('what a release on record is to the app set', () => {
-  it('is declared, whatever its stamp says, where an application declares it on that very Swarm (prune R16, R76)', () => {
+describe('a recorded release', () => {
+  it('is declared, whatever its stamp, if an application declares it on that Swarm', () => {
     for (const owner of ['edge', 'gone', null]) expect(standingOfRelease(web, owner, [edge()])).toBe('declared')
     expect(standingOfRelease({ ...web, clusterId: 'B' }, 'gone', [edge()])).toBe('departed')
   })
 
-  it('is departed, orphaned or moved by its application (prune R15, R72, R77)', () => {
+  it('is departed, orphaned or moved, depending on its application', () => {
     expect(standingOfRelease(web, 'gone', [edge({ releases: [] })])).toBe('departed')
     expect(standingOfRelease(web, 'edge', [edge({ releases: ['other'] })])).toBe('orphaned')
     expect(standingOfRelease(web, 'edge', [edge({ clusterId: 'B' })])).toBe('moved')
   })
 
-  it('is unmanaged without an owner of this controller (prune R7)', () => {
+  it('is unmanaged without an owner in this controller', () => {
     expect(standingOfRelease(web, null, [edge({ releases: [] })])).toBe('unmanaged')
     expect(standingOfRelease(web, null, [])).toBe('unmanaged')
   })
 
-  it('is unknown while an application that may declare it has not planned, and while its Swarm is not known (prune R20, R23, R30)', () => {
+  it('is unknown while an application that may declare it has no plan, or its Swarm is unknown', () => {
     expect(standingOfRelease(web, 'gone', [edge({ releases: null })])).toBe('unknown')
     expect(standingOfRelease(web, 'gone', [edge({ releases: null, clusterId: null })])).toBe('unknown')
     expect(standingOfRelease(web, 'edge', [edge({ clusterId: null, releases: ['other'] })])).toBe('unknown')
-    // One that goes elsewhere can't be about to take it.
+    // An application that targets another Swarm cannot be about to take it over.
     expect(standingOfRelease(web, 'gone', [edge({ releases: null, clusterId: 'B' })])).toBe('departed')
   })
 })

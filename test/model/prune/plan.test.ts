@@ -27,7 +27,7 @@ const fileObject = (one: FileObjectSpec, withData: boolean): SeenObject => ({
   },
 })
 
-/** What an Engine would tell after all of it was made. */
+/** What an Engine would report once all objects are created. */
 const made = (objects: ReleaseObjects): Observed => ({
   services: seen(
     objects.services.map((one) => {
@@ -54,7 +54,7 @@ const actions = (plan: ReleasePlan): string[] => plan.entries.map((one) => `${on
 const changed = (plan: ReleasePlan, name: string) => plan.entries.find((one) => one.name === name)?.changes
 
 describe('the plan of a release', () => {
-  it('creates what is not there', async () => {
+  it('creates missing objects', async () => {
     expect(actions(planRelease(await wants(), nothing, 'u1'))).toEqual([
       'create network app_back',
       'create config app_site',
@@ -63,12 +63,12 @@ describe('the plan of a release', () => {
     ])
   })
 
-  it('changes nothing that is as it should be, whatever the Engine adds', async () => {
+  it('leaves matching objects unchanged, whatever defaults the Engine adds', async () => {
     const plan = planRelease(await wants(), made(await wants()), 'u1')
     expect(new Set(plan.entries.map((one) => one.action))).toEqual(new Set(['unchanged']))
   })
 
-  it('tells none of a service apart from nothing said of it', async () => {
+  it('distinguishes zero replicas from an unspecified count', async () => {
     const none = await wants(compose.replace('image: "web:1"', 'image: "web:1", deploy: {replicas: 0}'))
     expect(changed(planRelease(none, made(await wants()), 'u1'), 'app_web')).toEqual([{ field: 'Mode.Replicas', from: '1', to: '0' }])
     expect(changed(planRelease(none, made(none), 'u1'), 'app_web')).toEqual([])
@@ -89,7 +89,7 @@ describe('the plan of a release', () => {
     expect(JSON.stringify(plan) + planText(plan)).not.toMatch(/hunter|secret-content/)
   })
 
-  it('takes an image with its digest for the image that was asked for, and no other', async () => {
+  it('treats an image with a digest as the declared image, but no other image', async () => {
     const observed = made(await wants())
     const container = (of: Observed): JsonMap =>
       ((of.services.ok ? (of.services.list[0]?.Spec['TaskTemplate'] ?? {}) : {}) as JsonMap)['ContainerSpec'] as JsonMap
@@ -99,7 +99,7 @@ describe('the plan of a release', () => {
     expect(actions(planRelease(await wants(), observed, 'u1'))).toContain('update service app_web')
   })
 
-  it('says that a network and the content of a config can never be changed', async () => {
+  it('reports that a network and the content of a config are immutable', async () => {
     const next = compose.replace('{a: b}', '{a: c}')
     const plan = planRelease(await wants(next, { ...files, c: 'other' }), made(await wants()), 'u1')
     expect(actions(plan)).toEqual([
@@ -113,7 +113,7 @@ describe('the plan of a release', () => {
     expect(actions(planRelease(await wants(labelled), made(await wants()), 'u1'))).toContain('update config app_site')
   })
 
-  it('touches nothing of the same name that is not of this release (case B12)', async () => {
+  it('does not modify an object with the same name that belongs to something else', async () => {
     for (const uid of ['u2', null]) {
       const plan = planRelease(await wants(), made(await wants()), uid)
       expect(new Set(plan.entries.map((one) => one.action))).toEqual(new Set(['taken']))
@@ -123,7 +123,7 @@ describe('the plan of a release', () => {
     expect(actions(planRelease(await wants(), upper, 'u1'))).toContain('taken service app_web')
   })
 
-  it('names as candidates what it made and no file declares, and only reports what merely carries its name (prune R7, R60)', async () => {
+  it('lists its own undeclared objects as candidates, and only reports those that merely have its stack label', async () => {
     const observed = made(await wants(`${compose.replace('services:\n', 'services:\n  old: {image: x, networks: [back]}\n')}`))
     const stranger: SeenObject = { ID: 's', Spec: { Name: 'app_byhand', Labels: { 'com.docker.stack.namespace': 'app' } } }
     const other: SeenObject = { ID: 'o', Spec: { Name: 'else', Labels: {} } }
@@ -135,7 +135,7 @@ describe('the plan of a release', () => {
     ])
   })
 
-  it('concludes nothing of a kind that could not be listed (I5)', async () => {
+  it('concludes nothing about a kind that could not be listed (I5)', async () => {
     const failed = { ok: false, why: 'the Engine did not answer' } as const
     const plan = planRelease(await wants(), { ...made(await wants()), services: failed, networks: failed }, 'u1')
     expect(actions(plan)).toEqual([
@@ -148,14 +148,14 @@ describe('the plan of a release', () => {
     expect(plan.missing).toEqual([])
   })
 
-  it('names external things that the Swarm does not have', async () => {
+  it('names external objects that the Swarm lacks', async () => {
     const text = compose.replace('networks: [back]', 'networks: [back, pub]')
     expect(planRelease(await wants(text), nothing, 'u1').missing).toEqual([{ kind: 'network', name: 'public' }])
     const there = { ...nothing, networks: seen<SeenNetwork>([{ Id: 'p', Name: 'public' }]) }
     expect(planRelease(await wants(text), there, 'u1').missing).toEqual([])
   })
 
-  it('is shown with what changes first, and what does not change only counted', async () => {
+  it('is shown with changes first, and unchanged objects only counted', async () => {
     const plan = planRelease(await wants(compose.replace('web:1', 'web:2')), { ...made(await wants()), secrets: seen([]) }, 'u1')
     expect(planText(plan)).toBe(
       [

@@ -14,18 +14,18 @@ const problem = (text: string): string => {
 const tls = { host: 'tcp://east:2376', tlsCa: '/ca', tlsCert: '/cert', tlsKey: '/key' }
 
 describe('the setting of Swarms', () => {
-  it('takes one address, for the Swarm that is meant where none is named (prune 7.2)', () => {
+  it('accepts a single address as the default Swarm', () => {
     expect(read('unix:///var/run/docker.sock')).toEqual([{ name: '', address: { kind: 'unix', path: '/var/run/docker.sock' } }])
   })
 
-  it('takes several with names, in a line or as a mapping', () => {
+  it('accepts several named Swarms, in a line or as a mapping', () => {
     const line = read('unix:///s, west=ssh://ops@west:2222')
     expect(line.map((one) => one.name)).toEqual(['', 'west'])
     expect(read(JSON.stringify({ '': 'unix:///s', west: 'ssh://ops@west:2222' }))).toEqual(line)
     expect(read(JSON.stringify({ west: { host: 'ssh://ops@west:2222', tlsCa: null } }))).toEqual(line.slice(1))
   })
 
-  it('takes an Engine over TCP with its three files only', () => {
+  it('accepts an Engine over TCP only with its three TLS files', () => {
     expect(read(JSON.stringify({ east: tls }))).toEqual([
       { name: 'east', address: { kind: 'tcp', host: 'east', port: 2376, tls: { ca: '/ca', cert: '/cert', key: '/key' } } },
     ])
@@ -49,7 +49,7 @@ describe('the setting of Swarms', () => {
     ['{"west": {}}', /no host for the Swarm "west"/],
     ['{"west": {"host": 5}}', /a host for the Swarm "west" that is not a string/],
     ['{"west": {"hosts": "unix:///s"}}', /the unknown key "hosts" for the Swarm "west"; valid keys: host, tlsCa/],
-  ])('refuses %j and says what would be right', (text, message) => {
+  ])('refuses %j and gives the fix', (text, message) => {
     expect(problem(text)).toMatch(message)
   })
 

@@ -10,7 +10,7 @@ const shown: Unstamped = {
 }
 const fingerprint = unclaimedFingerprint(shown)
 
-describe('the fingerprint of what a person claims', () => {
+describe('the fingerprint of unclaimed revisions', () => {
   it.each([
     ['Swarm', { clusterId: 'c2' }],
     ['application', { application: 'other' }],
@@ -20,7 +20,7 @@ describe('the fingerprint of what a person claims', () => {
     ['record', { revisions: [{ number: 2, configId: 'k3', hash: 'h2' }] }],
     ['content', { revisions: [{ number: 2, configId: 'k2', hash: 'h3' }] }],
     ['further revision', { revisions: [...shown.revisions, { number: 3, configId: 'k3', hash: 'h3' }] }],
-  ])('is another for another %s (prune R11)', (_what, change) => {
+  ])('changes with another %s', (_what, change) => {
     expect(unclaimedFingerprint({ ...shown, ...change })).not.toBe(fingerprint)
   })
 })
@@ -36,7 +36,7 @@ describe('a claim', () => {
   }
   const found = { headController: 'prod', otherDoubts: [], fingerprint, unstamped: 1 }
 
-  it('stands for what is declared, on record, without a stamp, and as it was shown (prune R11)', () => {
+  it('is valid for a declared, recorded and unstamped release that is unchanged since it was shown', () => {
     expect(whyNoClaim(facts)).toBeNull()
   })
 
@@ -49,7 +49,7 @@ describe('a claim', () => {
     ['whose records are in doubt otherwise', { found: { ...found, otherDoubts: ['x is not read'] } }, 'unfit', /x is not read/],
     ['with all its stamps', { found: { ...found, unstamped: 0 } }, 'unfit', /nothing to claim/],
     ['that changed since', { found: { ...found, fingerprint: 'other' } }, 'changed', /no longer match/],
-  ])('is refused for a release %s: the twins', (_what, change, kind, why) => {
+  ])('is refused for a release %s', (_what, change, kind, why) => {
     expect(whyNoClaim({ ...facts, ...change })).toMatchObject({ kind, why: expect.stringMatching(why) as string })
   })
 })

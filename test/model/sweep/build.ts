@@ -1,4 +1,6 @@
-/** Words for the tables: one owner with one bound attempt, the resource that it made, and a listing that is complete; each test says what differs. */
+/**
+ * Builders for the test tables: one owner with one bound attempt, its resource, and a complete listing. Each test overrides what differs.
+ */
 import type { AttemptEvidence, InstanceEvidence, RefEvidence, SweepClock, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
 import type { SeenResource } from '../../../src/model/sweep/seen.ts'
 import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
@@ -17,7 +19,7 @@ export const scope = 'simulated:one'
 export const location = 'sim-a'
 export const token = 'token-1'
 
-/** One that never started elsewhere, with a provider that has no room for keyed tags: its keys prove only what a test says. */
+/** An installation that never moved, on a provider without signed tags. A test overrides how tags verify. */
 export const own: Own = {
   former: [],
   heldSince: 0,
@@ -82,7 +84,7 @@ export const attempt = (patch: Partial<AttemptEvidence> = {}): AttemptEvidence =
   macKey: null,
   ...patch,
 })
-/** An attempt whose resource never reached us. */
+/** An attempt whose resource was never recorded. */
 export const unbound = (patch: Partial<AttemptEvidence> = {}): AttemptEvidence =>
   attempt({ outcome: 'abandoned', kind: null, nativeId: null, immutableId: null, endedAt: T - hour, ...patch })
 
@@ -121,7 +123,7 @@ export const complete: CellState = { kind: 'complete' }
 export const partial: CellState = { kind: 'partial', why: 'page 2 failed' }
 export const denied: CellState = { kind: 'denied', permission: 'machines.list' }
 
-/** A listing of two locations; `states` says which cells differ from complete. */
+/** A listing of two locations. `states` gives the cells that are not complete. */
 export const inventory = (
   states: Record<string, CellState> = {},
   more: { at?: number; expectation?: Partial<Expectation> } = {},

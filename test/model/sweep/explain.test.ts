@@ -57,7 +57,7 @@ describe('the explanation of a verdict', () => {
   it.each([
     ['a margin', verdictOn({ known: ownerGone(), listed: [machine({ createdAt: T - 1000 })] }), T - 1000 + margin + 1],
     ['an attempt', verdictOn({ known: evidence({ instance: instance({ state: 'pending', changedAt: T }), attempts: [] }) }), T + 120_000],
-  ] as const)('says until when %s holds it back', (_, verdict, until) => {
+  ] as const)('reports until when %s blocks the deletion', (_, verdict, until) => {
     expect(explained({ verdict, quarantine: null }).heldBack[0]?.until).toBe(until)
   })
 })

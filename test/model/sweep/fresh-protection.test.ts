@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createHash } from 'node:crypto'
 import { changedSince, protectedNow, seenThen } from '../../../src/model/removal/fresh-protection.ts'
 
-describe('the fresh read before a found removal (leases R58, R68)', () => {
+describe('the fresh read before an orphan removal', () => {
   it.each([
     ['a keep label that was set since', { labels: { keep: 'true' } }, 'label keep=true'],
     ['a keep label without a word that denies it', { labels: { 'team/do-not-delete': 'please' } }, 'label team/do-not-delete=please'],
@@ -21,7 +21,7 @@ describe('the fresh read before a found removal (leases R58, R68)', () => {
   })
 })
 
-describe('what a sweep found, beside the fresh read (leases R59, case leases 16)', () => {
+describe('the fresh read compared with what the sweep found', () => {
   const hash = (text: string): string => createHash('sha256').update(text).digest('hex')
   const resource = { location: 'a', kind: 'disk', nativeId: 'd-1' }
   const then = seenThen({ resource, name: 'data', labels: { team: 'x', token: 'canary-secret' }, attachedTo: ['m-1'] }, hash)
@@ -44,7 +44,7 @@ describe('what a sweep found, beside the fresh read (leases R59, case leases 16)
     expect(changedSince(then, found, hash)).toBeNull()
   })
 
-  it('is kept without what people wrote on it', () => {
+  it('is stored without the text of user labels', () => {
     expect(JSON.stringify(then)).not.toMatch(/canary|data|team/)
   })
 })

@@ -26,7 +26,7 @@ const listing = (coverage: CoverageReport[], patch: Partial<ListingReport> = {})
 const cell = (state: CoverageReport['state'], pages = 1): CoverageReport => ({ location, kind: 'machine', state, pages })
 
 describe('a sealed inventory', () => {
-  it('gives a complete cell only for a complete one (I5)', () => {
+  it('gives a complete cell only for a cell that was fully listed (I5)', () => {
     expect(completeCell(inventory(), location, 'machine')).toMatchObject({ location, kind: 'machine', startedAt: T, endedAt: T + 400 })
     expect(completeCell(inventory({ [`${location}/machine`]: partial }), location, 'machine')).toBeNull()
     expect(completeCell(inventory({ [`${location}/machine`]: denied }), location, 'machine')).toBeNull()
@@ -34,15 +34,15 @@ describe('a sealed inventory', () => {
     expect(completeCell(inventory(), location, 'volume')).toBeNull()
   })
 
-  it('can not be passed off by a copy', () => {
+  it('cannot be forged by copying it', () => {
     expect(completeCell({ ...inventory() }, location, 'machine')).toBeNull()
   })
 
-  it('calls a cell that nobody reported partial (orphans R21)', () => {
+  it('treats an unreported cell as partial', () => {
     expect(cellOf(sealInventory(listing([])), location, 'machine')?.state).toMatchObject({ kind: 'partial' })
   })
 
-  it('calls a cell that was complete without a page partial (orphan case 10)', () => {
+  it('treats a cell reported as complete without a page as partial', () => {
     expect(cellOf(sealInventory(listing([cell(complete, 0)])), location, 'machine')?.state.kind).toBe('partial')
     expect(cellOf(sealInventory(listing([cell(complete, 1)])), location, 'machine')?.state.kind).toBe('complete')
   })
@@ -63,13 +63,13 @@ describe('a sealed inventory', () => {
     expect(sealed).toMatchObject({ pages: 3, resources: 250, cells: [{ pages: 3, resources: 250 }] })
   })
 
-  it('one region down leaves the others as they are, and says which it was (orphan case 6, orphans R78, case I7)', () => {
+  it('names a region that is down, and leaves the others unaffected', () => {
     const sealed = inventory({ 'sim-b/machine': denied })
     expect(completeCell(sealed, location, 'machine')).not.toBeNull()
     expect(cellsNot(sealed, 'complete')).toEqual([expect.objectContaining({ location: 'sim-b', kind: 'machine', state: denied })])
   })
 
-  it('counts for quarantines only where nothing is partial and the owner’s kind is complete (leases R55, orphans R102)', () => {
+  it('counts for quarantines only where nothing is partial and the owner’s kind is complete', () => {
     const counts = (states: Parameters<typeof inventory>[0]) => countsFor(inventory(states), location, 'machine')
     expect(counts({})).toBe(true)
     expect(counts({ [`${location}/disk`]: denied })).toBe(true)
@@ -79,7 +79,7 @@ describe('a sealed inventory', () => {
   })
 })
 
-describe('the guard on counts (decisions)', () => {
+describe('the inventory sanity check', () => {
   it.each([
     ['nothing expected and nothing seen', {}, 'passed'],
     ['4 expected, none seen: too few to say', { expected: 4, seen: 0 }, 'passed'],
@@ -98,7 +98,7 @@ describe('the guard on counts (decisions)', () => {
     expect(judgeCounts({ ...plausible, ...counts }).kind).toBe(expected)
   })
 
-  it('once tripped, proves no absence and counts for no quarantine; let pass, it does', () => {
+  it('once failed, proves no absence and counts for no quarantine, unless it is overridden', () => {
     const tripped = inventory({}, { expectation: { expected: 10, seen: 2 } })
     expect(provesAbsence(tripped)).toBe(false)
     expect(completeCell(tripped, location, 'machine')).toBeNull()

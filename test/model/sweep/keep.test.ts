@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { keepLabel } from '../../../src/model/keep.ts'
 import { brokeredLabels, fleetLabels, reservedKeys } from '../../../src/model/labels.ts'
 
-describe('keep labels (leases R56, R68, R95)', () => {
+describe('keep labels', () => {
   it.each([
     'keep',
     'Keep',
@@ -21,7 +21,7 @@ describe('keep labels (leases R56, R68, R95)', () => {
     expect(keepLabel({ a: 'b', [key]: 'true' })).toBe(key)
   })
 
-  it.each(['true', 'TRUE', ' Yes ', '1', 'on', '7 days', '2027-01-01', 'falsch', '-', '00'])('the value %j protects (case H6)', (value) => {
+  it.each(['true', 'TRUE', ' Yes ', '1', 'on', '7 days', '2027-01-01', 'falsch', '-', '00'])('the value %j protects', (value) => {
     expect(keepLabel({ keep: value })).toBe('keep')
   })
 
@@ -30,11 +30,11 @@ describe('keep labels (leases R56, R68, R95)', () => {
     if (value.trim() !== '') expect(keepLabel({ 'delete-protection': value })).toBeNull()
   })
 
-  it('that there is a do-not-delete at all says it', () => {
+  it('do-not-delete protects even without a value', () => {
     expect(keepLabel({ 'do-not-delete': '' })).toBe('do-not-delete')
   })
 
-  // Each is a spelling that somebody may think of.
+  // Plausible spellings.
   it.each(
     `keep-forever keepForever KEEPforever keepme please-keep x-keep team_keep teamkeep keep. kEEp? ｋｅｅｐ keep-alive kept
     deletionProtection deletion-protection deletion_protection delete-protection deletionprotection termination-protection protect-from-deletion Protection
@@ -43,7 +43,7 @@ describe('keep labels (leases R56, R68, R95)', () => {
     skip-cleanup cleanup-disabled exclude-from-reaper persistent persist permanent preserve retain retention hold hold_until on-hold legalHold`.split(
       /\s+/,
     ),
-  )('the key %j protects, as it can only be meant so (case H6)', (key) => {
+  )('the unambiguous key %j protects', (key) => {
     expect(keepLabel({ a: 'b', [key]: 'true' })).toBe(key)
   })
 
@@ -76,7 +76,7 @@ describe('keep labels (leases R56, R68, R95)', () => {
     ['safe-from-cleanup', 'true'],
     ['nogc', '1'],
     ['kеер', 'true'],
-  ])('%j = %j protects, in its value or by what it does not allow (case H6)', (key, value) => {
+  ])('%j = %j protects, by its value or by what it forbids', (key, value) => {
     expect(keepLabel({ a: 'b', [key]: value })).toBe(key)
   })
 
@@ -102,11 +102,11 @@ describe('keep labels (leases R56, R68, R95)', () => {
     `housekeeping house-keeping houseKeeping housekeep keeper upkeep bookkeeper zookeeper gatekeeper gate-keeper keepalived name delete deleted stop
     stopped_at cleanup autostop clean household threshold holder stakeholder placeholder holding-company unprotected node nodelet notes notify note-remover
     noderemoval monostop nonprod no-ip canary lock block ignore technology expiry untouched shutter`.split(/\s+/),
-  )('the key %j is none', (key) => {
+  )('the key %j is not a keep label', (key) => {
     expect(keepLabel({ [key]: 'true' })).toBeNull()
   })
 
-  it('nothing that we write ourselves protects, but for the keep of a lease that asked for it (decisions 4)', () => {
+  it('no label that Leasehold writes protects, except keep on a lease that requested it', () => {
     const facts = {
       leaseId: 'lh_1',
       slug: 's',
@@ -125,11 +125,11 @@ describe('keep labels (leases R56, R68, R95)', () => {
     expect(keepLabel({ ...tags, ...brokeredLabels({ ...facts, keep: true }, {}) })).toBe('keep')
   })
 
-  it('one key that says no does not undo another that says yes', () => {
+  it('a negative keep label does not cancel a positive one', () => {
     expect(keepLabel({ keep: 'false', 'leasehold.keep': 'true' })).toBe('leasehold.keep')
   })
 
-  it('a value that is no text protects (case F2)', () => {
+  it('a value that is not a string protects', () => {
     expect(keepLabel({ keep: null as unknown as string })).toBe('keep')
   })
 })

@@ -15,7 +15,7 @@ import {
 } from '../../../src/model/sweep/limits.ts'
 import { entries, entry, hash } from './plan-entries.ts'
 
-/** Trusted already, so that only the limits speak. */
+/** Past the canary stages, so that only the limits apply. */
 const trusted = new Map<string, Canary>([[canaryKey(entry(0)), { stage: 2, inFlight: 0 }]])
 const context = (patch: Partial<PlanContext> = {}): PlanContext => ({
   oursInScope: 1000,
@@ -29,7 +29,7 @@ const begun = (count: number, patch: Partial<PlanContext> = {}): number => {
   return plan.kind === 'begin' ? plan.entries.length : 0
 }
 
-describe('limits of a sweep (I8, decisions)', () => {
+describe('limits of a sweep (I8)', () => {
   it.each([
     [0, 1],
     [1, 1],
@@ -40,13 +40,13 @@ describe('limits of a sweep (I8, decisions)', () => {
     [199, 9],
     [200, 10],
     [1_000_000, 10],
-  ])('of %d groups of ours one sweep may remove %d: 10, 5 %, never less than 1', (ours, allowed) => {
+  ])('of %d managed groups, one sweep may remove %d: 10, 5 %, never less than 1', (ours, allowed) => {
     expect(allowedPerSweep(ours, defaultLimits)).toBe(allowed)
     expect(begun(allowed, { oursInScope: ours })).toBe(allowed)
     expect(begun(allowed + 1, { oursInScope: ours })).toBe(0)
   })
 
-  it('a plan beyond the limits is not begun at all, says why and what to do (case C7)', () => {
+  it('a plan beyond the limits does not start at all, and gives the reason and the next step', () => {
     const plan = planRemovals(entries(60), context())
     expect(plan).toMatchObject({ kind: 'wait', limit: 'sweep', allowed: 10 })
     if (plan.kind !== 'wait') return
@@ -63,11 +63,11 @@ describe('limits of a sweep (I8, decisions)', () => {
     [99, 1, 1],
     [100, 1, 0],
     [250, 1, 0],
-  ])('with %d begun in the last day, of a plan of %d %d begin', (before, count, expected) => {
+  ])('with %d started in the last day, a plan of %d starts %d', (before, count, expected) => {
     expect(begun(count, { begunInLastDay: before })).toBe(expected)
   })
 
-  it('nothing to remove is no plan', () => {
+  it('without removals, there is no plan', () => {
     expect(planRemovals([], context())).toEqual({ kind: 'empty' })
   })
 })
@@ -85,8 +85,8 @@ describe('the id of a plan', () => {
   })
 })
 
-describe('the canary (decisions)', () => {
-  it('goes to what was not tried yet: what was dropped as it stands takes the last place, and none where the places are fewer', () => {
+describe('the canary', () => {
+  it('prefers untried entries: one that was dropped unchanged gets the last slot, if any is left', () => {
     const [one, two, three] = [{ ...entry(0), dropped: true as const }, entry(1), entry(2)]
     const begun = (canary: Canary): string[] => {
       const plan = planRemovals([one, two, three], context({ canaries: new Map([[canaryKey(one), canary]]) }))
@@ -116,7 +116,7 @@ describe('the canary (decisions)', () => {
       expect(stage(canaryAfter({ stage: before, inFlight: 0 }, { gone: 2, failed: 1, inFlight: 0 }))).toEqual([1, 7])
   })
 
-  it('waits for proof: what is in flight takes its room, and an accepted request proves nothing', () => {
+  it('waits for verification: removals in flight use up its slots, and an accepted request proves nothing', () => {
     const waiting = canaryAfter(freshCanary, { gone: 0, failed: 0, inFlight: 1 })
     expect(stage(waiting)).toEqual([0, 8])
     expect(canaryAfter({ stage: 1, inFlight: 3 }, { gone: 2, failed: 0, inFlight: 1 })).toEqual({ stage: 1, inFlight: 1 })
@@ -131,7 +131,7 @@ describe('the canary (decisions)', () => {
   })
 })
 
-describe('how far a kind of removal is trusted, by what was begun (decisions, limits)', () => {
+describe('the canary state derived from earlier removals', () => {
   const of = (openedAt: number, patch: Partial<Begun> = {}): Begun => ({
     provider: 'simulated',
     kind: 'machine',
@@ -145,37 +145,37 @@ describe('how far a kind of removal is trusted, by what was begun (decisions, li
   const key = canaryKey(of(0))
   const after = (...begun: Begun[]): Canary | undefined => canariesOf(begun).get(key)
 
-  it('one proved gone lets three begin, all three proved gone let the rest', () => {
+  it('one verified deletion lets three start, and three verified ones let the rest start', () => {
     expect(after(of(1))).toEqual({ stage: 1, inFlight: 0 })
     expect(after(of(1), of(2), of(2), of(2))).toEqual({ stage: 2, inFlight: 0 })
   })
 
-  it('the first of three that is proved gone does not let the rest begin while the others are under way', () => {
+  it('the first verified deletion of three does not let the rest start while the others are in progress', () => {
     expect(after(of(1), of(2), of(2, { gone: false }), of(2, { gone: false }))).toEqual({ stage: 1, inFlight: 2 })
   })
 
-  it('a failure begins with one again, also when a later try went well', () => {
+  it('a failure resets to one, even if a later try succeeded', () => {
     expect(after(of(1), of(2), of(3, { gone: false, failed: true }))).toEqual({ stage: 0, inFlight: 0 })
     expect(after(of(1), of(2), of(3, { gone: true, failed: true }))).toEqual({ stage: 0, inFlight: 0 })
     expect(after(of(1), of(2), of(3, { failed: true }), of(4))).toEqual({ stage: 1, inFlight: 0 })
   })
 
-  it('one that fails for ever holds nothing else of its kind back (orphans R72)', () => {
+  it('a removal that keeps failing blocks no other of its kind', () => {
     const stuck = of(1, { gone: false, failed: true })
     expect(after(stuck)?.inFlight).toBe(0)
     const canaries = canariesOf([stuck])
     expect(planRemovals(entries(1), context({ canaries }))).toMatchObject({ kind: 'begin', entries: [{ target: 'simulated/sim-a/i-0' }] })
   })
 
-  it('the order of the rows decides nothing, and each kind and rule stands for itself', () => {
+  it('the order of the rows does not matter, and each kind and rule is independent', () => {
     const rows = [of(3, { gone: false, failed: true }), of(1), of(2), of(4, { kind: 'disk' })]
     expect(canariesOf(rows)).toEqual(canariesOf(rows.toReversed()))
     expect(canariesOf(rows).get(canaryKey(of(0, { kind: 'disk' })))).toEqual({ stage: 1, inFlight: 0 })
   })
 
-  it('one that waits for somebody holds no other back, and teaches nothing', () => {
+  it('a removal that waits for an operator blocks no other, and does not advance the stage', () => {
     expect(after(of(1, { gone: false, stopped: true }))).toEqual({ stage: 0, inFlight: 0 })
-    // The twin: one that is under way does hold the next ones back.
+    // Negative twin: a removal in progress does block the next ones.
     expect(after(of(1, { gone: false }))).toEqual({ stage: 0, inFlight: 1 })
   })
 })

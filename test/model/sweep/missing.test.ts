@@ -17,14 +17,14 @@ const unseen = (before: Absence | null, at: number, states: Parameters<typeof in
   advanceAbsence(before, bound, false, cellAt(at, states), policy)
 const twice = unseen(unseen(null, T), T + 10_000)
 
-describe('a box that vanished (decisions 2)', () => {
-  it('is missing after two complete inventories apart and an exact read that does not find it', () => {
+describe('a box that vanished', () => {
+  it('is missing after two spaced complete inventories and a lookup by id that does not find it', () => {
     expect(twice).toEqual({ firstAt: T, lastAt: T + 10_000, count: 2 })
     expect(missing(bound, twice, null, policy)).toEqual({ kind: 'read' })
     expect(missing(bound, twice, 'absent', policy)).toMatchObject({ kind: 'missing', verdict: { reason: 'missing.proved' } })
   })
 
-  it.each<ExactRead>(['present', 'unknown', 'replaced'])('is not when the exact read says %s (case E1)', (read) => {
+  it.each<ExactRead>(['present', 'unknown', 'replaced'])('is not missing if the lookup by id says %s', (read) => {
     expect(missing(bound, twice, read, policy).kind).toBe('nothing')
   })
 
@@ -32,7 +32,7 @@ describe('a box that vanished (decisions 2)', () => {
     ['no inventory missed it', null],
     ['only one did', unseen(null, T)],
     ['the two are too close', unseen(unseen(null, T), T + 9999)],
-  ] as const)('is not, whatever a read says, when %s', (_, absence) => {
+  ] as const)('is not missing, whatever a lookup says, when %s', (_, absence) => {
     expect(missing(bound, absence, 'absent', policy).kind).toBe('nothing')
     expect(missing(bound, absence, null, policy).kind).toBe('nothing')
   })
@@ -40,7 +40,7 @@ describe('a box that vanished (decisions 2)', () => {
   it.each([
     ['partial', partial],
     ['denied', denied],
-  ])('a %s cell does nothing: it neither counts nor forgets (I5, orphan case 10)', (_, state) => {
+  ])('a %s cell neither counts nor resets the absence (I5)', (_, state) => {
     const states = { [`${location}/machine`]: state }
     expect(unseen(null, T, states)).toBeNull()
     const once = unseen(null, T)
@@ -53,12 +53,12 @@ describe('a box that vanished (decisions 2)', () => {
     expect(advanceAbsence(null, bound, false, completeCell(sealed, location, 'machine'), policy)).toBeNull()
   })
 
-  it('a complete cell of another location or kind says nothing of it', () => {
+  it('a complete cell of another location or kind proves nothing', () => {
     expect(advanceAbsence(null, { ...bound, location: 'sim-b' }, false, cellAt(T), policy)).toBeNull()
     expect(advanceAbsence(null, { ...bound, kind: 'disk' }, false, cellAt(T), policy)).toBeNull()
   })
 
-  it('being seen ends it, also from an incomplete inventory', () => {
+  it('a sighting ends the absence, even in an incomplete inventory', () => {
     expect(advanceAbsence(twice, bound, true, null, policy)).toBeNull()
   })
 
@@ -71,14 +71,11 @@ describe('a box that vanished (decisions 2)', () => {
   it.each([
     [T - 10_000, null],
     [T - 10_001, { firstAt: T, lastAt: T, count: 1 }],
-  ])(
-    'a listing that began at T says nothing of what was bound at %d: an empty list right after a create (case J5)',
-    (boundAt, expected) => {
-      expect(advanceAbsence(null, { ...bound, boundAt }, false, cellAt(T), policy)).toEqual(expected)
-    },
-  )
+  ])('a listing that began at T proves nothing about a resource bound at %d, just after its create', (boundAt, expected) => {
+    expect(advanceAbsence(null, { ...bound, boundAt }, false, cellAt(T), policy)).toEqual(expected)
+  })
 
-  it('is no question for an instance that has ended', () => {
+  it('is not checked for an instance that has ended', () => {
     expect(missing({ ...bound, instance: ended() }, twice, 'absent', policy).kind).toBe('nothing')
   })
 })

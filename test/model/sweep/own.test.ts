@@ -1,4 +1,4 @@
-/** What a sweep makes of keyed tags, of what a fork left behind, and of signs that this ledger is older than the world (decisions 6). */
+/** How a sweep treats signed tags, resources from before a fork, and signs that the ledger was rewound. */
 import { describe, expect, it } from 'vitest'
 import type { MacVerdict } from '../../../src/model/mac.ts'
 import { rewindOf, type Own } from '../../../src/model/sweep/own.ts'
@@ -22,18 +22,18 @@ import {
   type Situation,
 } from './build.ts'
 
-/** Tags mean what this says, whatever stands in them. */
+/** Every signed tag verifies to this result, whatever its value. */
 const proving = (verdict: MacVerdict, more: Partial<Own> = {}): { own: Own } => ({
   own: { ...own, judgeMac: ({ mac }) => (mac === null ? { kind: 'none' } : verdict), ...more },
 })
 const valid = proving({ kind: 'valid', epoch: own.epoch })
 const tagged = (mac: string | null, patch: Parameters<typeof machine>[0] = {}) => machine({ ...patch, tags: { ...patch.tags, mac } })
 const reason = (situation: Situation): VerdictReason => verdictOn(situation).reason
-/** Made with the machine, and by nothing else of its own. */
+/** Created with the machine, without an immutable attribute of its own. */
 const disk = (patch: Parameters<typeof machine>[0] = {}) => internal('disk', patch)
 const orphaned = evidence({ instance: ended(), attempts: [attempt({ macKey: 'a1b2c3' })] })
 
-describe('a ref that nobody here issued, under our installation’s id', () => {
+describe('a ref that this database never issued, under this installation’s id', () => {
   const bare = { fixedAttemptToken: null }
   const since = { macSince: T - 2 * hour }
   it.each<[string, Situation, VerdictReason]>([
@@ -77,8 +77,8 @@ describe('a ref that nobody here issued, under our installation’s id', () => {
   })
 })
 
-describe('an orphan’s keyed tag (I6)', () => {
-  it('a valid one is taken back', () => {
+describe('an orphan’s signed tag (I6)', () => {
+  it('a valid one allows the deletion', () => {
     expect(reason({ known: orphaned, listed: [tagged('x')], policy: valid })).toBe('orphan.owner-ended')
   })
 
@@ -96,16 +96,16 @@ describe('an orphan’s keyed tag (I6)', () => {
       { listed: [machine(), disk({ tags: { mac: 'x' } })], policy: proving({ kind: 'wrong' }) },
       'contradiction.no-mac',
     ],
-  ])('%s is a contradiction, and never taken back', (_, situation, expected) => {
+  ])('%s is a contradiction, and never deleted', (_, situation, expected) => {
     expect(reason({ ...situation, known: orphaned })).toBe(expected)
   })
 
-  it('the twins: none was written; and a disk that has it too', () => {
+  it('is no contradiction if none was written, or if the disk has it too (negative twins)', () => {
     expect(reason({ known: evidence({ instance: ended() }), listed: [machine()], policy: valid })).toBe('orphan.owner-ended')
     expect(reason({ known: orphaned, listed: [tagged('x'), disk({ tags: { mac: 'x' } })], policy: valid })).toBe('orphan.owner-ended')
   })
 
-  it('counts by whatever fact the attempt is known', () => {
+  it('is required however the attempt is identified', () => {
     const known = evidence({ instance: ended(), attempts: [unbound({ macKey: 'a1b2c3' })] })
     expect(reason({ known, listed: [machine()], policy: valid })).toBe('contradiction.no-mac')
     expect(reason({ known, listed: [tagged('x')], policy: proving({ kind: 'wrong' }) })).toBe('contradiction.wrong-mac')
@@ -113,15 +113,15 @@ describe('an orphan’s keyed tag (I6)', () => {
   })
 })
 
-describe('a newer epoch than any that was given here', () => {
+describe('an epoch newer than any that this database issued', () => {
   const newer = proving({ kind: 'valid', epoch: own.epoch + 1 })
-  it('under a valid keyed tag is a contradiction, whoever holds it', () => {
+  it('under a valid signed tag is a contradiction, even for a resource in use', () => {
     for (const known of [evidence(), orphaned])
       expect(reason({ known, listed: [tagged('x')], policy: newer })).toBe('contradiction.newer-epoch')
     expect(reason({ listed: [tagged('x')], policy: valid })).toBe('tracked.bound')
   })
 
-  it('is looked for in what is plainly tracked by what the tag claims, and then proved', () => {
+  it('keeps a resource off the plainly tracked fast path, and is then verified', () => {
     const claims = (epoch: number) => tagged(`1-a1b2c3-${epoch}-${'0'.repeat(40)}`)
     expect(isPlainlyTracked(claims(own.epoch), evidence(), policy)).toBe(true)
     expect(isPlainlyTracked(claims(own.epoch + 1), evidence(), policy)).toBe(false)
@@ -131,7 +131,7 @@ describe('a newer epoch than any that was given here', () => {
 
 describe('after a fork', () => {
   const forked = { own: { ...own, former: ['oldinst1'], heldSince: T - hour / 2 } }
-  it('what bears a former id, and what was issued before, is that installation’s, whatever else is known of it', () => {
+  it('a resource with a former id, or a ref issued earlier, belongs to that installation regardless of other evidence', () => {
     const former = machine({ tags: { installation: 'oldinst1' } })
     for (const known of [null, evidence(), orphaned])
       expect(reason({ known, listed: [former], policy: forked })).toBe('foreign.former-installation')
@@ -140,29 +140,29 @@ describe('after a fork', () => {
     expect(reasonOf('foreign.former-installation')).toMatchObject({ settled: true, finding: false })
   })
 
-  it('the twin: what was issued since is judged as ever', () => {
+  it('a ref issued since is classified as usual (negative twin)', () => {
     const since = evidence({ instance: ended(), ledger: ledger({ issuedAt: T - hour / 4 }) })
     expect(reason({ known: since, policy: forked })).toBe('orphan.owner-ended')
   })
 })
 
-describe('a sign that the ledger is older than the world', () => {
+describe('a sign that the ledger was rewound', () => {
   const group = groupOf(machine({ createdAt: T - hour }))
   const unknown = 'contradiction.unknown-ref-of-ours'
   const sees = (more: Partial<Own>, seen = group, why: VerdictReason = unknown) => rewindOf(why, seen, { ...own, ...more }) !== null
 
-  it('is what is provably ours and forgotten, and nothing else', () => {
+  it('is only a verifiably managed resource that the ledger lacks', () => {
     expect([sees({}), sees({}, group, 'contradiction.newer-epoch')]).toEqual([true, true])
     for (const other of ['contradiction.wrong-mac', 'contradiction.no-mac', 'foreign.unknown-ref', 'orphan.owner-ended'] as const)
       expect(sees({}, group, other)).toBe(false)
   })
 
-  it('an adoption acknowledges what was made before it, and nothing that appears after', () => {
+  it('an adoption acknowledges resources created before it, and none that appear later', () => {
     expect(sees({ adoptedAt: T })).toBe(false)
     expect(sees({ adoptedAt: T - 2 * hour })).toBe(true)
     const undated = groupOf(machine({ createdAt: null }))
     expect(sees({ adoptedAt: T }, undated)).toBe(false)
-    // Nobody says when it was made, but its tag does: after the adoption.
+    // The creation time is unknown, but the epoch in its tag is after the adoption.
     const judgeMac = (): MacVerdict => ({ kind: 'valid', epoch: own.epoch + 1 })
     expect(sees({ adoptedAt: T, judgeMac }, undated)).toBe(true)
   })

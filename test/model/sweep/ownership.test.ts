@@ -27,7 +27,7 @@ import {
 const reason = (situation: Situation): VerdictReason => verdictOn({ known: evidence({ instance: ended() }), ...situation }).reason
 const orphan = 'orphan.owner-ended'
 
-describe('ownership by two facts, one of them fixed at creation (I6, orphans R103, leases R57)', () => {
+describe('ownership by two facts, one of them immutable (I6)', () => {
   it.each<[string, Situation, VerdictReason]>([
     ['recorded id and agreeing tags', {}, orphan],
     ['recorded id, no token of its own', { listed: [machine({ fixedAttemptToken: null })] }, orphan],
@@ -89,11 +89,11 @@ describe('ownership by two facts, one of them fixed at creation (I6, orphans R10
   })
 })
 
-describe('internal resources (orphans R18, R24)', () => {
+describe('internal resources', () => {
   const created = attempt().openedAt + 10_000
   const disk = (patch: Parameters<typeof internal>[1] = {}) => internal('disk', { createdAt: created, ...patch })
 
-  it('attached to a proved owner and made in its attempt’s time, they are part of the orphan', () => {
+  it('are part of the orphan if attached to a verified owner and created during its attempt', () => {
     const verdict = verdictOn({ known: evidence({ instance: ended() }), listed: [machine(), disk()] })
     expect(verdict).toMatchObject({ reason: orphan, proofs: [{ by: 'recorded-id' }, { by: 'made-with-its-owner', kind: 'disk' }] })
   })
@@ -105,28 +105,28 @@ describe('internal resources (orphans R18, R24)', () => {
     [deadlineAt + policy.marginMs, orphan],
     [deadlineAt + policy.marginMs + 1, 'contradiction.tags-only'],
     [null, 'contradiction.tags-only'],
-  ] as const)('made at %s: %s; one unproved member is enough to leave the group alone', (createdAt, expected) => {
+  ] as const)('created at %s: %s; one unverified member protects the group', (createdAt, expected) => {
     expect(reason({ listed: [machine(), disk({ createdAt })] })).toBe(expected)
   })
 
-  it('without a creation time, they are part of it only if the owner takes them along', () => {
+  it('without a creation time are part of it only if the owner cascades to them', () => {
     const timeless = disk({ createdAt: null })
     const owner = (takesAlong: string[]) => ({ ...machine(), takesAlong })
     expect(reason({ listed: [owner([timeless.resource.nativeId]), timeless] })).toBe(orphan)
     expect(reason({ listed: [owner([]), timeless] })).toBe('contradiction.tags-only')
   })
 
-  it('with a token fixed at creation that disagrees they lean on nobody', () => {
+  it('with a conflicting immutable token cannot rely on their owner', () => {
     expect(reason({ listed: [machine(), disk({ fixedAttemptToken: 'token-9', tags: { attempt: 'token-9' } })].slice(1) })).toBe(
       'contradiction.unknown-attempt',
     )
   })
 
-  it('left alone without a fact of their own they are reported, never an orphan (case D12)', () => {
+  it('without an owner or an immutable attribute are reported, and never an orphan', () => {
     expect(reason({ listed: [disk({ attachedTo: [] })] })).toBe('contradiction.tags-only')
   })
 
-  it('left alone after a removal bound them, they are what it recorded (orphans R70, orphan case 9)', () => {
+  it('without an owner are verified by an earlier removal that bound them', () => {
     const bound = [{ scope, location, kind: 'disk', nativeId: 'disk-1', immutableId: 'uid-disk-1' }]
     const removals = [{ id: 'rm_1', attemptId: 'at_1', open: false, bound }]
     const known = evidence({ instance: ended(), removals })
@@ -134,7 +134,7 @@ describe('internal resources (orphans R18, R24)', () => {
     expect(reason({ known, listed: [disk({ attachedTo: [], resource: { immutableId: 'uid-disk-2' } })] })).toBe('contradiction.tags-only')
   })
 
-  it('shared by two owner resources they are nobody’s', () => {
+  it('shared by two owner resources belong to neither', () => {
     const listed = [
       machine(),
       machine({ fixedAttemptToken: null, resource: { nativeId: 'i-9', immutableId: 'uid-9' } }),
@@ -145,7 +145,7 @@ describe('internal resources (orphans R18, R24)', () => {
   })
 })
 
-describe('a kind that no attempt made (case B7)', () => {
+describe('a kind that no attempt creates', () => {
   const volume = internal('volume', { attachedTo: [], fixedAttemptToken: null })
   const listed = [machine(), internal('disk', { createdAt: T - hour }), internal('nic', { createdAt: T - hour }), volume]
   const judged = (resources: typeof listed): Map<string, Verdict> =>
@@ -156,7 +156,7 @@ describe('a kind that no attempt made (case B7)', () => {
       ]),
     )
 
-  it('is a contradiction, whoever lives', () => {
+  it('is a contradiction, whatever the state of its instance', () => {
     expect(reason({ listed: [volume] })).toBe('contradiction.wrong-kind')
     expect(reason({ listed: [volume], known: evidence() })).toBe('contradiction.wrong-kind')
     expect(reason({ listed: [volume], known: ownerGone() })).toBe('contradiction.wrong-kind')
@@ -174,7 +174,7 @@ describe('a kind that no attempt made (case B7)', () => {
   })
 })
 
-describe('protection (leases R56, R68; decisions 4)', () => {
+describe('protection', () => {
   const hold = (targetType: 'resource' | 'instance' | 'lease' | 'project' | 'scope', targetId: string) => ({
     policy: { holds: [{ id: 'hd_1', targetType, targetId }] },
   })
@@ -192,7 +192,7 @@ describe('protection (leases R56, R68; decisions 4)', () => {
     expect(reason({ known, ...hold(type, `${id}x`) })).toBe(orphan)
   })
 
-  it('a hold on the instance stands after the instance’s row is gone', () => {
+  it('a hold on the instance still applies after the instance’s row is gone', () => {
     expect(reason({ known: ownerGone(), ...hold('instance', 'in_1') })).toBe('protected.hold')
   })
 
@@ -202,29 +202,29 @@ describe('protection (leases R56, R68; decisions 4)', () => {
     ).toBe('protected.hold')
   })
 
-  it('a keep label on one member protects the group (leases R68)', () => {
+  it('a keep label on one member protects the group', () => {
     const disk = internal('disk', { createdAt: T - hour, labels: { 'leasehold.keep': 'until friday' } })
     expect(reason({ listed: [machine(), disk] })).toBe('protected.keep')
     expect(reason({ listed: [machine(), { ...disk, labels: { keep: 'no' } }] })).toBe(orphan)
   })
 
-  it('an expiry on one member that nobody can read, or that is still to come, protects the group; one that is past does not (case H6)', () => {
+  it('an unreadable or future expiry on one member protects the group, and a past one does not', () => {
     const disk = (value: string) => internal('disk', { createdAt: T - hour, labels: { delete_after: value } })
     expect(reason({ listed: [machine(), disk('7 days')] })).toBe('protected.expiry')
     expect(reason({ listed: [machine(), disk('2h')] })).toBe('protected.expiry')
     expect(reason({ listed: [machine(), disk('59m')] })).toBe(orphan)
   })
 
-  it('unreadable labels of one member protect the group, and are looked at again (case I2, H6)', () => {
+  it('unreadable labels of one member protect the group, and are checked again', () => {
     expect(reason({ listed: [machine(), internal('disk', { createdAt: T - hour, labels: null })] })).toBe('protected.labels-unreadable')
     expect(reason({ listed: [machine({ labels: null })] })).toBe('protected.labels-unreadable')
   })
 
-  it('what the provider’s rules forbid stays (case L5)', () => {
+  it('a resource that the provider forbids deleting is kept', () => {
     expect(reason({ listed: [machine({ reportOnly: 'it has a data disk' })] })).toBe('protected.report-only')
   })
 
-  it('what is attached to a stranger stays', () => {
+  it('a resource attached to an unmanaged one is kept', () => {
     expect(reason({ listed: [machine(), internal('disk', { createdAt: T - hour, attachedTo: ['i-1', 'i-foreign'] })] })).toBe(
       'protected.attached-outside',
     )

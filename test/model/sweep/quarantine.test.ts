@@ -23,7 +23,7 @@ const after = (...sightings: Sighting[]): Quarantine | null => {
 const eligible = (quarantine: Quarantine | null, graceMs = grace): boolean =>
   quarantine !== null && isEligible(quarantine, graceMs, quarantine.lastSeenAt)
 
-describe('the quarantine of an orphan (leases R58, R59)', () => {
+describe('the quarantine of an orphan', () => {
   it('ends with the second complete inventory at first sighting + grace, not one millisecond earlier', () => {
     expect(eligible(after(orphan(T)))).toBe(false)
     expect(eligible(after(orphan(T), orphan(T + grace - 1)))).toBe(false)
@@ -32,12 +32,12 @@ describe('the quarantine of an orphan (leases R58, R59)', () => {
     expect(eligibleAt(after(orphan(T)) as Quarantine, grace)).toBe(T + grace)
   })
 
-  it('needs two complete inventories also with a grace of 0 (case H3)', () => {
+  it('needs two complete inventories even with a grace period of 0', () => {
     expect(eligible(after(orphan(T)), 0)).toBe(false)
     expect(eligible(after(orphan(T), orphan(T + 1)), 0)).toBe(true)
   })
 
-  it('the time alone does not end it: the last sighting has to be late enough', () => {
+  it('does not end by time alone: the last sighting must be late enough', () => {
     const early = after(orphan(T), orphan(T + 1000)) as Quarantine
     expect(isEligible(early, grace, T + 10 * grace)).toBe(false)
   })
@@ -47,7 +47,7 @@ describe('the quarantine of an orphan (leases R58, R59)', () => {
     expect(advance(after(orphan(T)), orphan(T - 1)).kind).toBe('uncounted')
   })
 
-  it('an incomplete inventory neither counts nor resets, whatever it shows (case I4)', () => {
+  it('an incomplete inventory neither counts nor resets, whatever it shows', () => {
     const one = after(orphan(T))
     for (const sighting of [
       orphan(T + 1000, 'f1', false),
@@ -57,7 +57,7 @@ describe('the quarantine of an orphan (leases R58, R59)', () => {
     ] as const)
       expect(advance(one, sighting)).toEqual({ kind: 'uncounted', quarantine: one })
     expect(after(orphan(T, 'f1', false))).toBeNull()
-    // I4 as it is told: seen for 23 h, once not because its page failed, and still due at 24 h.
+    // Seen for 23 h, missed once because its page failed, and still due at 24 h.
     const seen = [
       orphan(T),
       orphan(T + 23 * hour),
@@ -67,7 +67,7 @@ describe('the quarantine of an orphan (leases R58, R59)', () => {
     expect(eligible(after(...seen), 24 * hour)).toBe(true)
   })
 
-  it('a change starts it afresh, and its reversal again (leases R58)', () => {
+  it('a change restarts it, and so does a change back', () => {
     const changed = advance(after(orphan(T), orphan(T + 1000)), orphan(T + 2000, 'f2'))
     expect(changed).toEqual({
       kind: 'changed',
@@ -78,7 +78,7 @@ describe('the quarantine of an orphan (leases R58, R59)', () => {
     expect(eligible(after(orphan(T), orphan(T + 1000, 'f2'), orphan(T + grace)))).toBe(false)
   })
 
-  it.each(['absent', 'other'] as const)('a complete inventory in which it is %s ends it, and it starts afresh (leases R59)', (kind) => {
+  it.each(['absent', 'other'] as const)('a complete inventory in which it is %s ends it, and a later sighting restarts it', (kind) => {
     expect(advance(after(orphan(T)), { kind, at: T + 1000, complete: true })).toEqual({ kind: 'ended' })
     expect(after(orphan(T), { kind, at: T + 1000, complete: true }, orphan(T + grace))).toMatchObject({
       firstSeenAt: T + grace,
@@ -99,7 +99,7 @@ describe('the quarantine of an orphan (leases R58, R59)', () => {
   })
 })
 
-describe('the fingerprint (leases R59, R67; leases case 16)', () => {
+describe('the fingerprint', () => {
   const disk = internal('disk')
   const text = (...members: Parameters<typeof groupOf>) => fingerprintText('simulated', groupOf(...members))
   const base = text(machine(), disk)
@@ -110,7 +110,7 @@ describe('the fingerprint (leases R59, R67; leases case 16)', () => {
     expect(text(machine({ attachedTo: ['a', 'b'] }))).toBe(text(machine({ attachedTo: ['b', 'a'] })))
   })
 
-  it('does not move with the provider’s state', () => {
+  it('does not change with the provider’s state', () => {
     expect(text(machine({ providerState: 'stopped' }), disk)).toBe(base)
   })
 

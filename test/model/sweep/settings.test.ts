@@ -9,7 +9,7 @@ const mode = (environment: Environment) => {
   return result.ok ? [result.mode.value, result.mode.origin] : result.problem
 }
 
-describe('the effective mode of a provider (orphans R67, R73, R75a)', () => {
+describe('the effective mode of a provider', () => {
   it.each<[Environment, string, string]>([
     [{}, 'report', 'default'],
     [{ [global]: '' }, 'report', 'default'],
@@ -37,11 +37,11 @@ describe('the effective mode of a provider (orphans R67, R73, R75a)', () => {
     [{ [deletes]: 'delete' }, /LEASEHOLD_AWS_ORPHAN_SWEEP_DELETE/],
     [{ [deletes]: '2', [global]: 'off' }, /LEASEHOLD_AWS_ORPHAN_SWEEP_DELETE/],
     [{ [deletes]: 'constructor' }, /LEASEHOLD_AWS_ORPHAN_SWEEP_DELETE/],
-  ])('%j is refused: an unknown value never deletes (R74, orphan case 8)', (environment, problem) => {
+  ])('%j is refused: an unknown value never deletes', (environment, problem) => {
     expect(mode(environment)).toMatch(problem)
   })
 
-  it('a provider’s name with other characters has its variable too', () => {
+  it('a provider name with other characters has its variable too', () => {
     expect(effectiveMode({ LEASEHOLD_MY_CLOUD_ORPHAN_SWEEP_DELETE: '1' }, 'my-cloud')).toMatchObject({ mode: { value: 'delete' } })
   })
 })
@@ -57,13 +57,13 @@ const settings = (environment: Environment, provider = 'aws', allowZeroGrace = f
   return [intervalMs.value, graceMs.value, reportEveryMs.value]
 }
 
-describe('interval, grace and reports (U1, case H3)', () => {
+describe('interval, grace period and reports', () => {
   it('defaults', () => {
     expect(settings({})).toEqual([3_600_000, 900_000, 86_400_000])
     expect(settings({}, 'process')).toEqual([900_000, 900_000, 86_400_000])
   })
 
-  it('the provider’s variable before the global one before the default', () => {
+  it('the provider’s variable overrides the global one, which overrides the default', () => {
     const everywhere = { LEASEHOLD_ORPHAN_CLEANUP_INTERVAL_SECONDS: '60', LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '5' }
     expect(settings(everywhere)).toEqual([60_000, 5000, 86_400_000])
     const own = { ...everywhere, LEASEHOLD_AWS_ORPHAN_SWEEP_INTERVAL_SECONDS: '7', LEASEHOLD_AWS_ORPHAN_SWEEP_GRACE_SECONDS: '0.5' }
@@ -71,7 +71,7 @@ describe('interval, grace and reports (U1, case H3)', () => {
     expect(settings(own, 'process')).toEqual([60_000, 5000, 86_400_000])
   })
 
-  it('an explicit 0 is 0 where 0 means something, and unset is the default', () => {
+  it('an explicit 0 is kept where it is valid, and unset means the default', () => {
     expect(settings({ LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '0', LEASEHOLD_ORPHAN_CLEANUP_REPORT_EVERY_SECONDS: '0' })).toEqual([
       3_600_000, 0, 0,
     ])
@@ -91,12 +91,12 @@ describe('interval, grace and reports (U1, case H3)', () => {
       expect(settings({ [variable]: value })).toContain(variable)
   })
 
-  it('an interval of 0 is refused, and a grace too small to be a millisecond is not taken for 0', () => {
+  it('an interval of 0 is refused, and a grace period below a millisecond is not rounded to 0', () => {
     expect(settings({ LEASEHOLD_ORPHAN_CLEANUP_INTERVAL_SECONDS: '0' })).toContain('INTERVAL_SECONDS')
     expect(settings({ LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '0.0001' })).toContain('GRACE_SECONDS')
   })
 
-  it('a grace of 0 in delete mode needs to be allowed (case H3)', () => {
+  it('a grace period of 0 in delete mode must be allowed explicitly', () => {
     const zero = { LEASEHOLD_ORPHAN_CLEANUP_GRACE_SECONDS: '0' }
     expect(settings({ ...zero, [global]: 'delete' })).toContain('--allow-zero-grace')
     expect(settings({ ...zero, [deletes]: '1' })).toContain('--allow-zero-grace')
@@ -106,7 +106,7 @@ describe('interval, grace and reports (U1, case H3)', () => {
   })
 })
 
-describe('the margin (R63, decisions)', () => {
+describe('the margin', () => {
   it.each([
     [5, 0, 5000],
     [5, 2, 5000],

@@ -35,8 +35,8 @@ const idle: GateFacts = {
   deniedKindReadable: false,
 }
 
-describe('the activity gate (orphans R40-R44)', () => {
-  it('stays shut for an idle project that was clean (R41)', () => {
+describe('the activity gate', () => {
+  it('stays closed for an idle project whose last sweep was clean', () => {
     expect(gateOpen(idle)).toEqual([])
   })
 
@@ -73,13 +73,13 @@ describe('the activity gate (orphans R40-R44)', () => {
     expect(gateOpen({ ...idle, ...patch })).toEqual(reasons)
   })
 
-  it('off lists nothing, whatever else is true (R33, R73, R75a)', () => {
+  it('off lists nothing, whatever else is true', () => {
     const everything = { mode: 'off', cleanAt: null, lastOutcome: 'failed', openOrphans: 3, reportDueAt: 0, lastListingAt: null } as const
     expect(gateOpen({ ...idle, ...everything })).toEqual([])
     expect(gateOpen({ ...idle, ...everything, mode: 'report' })).not.toEqual([])
   })
 
-  it('a stalled worker’s create that surfaces after one clean sweep is found within an interval, not after 24 h (R40)', () => {
+  it('a stalled worker’s create that appears after one clean sweep is found within an interval, not after 24 h', () => {
     // Its owner was closed 20 s before the listing that ended clean; nothing else ever happens in the project.
     const closed = T - 20_000
     const clean = { ...idle, cleanAt: T - margin, lastListingAt: T, instanceActivityAt: closed, lastClosedAt: closed, now: T + 15 * minute }
@@ -101,7 +101,7 @@ const quiet: SweepFacts = {
 }
 const outcome = (patch: Partial<SweepFacts>) => sweepOutcome({ ...quiet, ...patch }).outcome
 
-describe('how a sweep ended (orphans R76-R79)', () => {
+describe('the outcome of a sweep', () => {
   it.each<[string, Partial<SweepFacts>, string]>([
     ['everything listed and handled (R76)', {}, 'clean'],
     ['an orphan that was reported', { verdicts: { 'orphan.owner-ended': 1 } }, 'clean'],
@@ -133,20 +133,20 @@ describe('how a sweep ended (orphans R76-R79)', () => {
   })
 
   const before = { cleanAt: T - hour, cleanMode: 'report', failures: 3 } as const
-  it('clean moves the watermark to listing − margin, remembers the mode and resets the delay (R76, R80)', () => {
+  it('clean moves the watermark to listing − margin, stores the mode and resets the delay', () => {
     expect(afterSweep(before, { outcome: 'clean', why: [] }, T, margin, 'delete')).toEqual({
       cleanAt: T - margin,
       cleanMode: 'delete',
       failures: 0,
     })
   })
-  it('unsettled leaves watermark and mode, and resets the delay (R77)', () => {
+  it('unsettled keeps the watermark and the mode, and resets the delay', () => {
     expect(afterSweep(before, { outcome: 'unsettled', why: ['x'] }, T, margin, 'delete')).toEqual({ ...before, failures: 0 })
   })
-  it('failed leaves both, and counts (R79)', () => {
+  it('failed keeps both, and counts the failure', () => {
     expect(afterSweep(before, { outcome: 'failed', why: ['x'] }, T, margin, 'delete')).toEqual({ ...before, failures: 4 })
   })
-  it('the watermark never moves back (R81)', () => {
+  it('the watermark never moves back', () => {
     expect(nextCleanAt(T, T - hour, margin)).toBe(T)
     expect(nextCleanAt(T, T + margin, margin)).toBe(T)
     expect(nextCleanAt(T, T + margin + 1, margin)).toBe(T + 1)
@@ -154,7 +154,7 @@ describe('how a sweep ended (orphans R76-R79)', () => {
   })
 })
 
-describe('when the next one is due (orphans R35, R36, U1)', () => {
+describe('when the next sweep is due', () => {
   const interval = 900_000
   it.each([
     [0, 900],
@@ -184,7 +184,7 @@ describe('when the next one is due (orphans R35, R36, U1)', () => {
     )
   })
 
-  it('while a scope’s circuit is open, the later of the two counts (leases R60)', () => {
+  it('while a scope’s circuit is open, the later time applies', () => {
     expect(nextDue(T, interval, 0, 0, T + hour)).toBe(T + hour)
     expect(nextDue(T, interval, 0, 0, T + 1)).toBe(T + interval)
   })
@@ -197,14 +197,14 @@ describe('when the next one is due (orphans R35, R36, U1)', () => {
     [5, 45],
     [6, 60],
     [100, 60],
-  ])('after %d failures a scope is left alone for %d min (leases R60)', (failures, minutes) => {
+  ])('after %d failures, the sweeps of a scope pause for %d min', (failures, minutes) => {
     expect(circuitOpenMs(failures)).toBe(minutes * minute)
   })
 
-  it('failures of one account in a row open its circuit, and those that were under way together are one (leases R60)', () => {
+  it('consecutive failures of one account open its circuit, and concurrent ones count as one', () => {
     const first = circuitAfterFailure(null, T, T + 10)
     expect(first).toEqual({ failures: 1, failedAt: T + 10, openUntil: null })
-    // Another backend's listing, begun before that failure was noted, saw the same trouble.
+    // Another backend's listing began before that failure was recorded, so it is the same failure.
     expect(circuitAfterFailure(first, T + 9, T + 20)).toBe(first)
     const second = circuitAfterFailure(first, T + 10, T + 30)
     expect(second).toMatchObject({ failures: 2, openUntil: null })
@@ -213,14 +213,14 @@ describe('when the next one is due (orphans R35, R36, U1)', () => {
     expect(circuitAfterFailure(third, T + hour, T + hour).openUntil).toBe(T + hour + 15 * minute)
   })
 
-  it('a circuit is open until its time, and not at it (leases R60)', () => {
+  it('a circuit closes exactly at its end time', () => {
     expect(circuitOpenUntil({ openUntil: T }, T - 1)).toBe(T)
     expect(circuitOpenUntil({ openUntil: T }, T)).toBeNull()
     expect(circuitOpenUntil({ openUntil: null }, T)).toBeNull()
     expect(circuitOpenUntil(undefined, T)).toBeNull()
   })
 
-  it('a finding is reported when it appears, then every reportEvery; 0: at every cleanup (R68)', () => {
+  it('a finding is reported when it appears, then every reportEvery, or at every sweep if that is 0', () => {
     expect(reportDueAt({ firstSeenAt: T, reportedAt: null }, 24 * hour)).toBe(T)
     expect(reportDueAt({ firstSeenAt: T - hour, reportedAt: T }, 24 * hour)).toBe(T + 24 * hour)
     expect(reportDueAt({ firstSeenAt: T - hour, reportedAt: T }, 0)).toBe(T)

@@ -8,8 +8,8 @@ const then = (readable: number, unreadable: string[] = []): TagsThen => ({ reada
 const now = (readable: number, unreadable: string[] = [], bare: string[] = []): TagsNow => ({ readable, unreadable, bare })
 const guard = (seen: TagsNow, before: TagsThen | null) => judgeCounts({ ...plausible, ...tagShape(seen, before) }).kind
 
-describe('tags that could be read before (case I2)', () => {
-  it('950 of 1,000 that had tags yesterday have none that can be read today: the guard stops the sweep (case I2)', () => {
+describe('tags that were readable before', () => {
+  it('the sanity check fails if 950 of 1,000 resources no longer have readable tags', () => {
     expect(tagShape(now(50, ids(950)), then(1000))).toEqual({ hadTags: 1000, unreadable: 950 })
     expect(guard(now(50, ids(950)), then(1000))).toBe('tripped')
   })

@@ -26,7 +26,7 @@ const second = { fixedAttemptToken: 'token-2', tags: { attempt: 'token-2' } }
 const failedAttempt = unbound({ id: 'at_2', number: 2, token: 'token-2' })
 const retained = { id: 'lh_000000000001', state: 'released', retained: true } as const
 
-describe('was the bound resource shown? (decisions 2, guard on counts)', () => {
+describe('whether the listing shows the bound resource', () => {
   it.each([
     ['as it was made', machine(), evidence(), true],
     ['with unreadable labels', machine({ labels: null }), evidence(), true],
@@ -43,7 +43,7 @@ describe('was the bound resource shown? (decisions 2, guard on counts)', () => {
   })
 })
 
-describe('letting go of what is plainly tracked while a listing still runs', () => {
+describe('skipping plainly tracked resources during a listing', () => {
   it.each([
     ['the bound machine', machine(), evidence(), true],
     ['its disk, attached', internal('disk'), evidence(), true],
@@ -61,7 +61,7 @@ describe('letting go of what is plainly tracked while a listing still runs', () 
     expect(isPlainlyTracked(seen, known, policy)).toBe(expected)
   })
 
-  it('never lets go of what a full look would not call tracked, or a part of it', () => {
+  it('skips only what full classification would call tracked, or a part of it', () => {
     const resources = [
       machine(),
       internal('disk'),

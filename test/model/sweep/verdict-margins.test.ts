@@ -27,13 +27,13 @@ import {
 } from './build.ts'
 
 const reason = (situation: Situation): VerdictReason => verdictOn(situation).reason
-/** The same machine as another resource. */
+/** A duplicate of the machine, with its own identity. */
 const double = (patch: Parameters<typeof machine>[0] = {}) =>
   machine({ ...patch, resource: { nativeId: 'i-2', immutableId: 'uid-2', ...patch.resource } })
 const second = { fixedAttemptToken: 'token-2', tags: { attempt: 'token-2' } }
 const failedAttempt = unbound({ id: 'at_2', number: 2, token: 'token-2' })
 
-describe('margins (orphans R62-R66, orphan cases 4, 5)', () => {
+describe('margins', () => {
   const edges = [
     [T - margin - 1, false],
     [T - margin, true],
@@ -41,30 +41,30 @@ describe('margins (orphans R62-R66, orphan cases 4, 5)', () => {
     [T + 500, true],
   ] as const
 
-  it.each(edges)('the owner ended at %d: settling %s (R55, R65)', (at, settling) => {
+  it.each(edges)('the owner ended at %d: settling %s', (at, settling) => {
     const verdict = verdictOn({ known: evidence({ instance: ended({ changedAt: at, terminatedAt: at }) }) })
     expect(verdict.reason).toBe(settling ? 'settling.changed' : 'orphan.owner-ended')
     if (settling) expect(verdict.until).toBe(at + margin + 1)
     expect(isSettled(verdict)).toBe(!settling)
   })
 
-  it.each(edges)('the owner’s row was deleted at %d: settling %s (R51, U3, U4)', (at, settling) => {
+  it.each(edges)('the owner’s row was deleted at %d: settling %s', (at, settling) => {
     expect(reason({ known: ownerGone({ ledger: ledger({ ownerClosedAt: at }) }) })).toBe(
       settling ? 'settling.changed' : 'orphan.owner-gone',
     )
   })
 
-  it.each(edges)('taking it back was given up at %d: settling %s (R91, R99)', (at, settling) => {
+  it.each(edges)('the removal exhausted its retries at %d: settling %s', (at, settling) => {
     const known = evidence({ instance: instance({ state: 'terminating', gaveUpAt: at }) })
     expect(reason({ known })).toBe(settling ? 'settling.changed' : 'orphan.gave-up')
   })
 
-  it.each(edges)('the owner was bound to another resource at %d: settling %s (R57, R66)', (at, settling) => {
+  it.each(edges)('the owner was bound to another resource at %d: settling %s', (at, settling) => {
     const known = evidence({ instance: instance({ changedAt: at }), attempts: [attempt(), failedAttempt] })
     expect(reason({ known, listed: [double(second)] })).toBe(settling ? 'settling.changed' : 'orphan.not-the-bound-one')
   })
 
-  it.each(edges)('the resource itself was made at %d: settling %s (case A5)', (at, settling) => {
+  it.each(edges)('the resource itself was created at %d: settling %s', (at, settling) => {
     expect(reason({ known: ownerGone(), listed: [machine({ createdAt: at })] })).toBe(settling ? 'settling.changed' : 'orphan.owner-gone')
   })
 
@@ -74,12 +74,12 @@ describe('margins (orphans R62-R66, orphan cases 4, 5)', () => {
       expect(reason({ known: ownerGone({ ledger: ledger({ issuedAt: at, ownerClosedAt: T - hour }) }) })).toBe('orphan.owner-gone')
   })
 
-  it('a contradiction waits for the margin too: no false report (orphan case 5)', () => {
+  it('a contradiction waits for the margin too, to avoid a false report', () => {
     expect(reason({ listed: [double({ fixedAttemptToken: null, createdAt: T - 1000 })] })).toBe('settling.changed')
   })
 })
 
-describe('what the listing can not show (orphans R57a)', () => {
+describe('an incomplete or inconsistent listing', () => {
   const alone = internal('disk', { attachedTo: [], fixedAttemptToken: token })
 
   it.each([
@@ -88,26 +88,23 @@ describe('what the listing can not show (orphans R57a)', () => {
     [{ [`${location}/machine`]: denied }, 'unseen.owner-kind'],
     [{ 'sim-b/machine': partial }, 'orphan.owner-gone'],
     [{ [`${location}/disk`]: partial }, 'orphan.owner-gone'],
-  ] as const)(
-    'a disk without its machine under %j is %s: a listed disk whose machine’s page failed is a live disk (I5)',
-    (cells, expected) => {
-      const known = ownerGone({ attempts: [unbound()] })
-      expect(reason({ listed: [alone], known, cells })).toBe(expected)
-      expect(isSettled(verdictOn({ listed: [alone], known, cells }))).toBe(expected === 'orphan.owner-gone')
-    },
-  )
+  ] as const)('a disk without its machine under %j is %s, since a failed page may hide a live machine (I5)', (cells, expected) => {
+    const known = ownerGone({ attempts: [unbound()] })
+    expect(reason({ listed: [alone], known, cells })).toBe(expected)
+    expect(isSettled(verdictOn({ listed: [alone], known, cells }))).toBe(expected === 'orphan.owner-gone')
+  })
 
-  it('nor does an implausible inventory show that the machine is not there', () => {
+  it('an implausible inventory does not prove that the machine is absent', () => {
     const sealed = inventory({}, { expectation: { expected: 10, seen: 1 } })
     const [group] = formGroups([alone], 'machine')
     expect(group && judge(group, ownerGone({ attempts: [unbound()] }), sealed, clock, policy).reason).toBe('unseen.owner-kind')
   })
 
-  it('a group with its owner is judged whatever its kind’s coverage (R78)', () => {
+  it('a group with its owner is classified whatever its kind’s coverage', () => {
     expect(reason({ known: ownerGone(), cells: { [`${location}/machine`]: partial } })).toBe('orphan.owner-gone')
   })
 
-  it('a resource listed twice in different words is looked at again', () => {
+  it('a resource listed twice with different details is checked again', () => {
     expect(reason({ known: ownerGone(), listed: [machine(), machine({ labels: { keep: 'true' } })] })).toBe('unseen.inconsistent')
   })
 })

@@ -24,7 +24,7 @@ import {
 } from './build.ts'
 
 const reason = (situation: Situation): VerdictReason => verdictOn(situation).reason
-/** The same machine as another resource. */
+/** A duplicate of the machine, with its own identity. */
 const double = (patch: Parameters<typeof machine>[0] = {}) =>
   machine({ ...patch, resource: { nativeId: 'i-2', immutableId: 'uid-2', ...patch.resource } })
 const second = { fixedAttemptToken: 'token-2', tags: { attempt: 'token-2' } }
@@ -32,7 +32,7 @@ const failedAttempt = unbound({ id: 'at_2', number: 2, token: 'token-2' })
 const live = { id: 'lh_000000000001', state: 'active', retained: false } as const
 const retained = { id: 'lh_000000000001', state: 'released', retained: true } as const
 
-describe('whose it is (orphans R48, R50)', () => {
+describe('who owns the resource', () => {
   const bare = (tags: NonNullable<Parameters<typeof machine>[0]>['tags'] = {}) => machine({ fixedAttemptToken: null, tags })
   it.each<[string, Situation, VerdictReason]>([
     ['no ledger row: never touched (R50, orphan case 7)', { known: null, listed: [bare()] }, 'foreign.unknown-ref'],
@@ -72,7 +72,7 @@ describe('whose it is (orphans R48, R50)', () => {
   })
 
   it.each(['x', ' r000000abcd1', 'R000000ABCD1', 'r000000abcd12', '1000000abcd1', ''])(
-    'the malformed ref %j is ignored and reported (case B4)',
+    'the malformed ref %j is ignored and reported',
     (bad) => {
       const verdict = verdictOn({ listed: [machine({ tags: { ref: bad } })], known: null })
       expect(verdict).toMatchObject({ kind: 'foreign', reason: 'foreign.malformed-ref' })
@@ -81,19 +81,19 @@ describe('whose it is (orphans R48, R50)', () => {
     },
   )
 
-  it('an unknown ref under our installation and a fact fixed at creation says that this database may be a copy (decisions 6)', () => {
+  it('an unknown ref with this installation’s id and a matching immutable token shows that the database may be a copy', () => {
     expect(reason({ known: null, listed: [machine()] })).toBe('contradiction.unknown-ref-of-ours')
     expect(reason({ known: null, listed: [machine({ fixedAttemptToken: null })] })).toBe('foreign.unknown-ref')
     expect(reason({ known: null, listed: [machine({ tags: { installation: null } })] })).toBe('foreign.unknown-ref')
   })
 })
 
-describe('what an active instance has (orphans R56-R58)', () => {
-  it.each(['provisioning', 'idle', 'busy'] as const)('a %s instance’s resource is tracked (R56)', (state) => {
+describe('the resources of an active instance', () => {
+  it.each(['provisioning', 'idle', 'busy'] as const)('a %s instance’s resource is tracked', (state) => {
     expect(reason({ known: evidence({ instance: instance({ state }) }) })).toBe('tracked.bound')
   })
 
-  it('is tracked with unreadable labels, on its way out, and just changed: nothing judges it away', () => {
+  it('stays tracked with unreadable labels, while being deleted, and just after a change', () => {
     expect(reason({ listed: [machine({ labels: null })] })).toBe('tracked.bound')
     expect(reason({ listed: [machine({ existence: 'going' })] })).toBe('tracked.bound')
     expect(reason({ known: evidence({ instance: instance({ changedAt: T + 100 }) }) })).toBe('tracked.bound')
@@ -103,18 +103,18 @@ describe('what an active instance has (orphans R56-R58)', () => {
     ['scope', { scope: 'simulated:two' }],
     ['location', { location: 'sim-b' }],
     ['immutable id', { immutableId: 'uid-2' }],
-  ])('another %s is another resource, whatever its name (R57, U9, case B13)', (_, resource) => {
+  ])('a different %s means a different resource, whatever its name', (_, resource) => {
     const verdict = verdictOn({ listed: [machine({ resource })] })
     expect(verdict.kind).not.toBe('tracked')
   })
 
-  it('a double of another attempt is an orphan, and the bound one tracked (R57, R60, case B15)', () => {
+  it('a duplicate from another attempt is an orphan, and the bound one is tracked', () => {
     const known = evidence({ attempts: [attempt(), failedAttempt] })
     expect(reason({ known, listed: [double(second)] })).toBe('orphan.not-the-bound-one')
     expect(reason({ known })).toBe('tracked.bound')
   })
 
-  it('four creates under one ref, three of them answered 503: the bound one is kept and three are orphans (case B15)', () => {
+  it('of four creates under one ref, three of which returned 503, the bound one is kept and three are orphans', () => {
     const tokens = ['token-1', 'token-2', 'token-3', 'token-4']
     const known = evidence({
       instance: instance({ boundAttemptId: 'at_4' }),
@@ -136,12 +136,12 @@ describe('what an active instance has (orphans R56-R58)', () => {
     ])
   })
 
-  it('found in this account while its owner lives in another one, it is an orphan of this one (R61, orphan case 2)', () => {
+  it('a resource in this account is an orphan if its owner is active in another account', () => {
     const known = evidence({ attempts: [attempt({ scope: 'simulated:two' }), failedAttempt] })
     expect(reason({ known, listed: [double(second)] })).toBe('orphan.lives-elsewhere')
   })
 
-  it('an active owner without provisioning data is a contradiction, and unsettled (R58, U5)', () => {
+  it('an active owner without provisioning data is a contradiction, and unsettled', () => {
     for (const known of [
       evidence({ instance: instance({ boundAttemptId: null }) }),
       evidence({ attempts: [attempt({ immutableId: null })] }),
@@ -153,23 +153,23 @@ describe('what an active instance has (orphans R56-R58)', () => {
     }
   })
 
-  it('a box retained by a release is held (leases R37)', () => {
+  it('a box retained by a release is held', () => {
     expect(reason({ known: evidence({ lease: retained }) })).toBe('held.retained')
   })
 
-  it('a lease outranks an instance that says it has ended (I10)', () => {
+  it('a lease takes precedence over an instance that has ended (I10)', () => {
     expect(reason({ known: evidence({ instance: ended(), lease: live }) })).toBe('held.live-lease')
     expect(reason({ known: evidence({ instance: ended(), lease: retained }) })).toBe('held.retained')
     expect(reason({ known: evidence({ instance: ended(), lease: { ...live, state: 'expired' } }) })).toBe('orphan.owner-ended')
   })
 
-  it('a lease whose clock ran out, and whose removal keeps failing, contradicts nothing (leases R40, I10)', () => {
+  it('an expired lease whose removal keeps failing is not a contradiction (I10)', () => {
     const ending = instance({ state: 'terminating' })
     const removal = { id: 'rm_1', attemptId: 'at_1', open: true, bound: [] }
     const verdict = verdictOn({ known: evidence({ instance: ending, lease: live, removals: [removal] }) })
     expect(verdict.reason).toBe('inFlight.terminating')
     expect(reasonOf(verdict.reason).finding).toBe(false)
-    // The twins: nothing takes it back, its removal is over, or was given up.
+    // Negative twins: it has no removal, its removal has ended, or its retries are exhausted.
     for (const [patch, removals] of [
       [ending, []],
       [ending, [{ ...removal, open: false }]],
@@ -179,51 +179,51 @@ describe('what an active instance has (orphans R56-R58)', () => {
       expect(reason({ known: evidence({ instance: patch, lease: live, removals }) })).toBe('held.live-lease')
   })
 
-  it('what is attached to the bound machine is tracked with or without it in the listing', () => {
+  it('a resource attached to the bound machine is tracked, whether or not the machine is listed', () => {
     expect(reason({ listed: [internal('disk')] })).toBe('tracked.attached')
     expect(reason({ listed: [machine(), internal('disk')] })).toBe('tracked.bound')
   })
 
-  it('what was made with the bound machine and is left alone is never an orphan while its owner is active (R57, R66, I10)', () => {
+  it('a resource created with the bound machine and listed without it is never an orphan while its owner is active (I10)', () => {
     const alone = internal('disk', { attachedTo: [], fixedAttemptToken: token })
     const verdict = verdictOn({ listed: [alone] })
     expect(verdict.reason).toBe('missing.owner')
     expect(isSettled(verdict)).toBe(false)
-    // Its negative twin: once the owner has ended, it is.
+    // Negative twin: it is an orphan once the owner has ended.
     expect(reason({ listed: [alone], known: evidence({ instance: ended() }) })).toBe('orphan.owner-ended')
   })
 
-  it('what a failed attempt left without an owner resource is an orphan (R57, R60)', () => {
+  it('the remains of a failed attempt without an owner resource are an orphan', () => {
     const left = internal('disk', { attachedTo: [], ...second })
     expect(reason({ listed: [left], known: evidence({ attempts: [attempt(), failedAttempt] }) })).toBe('orphan.not-the-bound-one')
   })
 })
 
-describe('the copy of a live box', () => {
-  it('with all tags copied is a contradiction, never an orphan (R103, leases R57)', () => {
+describe('a clone of a live box', () => {
+  it('with all tags copied is a contradiction, never an orphan', () => {
     const verdict = verdictOn({ listed: [double({ fixedAttemptToken: null })] })
     expect(verdict).toMatchObject({ kind: 'contradiction', reason: 'contradiction.tags-only' })
     expect(isSettled(verdict)).toBe(true)
     expect(reasonOf(verdict.reason).finding).toBe(true)
   })
 
-  it('under the token of an attempt that recorded another identity is one too', () => {
+  it('with the token of an attempt that recorded another identity is a contradiction too', () => {
     expect(reason({ listed: [double()] })).toBe('contradiction.another-identity')
   })
 
-  it('stays one after its original’s end', () => {
+  it('stays a contradiction after the original has ended', () => {
     expect(reason({ listed: [double({ fixedAttemptToken: null })], known: evidence({ instance: ended() }) })).toBe(
       'contradiction.tags-only',
     )
     expect(reason({ listed: [double({ fixedAttemptToken: null })], known: ownerGone() })).toBe('contradiction.tags-only')
   })
 
-  it('a copied disk is one also when it hangs on nothing', () => {
+  it('a cloned disk is a contradiction even if it is unattached', () => {
     expect(reason({ listed: [internal('disk', { attachedTo: [] })] })).toBe('contradiction.tags-only')
   })
 })
 
-describe('owners that are gone, ended or given up (orphans R51, R55, R91)', () => {
+describe('owners that are gone, have ended or exhausted their retries', () => {
   it.each<[string, Situation, VerdictReason]>([
     ['the row is gone, the ledger’s is not (R51, R9, R10, orphan case 3)', { known: ownerGone() }, 'orphan.owner-gone'],
     ['the row was deleted by hand, so its end is not recorded (U4)', { known: ownerGone({ ledger: ledger() }) }, 'orphan.owner-gone'],
@@ -239,12 +239,12 @@ describe('owners that are gone, ended or given up (orphans R51, R55, R91)', () =
     expect(verdict).toMatchObject({ proofs: [{ immutableId: 'uid-1', attemptId: 'at_1', by: 'recorded-id' }] })
   })
 
-  it('proves by the token fixed at creation where the id never reached us (leases R57)', () => {
+  it('verifies ownership by the immutable token if the id was never recorded', () => {
     const known = ownerGone({ attempts: [unbound()] })
     expect(verdictOn({ known })).toMatchObject({ kind: 'orphan', proofs: [{ by: 'fixed-token', attemptId: 'at_1' }] })
   })
 
-  it('names what it rests on: each fact with its source', () => {
+  it('lists each fact of the verdict with its source', () => {
     const facts = verdictOn({ known: ownerGone() }).facts
     expect(facts.map((one) => one.source)).toEqual(['listing', 'ledger', 'attempt'])
     expect(facts[1]?.fact).toContain('box-1')
@@ -252,11 +252,11 @@ describe('owners that are gone, ended or given up (orphans R51, R55, R91)', () =
   })
 })
 
-describe('what is under way (orphans R52-R54, R87)', () => {
+describe('operations in progress', () => {
   const pending = instance({ state: 'pending', boundAttemptId: null })
   const open = attempt({ outcome: 'open', openedAt: T - 40_000, deadlineAt: T + 20_000, kind: null, nativeId: null, immutableId: null })
 
-  it('a pending owner’s resource is left alone, and the sweep unsettled (R52, case A2)', () => {
+  it('a pending owner’s resource is kept, and the sweep is unsettled', () => {
     const verdict = verdictOn({ known: evidence({ instance: pending, attempts: [attempt({ ...open, number: 2 })] }) })
     expect(verdict).toMatchObject({ reason: 'inFlight.pending', until: T - 40_000 + 120_000 })
     expect(isSettled(verdict)).toBe(false)
@@ -265,24 +265,24 @@ describe('what is under way (orphans R52-R54, R87)', () => {
   it.each([
     [119_999, 'inFlight.pending'],
     [120_000, 'inFlight.stuck'],
-  ] as const)('%d ms after an attempt of 60 s was opened its owner is %s (R53)', (age, expected) => {
+  ] as const)('%d ms after an attempt of 60 s was opened, its owner is %s', (age, expected) => {
     const known = evidence({ instance: pending, attempts: [{ ...open, openedAt: clock.now - age, deadlineAt: clock.now - age + 60_000 }] })
     expect(reason({ known })).toBe(expected)
     expect(reasonOf('inFlight.stuck').level).toBe('error')
   })
 
-  it('a pending owner without an open attempt is stuck after twice the time of one', () => {
+  it('a pending owner without an open attempt is stuck after twice the attempt time', () => {
     const known = (age: number) => evidence({ instance: { ...pending, changedAt: clock.now - age }, attempts: [unbound()] })
     expect(reason({ known: known(119_999) })).toBe('inFlight.pending')
     expect(reason({ known: known(120_000) })).toBe('inFlight.stuck')
   })
 
-  it('a pending owner’s leftovers wait too: no deletes while pending (orphan case 1)', () => {
+  it('a pending owner’s leftovers are not deleted either', () => {
     const known = evidence({ instance: pending, attempts: [unbound(), { ...open, id: 'at_2', number: 2, token: 'token-2' }] })
     expect(reason({ known })).toBe('inFlight.pending')
   })
 
-  it('a terminating owner’s resource is in flight unless its removal was given up (R54)', () => {
+  it('a terminating owner’s resource is in flight unless its removal exhausted its retries', () => {
     expect(reason({ known: evidence({ instance: instance({ state: 'terminating' }) }) })).toBe('inFlight.terminating')
   })
 
@@ -296,13 +296,13 @@ describe('what is under way (orphans R52-R54, R87)', () => {
     expect(reason({ known: known({ open: false }) })).toBe('orphan.owner-ended')
   })
 
-  it('an attempt that is still open may yet surface, until it is stuck, although its owner is gone (R40)', () => {
+  it('an open attempt is in flight until it is stuck, even if its owner is gone', () => {
     const known = (age: number) => ownerGone({ attempts: [{ ...open, openedAt: clock.now - age, deadlineAt: clock.now - age + 60_000 }] })
     expect(reason({ known: known(119_999) })).toBe('inFlight.attempt-open')
     expect(reason({ known: known(120_000) })).toBe('orphan.owner-gone')
   })
 
-  it('what the provider calls going is no candidate (U10, case E4)', () => {
+  it('a resource that the provider reports as being deleted is not a candidate', () => {
     expect(reason({ listed: [machine({ existence: 'going' })], known: evidence({ instance: ended() }) })).toBe('inFlight.going')
   })
 })
@@ -316,7 +316,7 @@ describe('the registry of reasons', () => {
     }
   })
 
-  it('never touches R75’s groups: only an orphan carries proofs', () => {
+  it('only an orphan has ownership proofs', () => {
     expect(verdictOn({})).not.toHaveProperty('proofs')
     expect(verdictOn({ known: ownerGone() })).toHaveProperty('proofs')
   })

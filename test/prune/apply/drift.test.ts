@@ -21,8 +21,8 @@ const scale = (fake: FakeSwarm): void =>
   fake.change('service', 'shop_worker', (spec) => Object.assign(spec, { Mode: { Replicated: { Replicas: 7 } } }))
 const written = (fake: FakeSwarm, from: number): string[] => fake.calls.slice(from).filter((call) => !call.startsWith('GET'))
 
-describe('what other hands changed', () => {
-  it('is shown field by field, from what was made to what is there, beside a sync that stays (prune 2.4)', async () => {
+describe('an external change', () => {
+  it('is shown field by field, from deployed to live, while the release stays synced', async () => {
     const { fake, context } = await world()
     scale(fake)
     fake.take('config', 'shop_site')
@@ -39,7 +39,7 @@ describe('what other hands changed', () => {
     })
   })
 
-  it('is put right where that is asked for, and left where it is not; a stranger stays either way', async () => {
+  it('is corrected only if requested, and an unmanaged object is kept either way', async () => {
     const { fake, context } = await world()
     scale(fake)
     await context.swarm.services.create({ Name: 'shop_hand', Labels: { 'com.docker.stack.namespace': 'shop' } }, context)
@@ -55,7 +55,7 @@ describe('what other hands changed', () => {
     expect((await planTest(context, shop)).drift.entries.map((one) => one.drift)).toEqual(['unexpected'])
   })
 
-  it('is unknown while a deploy is not finished, or a kind can not be listed', async () => {
+  it('is unknown while a deploy is unfinished or a kind cannot be listed', async () => {
     const { fake, context } = await world()
     fake.plan('die-before', 9)
     await applyTest(context, changed(shop, 'web:1', 'web:2'))
@@ -67,7 +67,7 @@ describe('what other hands changed', () => {
     })
   })
 
-  it('by another object with the very labels is another object: it is not taken for ours (prune R40, P2)', async () => {
+  it('that replaces an object with one that has the same labels does not make the new one owned', async () => {
     const { fake, context } = await world()
     const { labels } = fake.objects('secret')[0] ?? { labels: {} }
     fake.take('secret', 'shop_token')
@@ -82,7 +82,7 @@ describe('what other hands changed', () => {
 describe('a service that the Swarm rolled back', () => {
   const next = changed(shop, 'web:1', 'web:2')
 
-  it('is reported and never pushed again, also with a change of another service (prune 2.4)', async () => {
+  it('is reported and never applied again, even when another service changes', async () => {
     const { fake, context } = await world()
     await applyTest(context, next)
     fake.rollBack('shop_web')
@@ -94,7 +94,7 @@ describe('a service that the Swarm rolled back', () => {
     for (const drift of ['leave', 'converge', 'repair'] as const)
       expect(await applyTest(context, next, { drift })).toMatchObject({ kind: 'unchanged', rolledBack: ['shop_web'] })
     expect(written(fake, before)).toEqual([])
-    // Twice: the next revision says the same of it.
+    // Twice, because the next revision declares it in the same way.
     for (const worker of ['worker:2', 'worker:3']) {
       const outcome = await applyTest(context, changed(next, 'worker:1', worker), { drift: 'converge' })
       expect(outcome).toMatchObject({ kind: 'deployed', wrote: [{ name: 'shop_worker' }], rolledBack: ['shop_web'] })
@@ -128,7 +128,7 @@ describe('a service that the Swarm rolled back', () => {
     expect(JSON.stringify(fake.objects('service'))).toContain(`"ConfigID":"${id}"`)
   })
 
-  it('is pushed once something else is declared of it', async () => {
+  it('is applied once its declaration changes', async () => {
     const { fake, context } = await world()
     await applyTest(context, next)
     fake.rollBack('shop_web')
@@ -140,10 +140,10 @@ describe('a service that the Swarm rolled back', () => {
     expect(imageOf(fake, 'shop_web')).toBe('web:3')
   })
 
-  it('before the controller that pushed it was done is not pushed again either; one that was rolled back before the intent is', async () => {
+  it('during an unfinished deploy is not applied again, unless the rollback predates the intent', async () => {
     const { fake, context, key } = await world()
     await applyTest(context, next)
-    // Dies right after it pushed web:3: the intent stands, and the Swarm rolls back.
+    // The controller dies just after applying web:3. The intent remains, and the Swarm rolls back.
     let pushed = false
     const dying = {
       call: <T>(request: Parameters<typeof fake.engine.call>[0]) => {
@@ -161,7 +161,7 @@ describe('a service that the Swarm rolled back', () => {
     fake.rollBack('shop_web')
     expect(await applyTest(context, third)).toMatchObject({ kind: 'deployed', rolledBack: ['shop_web'] })
     expect(imageOf(fake, 'shop_web')).toBe('web:2')
-    // Now rolled back before an intent that was written and came no further: what it declares was never pushed.
+    // Now the rollback predates an intent that got no further, so its declaration was never applied.
     const fourth = changed(shop, 'web:1', 'web:4')
     fake.plan('die-before', 9)
     await applyTest(context, fourth)
@@ -172,10 +172,10 @@ describe('a service that the Swarm rolled back', () => {
   })
 })
 
-describe('what a secret holds', () => {
+describe('the content of a secret', () => {
   const other = changed(shop, 'token: {file', 'token: {name: shop_token, file', { token: 'other-content' })
 
-  it('is seen to have changed, and is blocked like a config, though no Engine tells it (prune 7.1)', async () => {
+  it('is detected as changed and blocked like a config, although the Engine never returns it', async () => {
     const { context } = await world()
     const plan = await planTest(context, other)
     expect(actionsOf(plan)).toContain('blocked secret shop_token')
@@ -185,7 +185,7 @@ describe('what a secret holds', () => {
     expect(plan.sync).toBe('out-of-sync')
   })
 
-  it('is told by no digest to who lacks the key: equal contents in two places are unlike, and so are those of two controllers', async () => {
+  it('is not revealed by its digest: equal contents differ between places and between controllers', async () => {
     const { fake, context } = await world()
     await applyTest(context, { ...shop, name: 'shop2' })
     const digests = fake.objects('secret').map((one) => one.labels['leasehold.content'])
@@ -196,7 +196,7 @@ describe('what a secret holds', () => {
     expect(digests).not.toContain(elsewhere.objects('secret')[0]?.labels['leasehold.content'])
   })
 
-  it('made under a key that is lost is said to be not known, until it is on record under the new one', async () => {
+  it('is reported as unknown after its key is lost, until it is recorded under the new key', async () => {
     const { fake, context } = await world()
     const fresh = await testContext(fake.engine, { key: freshSigningKey() })
     const after = { ...fresh, own: [...fresh.own, ...context.own] }
@@ -208,7 +208,7 @@ describe('what a secret holds', () => {
     expect(plan.drift.state).toBe('none')
     expect(await applyTest(after, shop)).toMatchObject({ kind: 'deployed', revision: 2, wrote: [] })
     expect(actionsOf(await planTest(after, other))).toContain('blocked secret shop_token')
-    // Its label goes on saying what it was made with.
+    // Its label keeps the digest that it was created with.
     const labelled = changed(shop, 'token: {file: token}', 'token: {file: token, labels: {a: b}}')
     const digest = fake.objects('secret')[0]?.labels['leasehold.content']
     expect(await applyTest(after, labelled)).toMatchObject({ kind: 'deployed', wrote: [{ kind: 'secret', did: 'updated' }] })
@@ -220,7 +220,7 @@ describe('a volume in a plan', () => {
   const volume = async (context: Awaited<ReturnType<typeof testContext>>, declared = shop) =>
     (await planTest(context, declared)).plan.entries.filter((one) => one.kind === 'volume').map((one) => `${one.action} ${one.name}`)
 
-  it('is what the records know of it: to be made, made, perhaps made, or kept though nothing declares it (prune R65)', async () => {
+  it('follows the records: to create, created, possibly created, or kept although undeclared', async () => {
     const fake = new FakeSwarm()
     const context = await testContext(fake.engine)
     expect(await volume(context)).toEqual(['create shop_data'])

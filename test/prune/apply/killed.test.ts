@@ -1,4 +1,6 @@
-/** A controller that dies at any single call of an apply, or gets no answer there: the same apply again ends where it would have, and nothing is unrecorded (I1; prune R79). */
+/**
+ * A controller dies, or loses the response, at each call of an apply. Repeating the apply converges, and nothing is ever unrecorded (I1).
+ */
 import { describe, expect, it } from 'vitest'
 import { freshSigningKey } from '../../../src/prune/records/keys.ts'
 import { claimsOf } from '../../../src/prune/records/read.ts'
@@ -11,7 +13,7 @@ const next = changed(changed(shop, 'web:1', 'web:2'), 'configs: {site: {file: si
 })
 const later = changed(next, 'worker:1', 'worker:2')
 
-/** @returns how many calls there were to die at */
+/** @returns the number of calls that were interrupted in turn */
 const everywhere = async (
   fault: Fault,
   first: Declared | null,
@@ -33,7 +35,7 @@ const everywhere = async (
     fake.revive()
     if (!reached) return at - 1
     const again = await testContext(fake.engine, { key, epoch: 2 })
-    // Not even for a moment.
+    // Nothing is unrecorded, even before the apply is repeated.
     expect(await unrecorded(again), where).toEqual([])
     const outcome = await applyTest(again, after, { historyMax: 2, drift: 'converge' })
     expect(['deployed', 'unchanged'], `${where}: ${JSON.stringify(outcome)}`).toContain(outcome.kind)
@@ -51,7 +53,7 @@ const everywhere = async (
     const { releases, poison } = await recordsOn(again)
     expect(poison, where).toEqual([])
     expect(releases, where).toMatchObject([{ doubts: [], release: 'shop' }])
-    // Of everything that there is, the record knows which object it is.
+    // The records have the id of every live object.
     const claims = releases[0] ? claimsOf(releases[0]) : []
     const there = new Map(
       (['network', 'config', 'secret', 'service'] as const).flatMap((kind) =>
@@ -65,7 +67,7 @@ const everywhere = async (
 
 const faults: readonly Fault[] = ['die-before', 'die-after', 'lose-answer', 'refuse']
 
-describe('an apply that ends at any single call', () => {
+describe('an apply that is interrupted at any single call', () => {
   it.each(faults)('of a first release: %s', async (fault) => {
     expect(await everywhere(fault, null, shop, shop)).toBeGreaterThan(18)
   })
@@ -75,13 +77,13 @@ describe('an apply that ends at any single call', () => {
   })
 
   it.each(['die-before', 'die-after'] as const)(
-    'of a changed release, and something else is declared by the time of the next: %s',
+    'of a changed release whose declaration changes again before the retry: %s',
     async (fault) => {
       expect(await everywhere(fault, shop, next, later)).toBeGreaterThan(13)
     },
   )
 
-  it.each(['die-before', 'die-after'] as const)('while it makes anew what other hands took: %s', async (fault) => {
+  it.each(['die-before', 'die-after'] as const)('while it recreates objects that were deleted externally: %s', async (fault) => {
     const taken = (fake: FakeSwarm): void => {
       fake.take('service', 'shop_worker')
       fake.take('service', 'shop_web')
@@ -90,7 +92,7 @@ describe('an apply that ends at any single call', () => {
     expect(await everywhere(fault, shop, shop, shop, taken)).toBeGreaterThan(10)
   })
 
-  it('would be found out: an object beside the records is unrecorded, and a plan sees it', async () => {
+  it('the check detects an unrecorded object, and so does a plan', async () => {
     const fake = new FakeSwarm()
     const context = await testContext(fake.engine)
     await applyTest(context, shop)

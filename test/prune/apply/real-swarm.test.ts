@@ -1,4 +1,4 @@
-/** Applies on a real Swarm of three nodes: what the fake Engine shows elsewhere must be so here, and tasks really run. */
+/** Applies on a real Swarm of three nodes, to confirm the fake Engine's behaviour with tasks that really run. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createEngineClient, type EngineClient } from '../../../src/lib/docker/client.ts'
@@ -68,7 +68,7 @@ volumes: {data: {}}
     return settle(context.swarm, waiting, [{ release: name, services: [`${name}_app`, `${name}_each`] }], 60_000)
   }
 
-  it('what was applied runs, is healthy, and is no difference to what is declared (prune 2.4)', async () => {
+  it('an applied release runs, is healthy, and matches its declaration', async () => {
     const declared = web('web')
     expect(await applyTest(context, declared)).toMatchObject({ kind: 'deployed', revision: 1, notes: [] })
     expect(await settled('web')).toEqual({ kind: 'healthy' })
@@ -83,7 +83,7 @@ volumes: {data: {}}
     expect(await unrecorded(context)).toEqual([])
   }, 150_000)
 
-  it('what the Swarm rolls back is reported and not pushed again; what other hands scale is drift, and put right (prune 2.4)', async () => {
+  it('a rollback is reported and not applied again; external scaling is drift, and is corrected', async () => {
     const now = changed(web('web'), 'LEVEL: info', 'LEVEL: debug')
     const bad = changed(now, 'command: [sleep, "1000"]\n    environment', 'command: ["false"]\n    environment')
     expect(await applyTest(context, bad)).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_app' }] })
@@ -157,7 +157,7 @@ volumes: {data: {}}
     await real.docker(['service', 'rm', 'private_app', 'private2_app'])
   }, 150_000)
 
-  it('a record that is copied, forged or can not be read is reported, and disturbs nothing else (cases prune 4, prune 6; R78)', async () => {
+  it('a copied, forged or unreadable record is reported, and affects nothing else', async () => {
     const good = changed(web('web'), 'LEVEL: info', 'LEVEL: warn')
     const before = (await recordsOn(context)).releases.find((one) => one.release === 'web')
     const listed = await context.swarm.configs.list({}, context)
@@ -181,7 +181,7 @@ volumes: {data: {}}
     expect(releases.find((one) => one.release === 'web')).toEqual(before)
     expect(releases.map((one) => one.release)).not.toContain('payroll')
     expect(await planTest(context, good)).toMatchObject({ sync: 'synced', refusals: [], notes: [] })
-    // What would be a release of that name is nobody's yet, and others plan and apply as ever.
+    // The release of that name is still unowned, and others plan and apply as usual.
     expect(await planTest(context, { ...good, name: 'payroll' })).toMatchObject({ uid: null, refusals: [] })
     expect(await applyTest(context, changed(good, 'LEVEL: warn', 'LEVEL: error'))).toMatchObject({ kind: 'deployed' })
     expect((await recordsOn(context)).poison).toHaveLength(4)
@@ -192,7 +192,7 @@ volumes: {data: {}}
     }
   }, 150_000)
 
-  it('a second controller with the default id and another app set tells who has the id, and writes nothing; the first goes on (cases prune 15, B3; R74)', async () => {
+  it('a second controller with the default id and another app set reports the id’s owner and writes nothing, while the first continues', async () => {
     const databases = [sqliteDatabase(), sqliteDatabase()]
     const stores = await Promise.all(databases.map((one) => one.open()))
     const [first, second] = await Promise.all(
@@ -217,7 +217,7 @@ volumes: {data: {}}
   }, 60_000)
 
   it.each([1, 2, 3, 4, 5, 6])(
-    'a controller that dies at a call chosen by seed %i leaves nothing that the next apply does not finish (prune R79)',
+    'the next apply finishes the work of a controller that dies at a call chosen by seed %i',
     async (seed) => {
       const death: Death = { of: seed % 2 === 0 ? 'change' : 'first', at: 6 + ((seed * 5) % 13), when: seed % 3 === 0 ? 'before' : 'after' }
       expect(await playDeath(engine, `seed${seed}`, death)).toBe('')

@@ -23,7 +23,7 @@ const specOf = (fake: FakeSwarm, name: string) =>
   }
 
 describe('an apply of a release', () => {
-  it('makes networks, configs, secrets and then services, each with its stamp, and all of it on record (prune R79, 2.4)', async () => {
+  it('creates networks, configs, secrets and then services, each with ownership labels, and records all of them', async () => {
     const { fake, context } = await world()
     const outcome = await applyTest(context, shop)
     expect(outcome).toMatchObject({ kind: 'deployed', revision: 1, warning: null, rolledBack: [], notes: [] })
@@ -55,7 +55,7 @@ describe('an apply of a release', () => {
     ])
   })
 
-  it('of what is there already writes nothing, and says so', async () => {
+  it('that is already deployed writes nothing, and reports that', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     const before = fake.calls.length
@@ -72,7 +72,7 @@ describe('an apply of a release', () => {
     expect(new Set(plan.plan.entries.map((one) => one.action))).toEqual(new Set(['unchanged']))
   })
 
-  it('changes a service as the version that was read, keeps its count of forced updates, and touches no other', async () => {
+  it('updates a service at the version that was read, keeps its count of forced updates, and touches no other', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     fake.change('service', 'shop_web', (spec) => Object.assign(spec['TaskTemplate'] as object, { ForceUpdate: 3 }))
@@ -88,7 +88,7 @@ describe('an apply of a release', () => {
     expect(fake.objects('service').find((one) => one.name === 'shop_worker')).toEqual(worker)
   })
 
-  it('that finds a service changed by other hands meanwhile reads it again, three times at most, and tells it (prune 2.4)', async () => {
+  it('reads a concurrently changed service again, at most three times, and reports it', async () => {
     for (const times of [1, 3, 4]) {
       const { fake, context } = await world()
       await applyTest(context, shop)
@@ -112,12 +112,12 @@ describe('an apply of a release', () => {
     }
   })
 
-  it('does exactly the plan that was approved, or nothing (prune 7.1, P5)', async () => {
+  it('applies exactly the approved plan, or nothing', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     const next = changed(shop, 'web:1', 'web:2')
     const { hash } = await planTest(context, next)
-    // The same plan again is the same hash.
+    // The same plan has the same hash.
     expect((await planTest(context, next)).hash).toBe(hash)
     for (const other of [changed(next, 'LEVEL: info', 'LEVEL: warn'), changed(next, 'hunter22', 'hunter33')])
       expect(await applyTest(context, other, { approved: hash })).toMatchObject({ kind: 'changed' })
@@ -129,7 +129,7 @@ describe('an apply of a release', () => {
     expect(await applyTest(context, next, { approved: now.hash })).toMatchObject({ kind: 'deployed', revision: 2 })
   })
 
-  it('that was approved is not written over what changed after its last look', async () => {
+  it('that was approved does not overwrite a change made after its last read', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     const next = changed(shop, 'web:1', 'web:2')
@@ -147,7 +147,7 @@ describe('an apply of a release', () => {
     expect(specOf(fake, 'shop_web').Labels).toMatchObject({ by: 'hand' })
   })
 
-  it('stops before its next write once the lease is lost, and another run goes on', async () => {
+  it('stops before its next write once the lease is lost, and another run resumes it', async () => {
     const fake = new FakeSwarm()
     const key = freshSigningKey()
     for (let left = 0; ; left++) {
@@ -192,7 +192,7 @@ describe('what an apply refuses, before any change', () => {
   const make = async (context: RecordsContext, kind: 'configs' | 'secrets', Name: string, Labels = {}) =>
     context.swarm[kind].create({ Name, Labels, Data: 'aGk=' }, context)
 
-  it('what is external and not there, networks too: none of it is made here', async () => {
+  it('missing external objects, including networks, which it never creates', async () => {
     const { fake, context } = await world()
     const uses = {
       name: 'app',
@@ -205,7 +205,7 @@ configs: {c: {external: true, name: given}}
     await refused(fake, context, uses, /external network public[^]*external config given[^]*external secret known/)
     await make(context, 'secrets', 'known')
     await make(context, 'configs', 'given')
-    // A network of one node is none for services.
+    // Services cannot use a node-local network.
     await context.swarm.networks.create({ Name: 'public', Labels: {}, Scope: 'local' }, context)
     await refused(fake, context, uses, /external network public/)
     fake.change('network', 'public', (spec) => Object.assign(spec, { Scope: 'swarm' }))
@@ -213,18 +213,18 @@ configs: {c: {external: true, name: given}}
     expect(fake.objects('network').map((one) => one.name)).toEqual(['public'])
   })
 
-  it('what somebody else made under the name: it is not adopted (prune R40; case B12)', async () => {
+  it('an unmanaged object with the same name, which is not adopted', async () => {
     const { fake, context } = await world()
     await make(context, 'secrets', 'shop_token')
     await refused(fake, context, shop, /secret shop_token: already exists/)
   })
 
-  it('a stack of that name that runs and is not on record (prune 2.4)', async () => {
+  it('a running stack with that name and no records', async () => {
     const { fake, context } = await world()
     const stack = { Name: 'shop_other', Labels: { 'com.docker.stack.namespace': 'shop' }, TaskTemplate: { ContainerSpec: { Image: 'x' } } }
     await context.swarm.services.create(stack, context)
     await refused(fake, context, shop, /stack shop .*unmanaged services \(shop_other\)/)
-    // Beside a release on record it is only told.
+    // If the release has records, the service is only reported.
     fake.take('service', 'shop_other')
     await applyTest(context, shop)
     await context.swarm.services.create(stack, context)
@@ -232,7 +232,7 @@ configs: {c: {external: true, name: given}}
     expect(await applyTest(context, changed(shop, 'web:1', 'web:2'))).toMatchObject({ kind: 'deployed' })
   })
 
-  it('a network or a content that would have to change: those never can', async () => {
+  it('a change to a network or to file content, which are immutable', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     await refused(fake, context, changed(shop, 'back: {}', 'back: {attachable: true}'), /network shop_back: .*immutable/)
@@ -271,13 +271,13 @@ configs: {c: {external: true, name: given}}
     }
   })
 
-  it('names that a Swarm would refuse half-way through (prune R79, R80)', async () => {
+  it('names that a Swarm would reject midway', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     await refused(fake, context, { ...shop, name: 'Shop' }, /differs from "Shop" only in case/)
   })
 
-  it('another controller’s release (prune R10)', async () => {
+  it('another controller’s release', async () => {
     const { fake, context } = await world()
     await applyTest(context, shop)
     const theirs = await testContext(fake.engine, { controllerId: 'theirs' })

@@ -6,7 +6,7 @@ import { testContext } from '../../support/swarm-releases.ts'
 
 const releases = [{ release: 'shop', services: ['shop_web', 'shop_worker'] }]
 
-/** @param step what others do, after that many seconds */
+/** @param step external changes after that many seconds */
 const wait = async (
   timeoutMs: number,
   step: (seconds: number, fake: FakeSwarm, stop: () => void) => void,
@@ -32,8 +32,8 @@ const wait = async (
   return { settled, seconds: ms / 1000, calls: fake.calls.slice(before) }
 }
 
-describe('the barrier between waves (prune 2.4)', () => {
-  it('waits until two looks in a row show all of it healthy, by two listings each', async () => {
+describe('the barrier between waves', () => {
+  it('waits until two consecutive polls, of two listings each, show everything healthy', async () => {
     const { settled, seconds, calls } = await wait(60_000, (second, fake) => {
       if (second === 0) fake.tasks.set('shop_worker', [{}, { state: 'starting' }])
       if (second === 5) fake.tasks.delete('shop_worker')
@@ -44,7 +44,7 @@ describe('the barrier between waves (prune 2.4)', () => {
     expect(new Set(calls)).toEqual(new Set(['GET /services', 'GET /tasks']))
   })
 
-  it('is not passed by a health that lasted for one look, nor by tasks of before', async () => {
+  it('is not passed by a single healthy poll, or by tasks of an earlier spec', async () => {
     const { settled, seconds } = await wait(60_000, (second, fake) => {
       if (second === 1) fake.tasks.set('shop_web', [{ old: true }])
       if (second === 4) fake.tasks.delete('shop_web')
@@ -52,7 +52,7 @@ describe('the barrier between waves (prune 2.4)', () => {
     expect([settled.kind, seconds]).toEqual(['healthy', 5])
   })
 
-  it('ends at its time, naming what is not healthy', async () => {
+  it('times out, and names what is not healthy', async () => {
     const { settled, seconds } = await wait(10_000, (_, fake) => fake.tasks.set('shop_web', [{ state: 'failed', error: 'exit 1' }]))
     expect(seconds).toBe(10)
     expect(settled).toMatchObject({
@@ -75,7 +75,7 @@ describe('the barrier between waves (prune 2.4)', () => {
     })
   })
 
-  it('takes no answer for no health, and not for failure', async () => {
+  it('treats a failed listing as neither healthy nor failed', async () => {
     const { settled } = await wait(5000, (second, fake) => fake.plan('refuse', second >= 5 ? 1 : 2))
     expect(settled).toMatchObject({ kind: 'timed-out', releases: [{ health: { health: 'unknown' } }] })
   })

@@ -1,4 +1,4 @@
-/** What an apply must not take on trust: the Swarm behind an address, a key that anybody registered, and values that hide a secret. */
+/** What an apply must not trust: the Swarm behind an address, a key that anyone can register, and values that hide a secret. */
 import { describe, expect, it } from 'vitest'
 import { planText } from '../../../src/model/prune/diff/plan-text.ts'
 import { recordName } from '../../../src/model/prune/record-names.ts'
@@ -21,7 +21,7 @@ const releaseOn = async (context: RecordsContext) => {
   return { release, newest }
 }
 
-/** A deployed release, and a stranger who registered a controller id: whoever may create a config can. */
+/** A deployed release, and an outsider who registered a controller id, which anyone who may create a config can do. */
 const world = async () => {
   const { engine, clusterId } = new FakeSwarm()
   const [ours, stranger] = [await testContext(engine), await testContext(engine, { controllerId: 'other' })]
@@ -38,7 +38,7 @@ const world = async () => {
 }
 
 describe('another Swarm behind the same address', () => {
-  it('is sent nothing, although the lease on the first one still stands (prune 7.2)', async () => {
+  it('is sent nothing, although the lease on the first one is still valid', async () => {
     const context = await testContext(new FakeSwarm().engine)
     const other = new FakeSwarm()
     const outcome = await applyTest({ ...context, swarm: createSwarm(other.engine) }, shop)
@@ -51,14 +51,14 @@ describe('another Swarm behind the same address', () => {
 describe.each([
   { who: 'stranger', counts: false },
   { who: 'ours', counts: true },
-] as const)('signed by a key that is $who, it counts: $counts (prune R12)', ({ who, counts }) => {
-  it('the list of objects on a revision of ours', async () => {
+] as const)('signed by a key that is $who, it counts: $counts', ({ who, counts }) => {
+  it('the list of objects on a revision of this controller', async () => {
     const { ours, newest, [who]: signer } = await world()
     await shrinkRevision(signer, newest, new Set(Object.keys(newest.objects)))
     expect((await recordsOn(ours)).poison.map(({ code }) => code)).toEqual(counts ? [] : ['wrong-controller'])
   })
 
-  it('a claim put beside our records, which the next deploy would sign', async () => {
+  it('a claim added beside this controller’s records, which the next deploy would sign', async () => {
     const { ours, release, [who]: signer } = await world()
     const [like] = claimsOf(release)
     if (!like) throw new Error('no claim')
@@ -81,7 +81,7 @@ describe('a secret under a harmless name', () => {
     { entrypoint: ['app', '--db-pass=canary1'] },
     { healthcheck: { test: ['CMD', 'check', '--password', 'canary1'] } },
     { labels: { upstream: 'https://app:canary1@host' } },
-  ])('is in no plan and no record, and a change of it is still seen: %j', async (more) => {
+  ])('is in no plan or record, and a change to it is still detected: %j', async (more) => {
     const context = await testContext(new FakeSwarm().engine)
     const first = { name: 'db', compose: JSON.stringify({ services: { app: { image: 'plain:1', ...more } } }) }
     await applyTest(context, first)

@@ -19,22 +19,22 @@ const web: TestRelease = { release: 'web', configs: ['a'], services: ['app'] }
 const patienceMs = 3 * 180_000
 
 eachStore('a controller on a Swarm', (open) => {
-  it('registers at its first start, and knows itself again after a restart, at once (prune 7.3)', async () => {
+  it('registers at its first start, and is recognized at once after a restart', async () => {
     const fake = new FakeSwarm()
     const store = await open()
     const first = await testController(fake.engine, store)
     expect(await first.session.tick()).toEqual({ mode: 'act', epoch: 1, appSetChanged: false })
     expect(await first.session.tick()).toMatchObject({ mode: 'act', epoch: 1 })
-    // Another process of the same database: by the database's lock it knows that the first has gone.
+    // Another process of the same database knows from the database's lock that the first has exited.
     const second = await testController(fake.engine, store)
     expect(await second.session.tick()).toMatchObject({ mode: 'act', epoch: 2 })
     expect(second.word.identity.signer.keyId).toBe(first.word.identity.signer.keyId)
     expect(fake.objects('config').map((one) => one.name)).toEqual(['leasehold.ctl.default'])
-    // The first learns it at its next word to the Swarm.
+    // The first process finds out at its next call to the Swarm.
     expect(await first.session.tick()).toMatchObject({ mode: 'act', epoch: 3 })
   })
 
-  it('leaves the work to the replica that has the database’s lock, and takes over when that one is silent (decisions 10)', async () => {
+  it('leaves the work to the replica that has the database’s lock, and takes over when that one stops renewing', async () => {
     const fake = new FakeSwarm()
     const store = await open()
     await setClock(store, 1_780_000_000_000)
@@ -51,7 +51,7 @@ eachStore('a controller on a Swarm', (open) => {
     expect(await one.session.tick()).toMatchObject({ mode: 'act', epoch: 3 })
   })
 
-  it('with an id that another installation has, and another app set, reports who has it and changes nothing; the first goes on (prune R74, cases B3, prune 15)', async () => {
+  it('with the id of another installation and another app set reports the owner and changes nothing, while the first continues', async () => {
     const fake = new FakeSwarm()
     const first = await testController(fake.engine, await open(), { appSet: 'https://git.example/apps main' })
     await first.session.tick()
@@ -70,7 +70,7 @@ eachStore('a controller on a Swarm', (open) => {
     expect(JSON.stringify([fake.objects('config'), fake.objects('service')])).toBe(before)
     expect(await first.session.tick()).toMatchObject({ mode: 'act' })
     expect(await deployTest(await first.records(), { ...web, configs: ['b'] })).toMatchObject({ kind: 'deployed' })
-    // With another id it works beside the first, and sees none of its releases as its own (prune R73).
+    // With another id, it works beside the first and owns none of its releases.
     const third = await testController(fake.engine, await open(), { controllerId: 'third' })
     expect(await third.session.tick()).toMatchObject({ mode: 'act', epoch: 1 })
     expect((await recordsOn(await third.records())).releases).toMatchObject([{ release: 'web', doubts: [{ code: 'foreign-key' }] }])
@@ -84,7 +84,7 @@ eachStore('a controller on a Swarm', (open) => {
     expect(standings.filter((one) => one.mode === 'report' && one.code === 'another-controller')).toHaveLength(3)
   })
 
-  it('is told that its app set is another one, until a person confirmed it (prune 7.3)', async () => {
+  it('reports a changed app set until the change is confirmed', async () => {
     const fake = new FakeSwarm()
     const store = await open()
     await (await testController(fake.engine, store, { appSet: 'a' })).session.tick()
@@ -96,7 +96,7 @@ eachStore('a controller on a Swarm', (open) => {
     expect(await (await testController(fake.engine, store, { appSet: 'b' })).session.tick()).toMatchObject({ appSetChanged: false })
   })
 
-  it('deletes nothing once half of its lease’s life went by without a renewal (prune 7.3)', async () => {
+  it('deletes nothing once half of its lease’s TTL has passed without a renewal', async () => {
     const fake = new FakeSwarm()
     const clock = { ms: 0 }
     const one = await testController(fake.engine, await open(), { clock })
@@ -109,7 +109,7 @@ eachStore('a controller on a Swarm', (open) => {
     expect(one.session.stands()).toBe(true)
   })
 
-  it('writes nothing while the Swarm does not answer, and nothing on a registration that it can’t read', async () => {
+  it('writes nothing while the Swarm is unreachable or its registration is unreadable', async () => {
     const fake = new FakeSwarm()
     const one = await testController(fake.engine, await open())
     await one.session.tick()
@@ -144,7 +144,7 @@ eachStore('a controller on a Swarm', (open) => {
     },
   )
 
-  it('whose key is lost is replaced by a person’s word: a new epoch, and old signatures still count (prune 7.3)', async () => {
+  it('whose key is lost can reclaim its id, with a new epoch, and old signatures stay valid', async () => {
     const fake = new FakeSwarm()
     const lostOne = await testController(fake.engine, await open())
     await lostOne.session.tick()
@@ -174,7 +174,7 @@ eachStore('a controller on a Swarm', (open) => {
     })
   })
 
-  it('takes over the releases of another id by a person’s word, with their history and without touching an object (prune R75)', async () => {
+  it('adopts the releases of another id on request, with their history and without touching an object', async () => {
     const fake = new FakeSwarm()
     const old = await testController(fake.engine, await open(), { controllerId: 'old' })
     await old.session.tick()
@@ -214,7 +214,7 @@ eachStore('a controller on a Swarm', (open) => {
     ).rejects.toMatchObject({ code: 'not_found' })
   })
 
-  it('finishes a first deploy that the other id only began (prune R75, R79)', async () => {
+  it('finishes a first deploy that the other id only began', async () => {
     const fake = new FakeSwarm()
     const old = await testController(fake.engine, await open(), { controllerId: 'old' })
     await old.session.tick()
@@ -227,7 +227,7 @@ eachStore('a controller on a Swarm', (open) => {
     expect(fake.objects('service')).toHaveLength(1)
   })
 
-  it('killed at any call of such a take-over goes on with it by the same word', async () => {
+  it('killed at any call of an adoption resumes it with the same command', async () => {
     const [theirs, store] = [await open(), await open()]
     for (let at = 1; ; at++) {
       const fake = new FakeSwarm()
@@ -265,7 +265,7 @@ describe('a clone with the same key', () => {
     const folder = mkdtempSync(join(tmpdir(), 'leasehold-clone-'))
     cpSync(dirname(database.target), folder, { recursive: true })
     const copy = await openSqliteStore(database.target.replace(dirname(database.target), folder))
-    // The lock that was copied along has ended.
+    // The copied lock has expired.
     await advance(copy, 91_000)
     const again = await database.open()
     const revived = await testController(fake.engine, again, { clock: originalClock })
@@ -279,7 +279,7 @@ describe('a clone with the same key', () => {
     return { fake, original: revived, clone, originalClock, cloneClock, end }
   }
 
-  it('stands by while the original renews, however long by its own clock, and takes over once that is silent for three lives of the lease (prune 7.3)', async () => {
+  it('stands by for as long as the original renews, and takes over after three lease TTLs without a renewal', async () => {
     const { original, clone, cloneClock, end } = await pair()
     expect(clone.word.identity.signer.keyId).toBe(original.word.identity.signer.keyId)
     for (let round = 0; round < 10; round++) {

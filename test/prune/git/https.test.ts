@@ -52,7 +52,7 @@ serviceOr(
   }
   const secret = { username: 'bob', password: 'hunter22-pass' }
 
-  it('is fetched with a credential that is in no command line, and asked for without a prompt', async () => {
+  it('is fetched without a prompt, with a credential that is in no command line', async () => {
     const { fetch, running } = await serve({ basic: 'bob:hunter22-pass' })
     expect(await fetch({ credential: secret })).toMatchObject({ ok: true, commit })
     expect(running.commandLines()).toContain('git-remote-https')
@@ -77,7 +77,7 @@ serviceOr(
     expect(running.requests().filter((one) => one.includes('elsewhere'))).toEqual([])
   })
 
-  it('refuses a server whose certificate nobody vouches for', async () => {
+  it('refuses a server with an untrusted certificate', async () => {
     const { fetch } = await serve()
     expect((await fetch()).ok).toBe(true)
     const result = await fetch({ cache: join(scratch.folder, 'c2'), environment: { PATH: process.env['PATH'] } })
@@ -95,20 +95,20 @@ serviceOr(
     expect(await fetch({ url: `${running.url}/room401.git` })).toEqual({ ok: false, message: expect.stringContaining('not found') })
   })
 
-  it('takes a page of a host in maintenance for a failure, and never for a repository without files (case C1)', async () => {
+  it('treats a maintenance page as a failure, never as an empty repository', async () => {
     const { fetch } = await serve({
       instead: (_, response) => (response.writeHead(200, { 'content-type': 'text/html' }).end('<html>maintenance</html>'), true),
     })
     expect((await fetch()).ok).toBe(false)
   })
 
-  it('gives up on a server that does not answer, and at once when it is told to', async () => {
+  it('times out on a server that does not respond, and stops at once when aborted', async () => {
     const { fetch } = await serve({ instead: () => true })
     expect(await fetch({ limits: { ...defaultLimits, timeoutMs: 1500 } })).toEqual({ ok: false, message: 'git timed out after 1.5 s' })
     expect(await fetch({}, AbortSignal.timeout(500))).toEqual({ ok: false, message: 'stopped' })
   })
 
-  it('shows nothing of what a server sends to a terminal but one plain line', async () => {
+  it('reduces a server’s output to one line without control characters', async () => {
     const { fetch } = await serve({
       instead: (_, response) => (response.writeHead(500, { 'content-type': 'text/plain' }).end('\u001b[31mpassword=hunter22\n'), true),
     })
@@ -118,7 +118,7 @@ serviceOr(
   })
 })
 
-it('a credential is for its host and what lies below its path, and no other', () => {
+it('a credential applies only to its host and the paths below its own', () => {
   const parsed = parseCredentials('# c\nhttps://a:p%40x@example.org\nhttps://b:q@example.org/team\n')
   const lines = parsed.ok ? parsed.lines : []
   expect(credentialFor('https://example.org/x.git', lines)).toEqual({ username: 'a', password: 'p@x' })
@@ -130,7 +130,7 @@ it('a credential is for its host and what lies below its path, and no other', ()
 })
 
 it.each(['http://a:hunter22@h', 'https://h', 'hunter22', 'https://a@h', 'https://a:hunter22%@h', 'https://a:hunter22%0ax@h'])(
-  'a line of credentials that is none is named by its number only',
+  'an invalid credentials line is reported only by its number',
   (line) => {
     const parsed = parseCredentials(`https://a:b@h\n${line}`)
     expect(parsed).toMatchObject({ ok: false, line: 2 })

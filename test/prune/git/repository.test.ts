@@ -39,9 +39,9 @@ const read = async (tree: FileTree, path: string): Promise<string> => {
   return file.ok ? Buffer.from(file.bytes).toString() : `! ${file.message}`
 }
 
-// Each step starts several processes, which on a busy machine takes its time.
+// Each step starts several processes, which is slow on a busy machine.
 describe('a repository', { timeout: 120_000 }, () => {
-  it('is read at exactly the commit that a branch, a tag or an id names, also when the branch has moved since (prune 2.6)', async () => {
+  it('is read at exactly the commit that a branch, tag or id names, even if the branch has moved since', async () => {
     const first = source.commit({ 'a/b.txt': 'one' })
     source.git('tag', '-a', 'v1', '-m', 'x')
     const repository = open()
@@ -62,12 +62,12 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect((await fetched(open(), 'main')).fetched).toBe(false)
     source.commit({ f: '2' })
     expect((await fetched(open(), 'main')).fetched).toBe(true)
-    // What is named by its id needs nobody.
+    // A cached commit that is named by its id needs no remote.
     renameSync(source.folder, `${source.folder}-away`)
     expect((await fetched(open(), first)).fetched).toBe(false)
   })
 
-  it('says what is wrong when it is not there, has no such revision, or one of two meanings', async () => {
+  it('reports a missing repository, a missing revision and an ambiguous revision', async () => {
     source.commit({ f: '1' })
     source.git('branch', 'both')
     source.git('tag', 'both')
@@ -79,7 +79,7 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect(await refusal(open(), '--upload-pack=id')).toMatch(/not a valid revision/)
   })
 
-  it('follows links within the commit, and none that leads out', async () => {
+  it('follows symlinks within the commit, but none that leads outside', async () => {
     const files = { 'a/real.txt': 'real', 'deep/er/x': 'x' }
     const links = {
       'a/in': 'real.txt',
@@ -143,7 +143,7 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect(existsSync(mark)).toBe(false)
   })
 
-  it('of more than the limit is refused, and of less is taken', async () => {
+  it('is refused above the size limit, and accepted below it', async () => {
     source.commit({ f: randomBytes(3 * 1024 * 1024).toString('base64') })
     expect(await refusal(open({ limits: { ...defaultLimits, mostBytes: 1024 * 1024 } }), 'main')).toEqual(mentions('repository', '1 MiB'))
     expect((await fetched(open(), 'main')).fetched).toBe(true)
@@ -165,7 +165,7 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect(await read((await fetched(open(), 'main')).tree, 'f')).toBe('2')
   })
 
-  it('is fetched once at a time, whatever is asked for at once', async () => {
+  it('is fetched by one request at a time', async () => {
     source.commit({ f: '1' })
     source.git('branch', 'next')
     const repository = open()

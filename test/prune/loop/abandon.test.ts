@@ -1,4 +1,4 @@
-/** A Swarm with releases of ours leaves the settings (prune 7.2). */
+/** A Swarm with managed releases is removed from the settings. */
 import { describe, expect, it } from 'vitest'
 import { PruneSettingsError } from '../../../src/prune/loop/options.ts'
 import type { EngineCalls } from '../../../src/providers/swarm/index.ts'
@@ -46,7 +46,7 @@ eachStore('a Swarm that is dropped from the settings', (open) => {
 })
 
 describe('a Swarm with releases', { timeout: 120_000 }, () => {
-  it('may be renamed or silent, is not abandoned while it is in the settings, and may go once it is pruned', async () => {
+  it('may be renamed or unreachable, is not abandoned while it is configured, and may be removed once it is pruned', async () => {
     const w = await world()
     w.west.plan('die-before', 1)
     await w.startWith({ west: w.west.engine }, 'west')
@@ -59,7 +59,7 @@ describe('a Swarm with releases', { timeout: 120_000 }, () => {
     expect([serviceNames(w.west), await w.abandoned()]).toEqual([[], []])
   })
 
-  it('is reported while its name leads to another Swarm, until it is back or abandoned', async () => {
+  it('is reported while its name points to another Swarm, until it is back or abandoned', async () => {
     const w = await world()
     const other = new FakeSwarm().engine
     w.declare({ name: 'shop', swarm: 'west', automated: false })

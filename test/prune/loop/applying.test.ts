@@ -1,4 +1,4 @@
-/** What an apply does on the way: waves, drift, what the Swarm takes back, what is left, and a death at any of its calls. */
+/** Applies through the loop: waves, drift, rollbacks, leftovers, and a crash at any call. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { sql } from 'kysely'
 import { createSwarm } from '../../../src/providers/swarm/index.ts'
@@ -34,33 +34,29 @@ eachStore('an apply', (open) => {
     return { store, fake, one: await pruneController(scratch, store, { swarms: { '': fake.engine } }) }
   }
 
-  it(
-    'begins a wave when the one before is healthy, and not while it is not, in later passes either (prune 2.4)',
-    { timeout: 90_000 },
-    async () => {
-      const { fake, one } = await world()
-      scratch.repository('repo').commit(waves)
-      scratch.appSet({ name: 'a', policy: { timeout: '1m' } })
-      fake.tasks.set('base_app', [{ state: 'failed', error: 'exit 1' }])
-      await one.round()
-      expect(serviceNames(fake)).toEqual(['base_app'])
-      expect((await one.shown('a')).error).toMatch(/wave 2 was not started: base is degraded, 0 of 1 running; 1 failed: exit 1.*60 s/)
-      expect(await one.shown('a')).toMatchObject({ sync: 'out-of-sync', health: 'missing', failures: 1 })
-      // Its record says that the first is deployed: the barrier stands all the same.
-      await one.later(180_000)
-      expect(serviceNames(fake)).toEqual(['base_app'])
-      fake.tasks.delete('base_app')
-      await one.later(360_000)
-      expect(serviceNames(fake)).toEqual(['base_app', 'front_app'])
-      expect(await one.shown('a')).toMatchObject({ sync: 'synced', health: 'healthy', failures: 0, error: null })
-    },
-  )
+  it('starts a wave only when the previous one is healthy, also in later reconciliations', { timeout: 90_000 }, async () => {
+    const { fake, one } = await world()
+    scratch.repository('repo').commit(waves)
+    scratch.appSet({ name: 'a', policy: { timeout: '1m' } })
+    fake.tasks.set('base_app', [{ state: 'failed', error: 'exit 1' }])
+    await one.round()
+    expect(serviceNames(fake)).toEqual(['base_app'])
+    expect((await one.shown('a')).error).toMatch(/wave 2 was not started: base is degraded, 0 of 1 running; 1 failed: exit 1.*60 s/)
+    expect(await one.shown('a')).toMatchObject({ sync: 'out-of-sync', health: 'missing', failures: 1 })
+    // The first wave is recorded as deployed, but the barrier still applies.
+    await one.later(180_000)
+    expect(serviceNames(fake)).toEqual(['base_app'])
+    fake.tasks.delete('base_app')
+    await one.later(360_000)
+    expect(serviceNames(fake)).toEqual(['base_app', 'front_app'])
+    expect(await one.shown('a')).toMatchObject({ sync: 'synced', health: 'healthy', failures: 0, error: null })
+  })
 
-  it('begins no wave after one that failed (prune 2.4)', { timeout: 90_000 }, async () => {
+  it('starts no wave after a failed one', { timeout: 90_000 }, async () => {
     const { fake, one } = await world()
     scratch.repository('repo').commit(waves)
     scratch.appSet({ name: 'a' })
-    // Somebody takes the name while it is being written.
+    // Something else takes the name during the apply.
     const swarm = createSwarm(fake.engine)
     fake.between = (call) => {
       if (call !== 'POST /networks/create' || serviceNames(fake).length > 0) return
@@ -73,29 +69,25 @@ eachStore('an apply', (open) => {
     expect(imagesOn(fake)).toEqual(['base_app x'])
   })
 
-  it(
-    'with wait says that it failed when what it wrote does not become healthy; without, it is shown and no failure',
-    { timeout: 90_000 },
-    async () => {
-      const { store, fake, one } = await world()
-      scratch.repository('repo').commit({ ...filesOf('w'), ...filesOf('n') })
-      for (const name of ['w_app', 'n_app']) fake.tasks.set(name, [{ state: 'failed', error: 'exit 1' }])
-      // One after the other: whoever waits here moves the clock for all.
-      scratch.appSet({ name: 'n' })
-      await one.round()
-      scratch.appSet({ name: 'w', policy: { wait: true, timeout: '30s' } }, { name: 'n' })
-      await one.later(10_000)
-      expect(await one.shown('w')).toMatchObject({ sync: 'synced', health: 'degraded', failures: 1 })
-      expect(await one.shown('n')).toMatchObject({ sync: 'synced', health: 'degraded', failures: 0, error: null })
-      expect(await toldOf(store, 'n')).toContain('application.degraded')
-      fake.tasks.clear()
-      await one.later(180_000)
-      expect(await one.shown('w')).toMatchObject({ health: 'healthy', failures: 0 })
-      expect((await toldOf(store, 'n')).at(-1)).toBe('application.healthy')
-    },
-  )
+  it('with wait fails if the release does not become healthy; without wait, that is only shown', { timeout: 90_000 }, async () => {
+    const { store, fake, one } = await world()
+    scratch.repository('repo').commit({ ...filesOf('w'), ...filesOf('n') })
+    for (const name of ['w_app', 'n_app']) fake.tasks.set(name, [{ state: 'failed', error: 'exit 1' }])
+    // One at a time, because a wait here advances the shared clock.
+    scratch.appSet({ name: 'n' })
+    await one.round()
+    scratch.appSet({ name: 'w', policy: { wait: true, timeout: '30s' } }, { name: 'n' })
+    await one.later(10_000)
+    expect(await one.shown('w')).toMatchObject({ sync: 'synced', health: 'degraded', failures: 1 })
+    expect(await one.shown('n')).toMatchObject({ sync: 'synced', health: 'degraded', failures: 0, error: null })
+    expect(await toldOf(store, 'n')).toContain('application.degraded')
+    fake.tasks.clear()
+    await one.later(180_000)
+    expect(await one.shown('w')).toMatchObject({ health: 'healthy', failures: 0 })
+    expect((await toldOf(store, 'n')).at(-1)).toBe('application.healthy')
+  })
 
-  it('puts drift right where it is followed live or a person asks, and elsewhere only tells it', { timeout: 90_000 }, async () => {
+  it('corrects drift with live drift detection or on request, and otherwise only reports it', { timeout: 90_000 }, async () => {
     const { store, fake, one } = await world()
     scratch.repository('repo').commit({ ...filesOf('told'), ...filesOf('live') })
     scratch.appSet({ name: 'told' }, { name: 'live', more: { driftDetection: 'live' } })
@@ -116,7 +108,7 @@ eachStore('an apply', (open) => {
     await one.prune.service.apply('told', { actor: root })
     await one.round()
     expect(imagesOn(fake)).toEqual(['live_app app:1', 'told_app app:1'])
-    // What another hand changed a moment before the question, after the last look, is seen too.
+    // An external change between the last snapshot and the request is detected too.
     await byHand()
     one.clock.ms += 1
     await one.prune.service.apply('told', { actor: root })
@@ -126,7 +118,7 @@ eachStore('an apply', (open) => {
     expect(await toldOf(store, 'told')).toContain('application.drift-ended')
   })
 
-  it('takes nothing back that is declared no more, and shows all of it (prune R11, R56, R72, R78)', { timeout: 90_000 }, async () => {
+  it('deletes nothing that is no longer declared, and shows all of it', { timeout: 90_000 }, async () => {
     const { fake, one } = await world()
     const repository = scratch.repository('repo')
     const both = { services: { app: { image: 'app:1' }, extra: { image: 'app:1' } } }
@@ -158,13 +150,13 @@ eachStore('an apply', (open) => {
       poison: [{ name: 'leasehold.rel.aaaaaaaaaaaa' }],
     })
     expect((await one.prune.service.diff('a')).text).toMatch(/orphaned {3}release dropped/)
-    // And nothing is written for it again and again.
+    // Later reconciliations write nothing for it.
     const quiet = fake.calls.length
     await one.later(180_000)
     expect(writesOn(fake, quiet)).toEqual([])
   })
 
-  it('keeps no secret in the database: neither of a value, nor of a file (secrets)', { timeout: 90_000 }, async () => {
+  it('stores no secret in the database, from a value or from a file', { timeout: 90_000 }, async () => {
     const { store, one } = await world()
     const text = JSON.stringify({
       services: { app: { image: 'app:1', environment: { DB_PASSWORD: 'hunter22-value' }, secrets: ['token'] } },
@@ -181,12 +173,12 @@ eachStore('an apply', (open) => {
       expect(rows.length, table).toBeGreaterThan(0)
       expect(JSON.stringify(rows), table).not.toMatch(/hunter22/)
     }
-    // What is masked is there: the test would see it.
+    // The masked field is present, so the test would detect a leak.
     expect(JSON.stringify(await one.prune.service.diff('a'))).toContain('token')
   })
 
   it.each(['die-before', 'die-after', 'lose-answer'] as const)(
-    'that dies at any of its calls is finished by the next process, and nothing is there twice (prune R79): %s',
+    'that dies at any call is finished by the next process, without duplicates: %s',
     { timeout: 170_000 },
     async (fault) => {
       const store = await open()
@@ -210,7 +202,7 @@ eachStore('an apply', (open) => {
         const reached = fake.calls.length - from >= at
         fake.revive()
         if (fault !== 'lose-answer') {
-          // Its database knows that it died.
+          // Record in the database that the process died.
           await store.write(async (tx) => {
             await tx.db.updateTable('app_sets').set({ lock_owner: null, lock_until: null }).execute()
             await tx.db.updateTable('controller_leases').set({ lock_owner: null, lock_until: null }).execute()

@@ -29,7 +29,7 @@ afterEach(() => scratch.remove())
 
 const two = { a: { name: 'a' }, b: { name: 'b' } } as const
 
-/** The same Swarm, asked for a service, says nothing until it is let go, whatever becomes of who asked. */
+/** The same Swarm, but a request for a service hangs until it is released, even if the caller aborts. */
 const hungOn = (fake: FakeSwarm) => {
   const hung = Promise.withResolvers<void>()
   let hangs = 0
@@ -52,7 +52,7 @@ eachStore('an app set', (open) => {
     return { store, fake, one: await pruneController(scratch, store, { swarms: { '': fake.engine }, ...options }) }
   }
 
-  it('that breaks goes on as it was, says so once, and is followed again when it is well (prune 2.1)', { timeout: 60_000 }, async () => {
+  it('that breaks stays in use, reports that once, and is synced again when it is fixed', { timeout: 60_000 }, async () => {
     const { store, fake, one } = await world()
     scratch.appSet(two.a)
     await one.round()
@@ -63,7 +63,7 @@ eachStore('an app set', (open) => {
     const { appSet } = await one.prune.service.status()
     expect(appSet).toMatchObject({ stale: true, applications: 1, empty: false })
     expect(appSet.faults.length).toBeGreaterThan(0)
-    // What runs goes on meanwhile.
+    // Running applications keep syncing meanwhile.
     scratch.repository('repo').commit(filesOf('a', 'app:2'))
     await one.later(180_000)
     expect(imagesOn(fake)).toEqual(['a_app app:2'])
@@ -79,7 +79,7 @@ eachStore('an app set', (open) => {
   })
 
   it(
-    'that is a file and can’t be read stops the start; a folder begins with none and says so, which is not that there are none (prune 2.1)',
+    'prevents startup if it is an unreadable file; an unreadable folder starts as not loaded, which differs from empty',
     { timeout: 60_000 },
     async () => {
       const { one: file } = await world()
@@ -95,7 +95,7 @@ eachStore('an app set', (open) => {
         empty: false,
         faults: [{ message: 'file not found' }],
       })
-      // Nothing is said of an application that may well be in it.
+      // An application that may be in the app set is not reported as missing.
       await expect(one.prune.service.application('a')).rejects.toMatchObject({ code: 'not_ready' })
       expect(writesOn(fake)).toEqual(['POST /configs/create'])
       scratch.appSet(two.a)
@@ -120,41 +120,37 @@ eachStore('an app set', (open) => {
     expect((await one.prune.service.status()).appSet).toMatchObject({ mode: 'git', commit, applications: 1 })
   })
 
-  it(
-    'that names nothing is told, and what was deployed stays and is shown as departed (prune R13, R18, case C6)',
-    { timeout: 60_000 },
-    async () => {
-      const { store, fake, one } = await world()
-      scratch.appSet(two.a, two.b)
-      await one.round()
-      const before = fake.calls.length
-      scratch.appSetText('applications: []')
-      await one.later(10_000)
-      await one.later(60_000)
-      const status = await one.prune.service.status()
-      expect(status.appSet).toMatchObject({ empty: true, applications: 0, faults: [] })
-      expect(status.applications).toEqual([])
-      expect(status.leftovers).toMatchObject([
-        {
-          unknown: null,
-          left: [
-            { release: 'a', application: 'a', reason: 'departed' },
-            { release: 'b', application: 'b', reason: 'departed' },
-          ],
-        },
-      ])
-      expect(writesOn(fake, before)).toEqual([])
-      expect(serviceNames(fake)).toEqual(['a_app', 'b_app'])
-      expect(await toldOf(store, 'default')).toContain('applications.empty')
-      expect(await toldOf(store, 'a')).toContain('application.removed')
-      // One that can't be read is not one that is empty: nothing is said to have departed by it.
-      scratch.appSetText('applications:')
-      await one.later(60_000)
-      expect((await one.prune.service.status()).leftovers).toMatchObject([{ unknown: mentions('app set', 'failed to load') }])
-    },
-  )
+  it('that is empty is reported, and its deployed releases stay and are shown as departed', { timeout: 60_000 }, async () => {
+    const { store, fake, one } = await world()
+    scratch.appSet(two.a, two.b)
+    await one.round()
+    const before = fake.calls.length
+    scratch.appSetText('applications: []')
+    await one.later(10_000)
+    await one.later(60_000)
+    const status = await one.prune.service.status()
+    expect(status.appSet).toMatchObject({ empty: true, applications: 0, faults: [] })
+    expect(status.applications).toEqual([])
+    expect(status.leftovers).toMatchObject([
+      {
+        unknown: null,
+        left: [
+          { release: 'a', application: 'a', reason: 'departed' },
+          { release: 'b', application: 'b', reason: 'departed' },
+        ],
+      },
+    ])
+    expect(writesOn(fake, before)).toEqual([])
+    expect(serviceNames(fake)).toEqual(['a_app', 'b_app'])
+    expect(await toldOf(store, 'default')).toContain('applications.empty')
+    expect(await toldOf(store, 'a')).toContain('application.removed')
+    // An unreadable app set is not empty, so nothing is reported as departed because of it.
+    scratch.appSetText('applications:')
+    await one.later(60_000)
+    expect((await one.prune.service.status()).leftovers).toMatchObject([{ unknown: mentions('app set', 'failed to load') }])
+  })
 
-  it('whose application changes wakes that one at once, without the failures of before (prune 2.4)', { timeout: 60_000 }, async () => {
+  it('wakes a changed application at once, and resets its failures', { timeout: 60_000 }, async () => {
     const { fake, one } = await world()
     scratch.appSet({ name: 'a', repo: 'nowhere' }, two.b)
     await one.round()
@@ -168,7 +164,7 @@ eachStore('an app set', (open) => {
   })
 
   it(
-    'loses an application only when its work has ended, and one of its name begins after that (prune 2.4)',
+    'drops an application only when its work has ended, and starts a new one with the same name after that',
     { timeout: 60_000 },
     async () => {
       const { store, fake, one } = await world()
@@ -196,7 +192,7 @@ eachStore('an app set', (open) => {
       expect((await slow.prune.service.status()).pruneHeldBy).toContainEqual(
         expect.objectContaining({ application: 'a', reason: 'leaving' }),
       )
-      // One of its name has to wait.
+      // A new application with the same name must wait.
       await appSetOf({ name: 'a', automated: false })
       expect(await slow.shown('a')).toMatchObject({ state: 'draining', policy: { automated: true } })
       hung.resolve()
@@ -207,65 +203,61 @@ eachStore('an app set', (open) => {
       expect(codes.filter((code) => /added|removed/.test(code))).toEqual(['application.added', 'application.removed', 'application.added'])
     },
   )
-  it(
-    'that is read in the moment in which one of its applications ended begins the next of that name once (prune 2.4)',
-    { timeout: 60_000 },
-    async () => {
-      const { store, fake, one } = await world()
-      await one.prune.stop(0)
-      const { engine, hung, hangs } = hungOn(fake)
-      // The first write after the row of the one that ended is gone waits: what follows the app set then has decided, and not written.
-      const beginning = Promise.withResolvers<void>()
-      const reached = Promise.withResolvers<void>()
-      let gate: 'open' | 'watching' | 'closed' = 'open'
-      const gated: Store = {
-        dialect: store.dialect,
-        description: store.description,
-        now: () => store.now(),
-        read: (body) => store.read(body),
-        close: () => store.close(),
-        async write(body) {
-          if (gate === 'closed') {
-            gate = 'open'
-            reached.resolve()
-            await beginning.promise
-          }
-          const written = await store.write(body)
-          if (gate === 'watching' && (await store.read((session) => applicationRow(session, 'default', 'a'))) === undefined) gate = 'closed'
-          return written
-        },
-      }
-      const slow = await pruneController(scratch, gated, { swarms: { '': engine } })
-      const ticking = (probe: () => Promise<boolean> | boolean, what: string): Promise<unknown> =>
-        until(async () => {
-          await slow.prune.tick()
-          return probe()
-        }, what)
-      scratch.appSet(two.a)
-      await ticking(() => hangs() === 1, 'a service is asked for')
-      for (const [applications, loaded] of [
-        [[], 'it is draining'],
-        [[two.a], 'it is declared again'],
-      ] as const) {
-        scratch.appSet(...applications)
-        await advance(store, 10_000)
-        await ticking(async () => {
-          const { appSet } = await slow.prune.service.status()
-          return appSet.applications === applications.length && (await slow.shown('a')).state === 'draining'
-        }, loaded)
-      }
-      gate = 'watching'
-      hung.resolve()
-      await reached.promise
+  it('that loads just as one of its applications ends starts the next one with that name only once', { timeout: 60_000 }, async () => {
+    const { store, fake, one } = await world()
+    await one.prune.stop(0)
+    const { engine, hung, hangs } = hungOn(fake)
+    // Pause the first write after the ended application's row is deleted: the app set sync has then decided but not yet written.
+    const beginning = Promise.withResolvers<void>()
+    const reached = Promise.withResolvers<void>()
+    let gate: 'open' | 'watching' | 'closed' = 'open'
+    const gated: Store = {
+      dialect: store.dialect,
+      description: store.description,
+      now: () => store.now(),
+      read: (body) => store.read(body),
+      close: () => store.close(),
+      async write(body) {
+        if (gate === 'closed') {
+          gate = 'open'
+          reached.resolve()
+          await beginning.promise
+        }
+        const written = await store.write(body)
+        if (gate === 'watching' && (await store.read((session) => applicationRow(session, 'default', 'a'))) === undefined) gate = 'closed'
+        return written
+      },
+    }
+    const slow = await pruneController(scratch, gated, { swarms: { '': engine } })
+    const ticking = (probe: () => Promise<boolean> | boolean, what: string): Promise<unknown> =>
+      until(async () => {
+        await slow.prune.tick()
+        return probe()
+      }, what)
+    scratch.appSet(two.a)
+    await ticking(() => hangs() === 1, 'a service is asked for')
+    for (const [applications, loaded] of [
+      [[], 'it is draining'],
+      [[two.a], 'it is declared again'],
+    ] as const) {
+      scratch.appSet(...applications)
       await advance(store, 10_000)
-      await slow.prune.tick()
-      // As long as it takes to read the file and decide again, if nothing kept it from that.
-      for (let turn = 0; turn < 200; turn++) await new Promise((resolve) => setImmediate(resolve))
-      beginning.resolve()
-      await slow.round()
-      expect((await slow.shown('a')).state).toBe('active')
-      const codes = await toldOf(store, 'a')
-      expect(codes.filter((code) => /added|removed/.test(code))).toEqual(['application.added', 'application.removed', 'application.added'])
-    },
-  )
+      await ticking(async () => {
+        const { appSet } = await slow.prune.service.status()
+        return appSet.applications === applications.length && (await slow.shown('a')).state === 'draining'
+      }, loaded)
+    }
+    gate = 'watching'
+    hung.resolve()
+    await reached.promise
+    await advance(store, 10_000)
+    await slow.prune.tick()
+    // Long enough to read the file and decide again, if nothing prevented that.
+    for (let turn = 0; turn < 200; turn++) await new Promise((resolve) => setImmediate(resolve))
+    beginning.resolve()
+    await slow.round()
+    expect((await slow.shown('a')).state).toBe('active')
+    const codes = await toldOf(store, 'a')
+    expect(codes.filter((code) => /added|removed/.test(code))).toEqual(['application.added', 'application.removed', 'application.added'])
+  })
 })

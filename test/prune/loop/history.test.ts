@@ -1,4 +1,4 @@
-/** The revisions of an application, as its Swarm's records tell them. */
+/** The revisions of an application, from its Swarm's records. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { filesOf, pruneController, pruneScratch, stopClock, type Scratch } from '../../support/prune-world.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -16,28 +16,24 @@ eachStore('the history of an application', (open) => {
     return { store, fake, one: await pruneController(scratch, store, { swarms: { '': fake.engine } }) }
   }
 
-  it(
-    'names the commit that each revision was made from; one that changes nothing makes none (prune 2.3, R39)',
-    { timeout: 60_000 },
-    async () => {
-      const { one } = await world()
-      const repository = scratch.repository('repo')
-      const first = repository.commit(filesOf('a'))
-      scratch.appSet({ name: 'a' })
-      await one.round()
-      repository.commit({ 'README.md': 'nothing of it' })
-      await one.later(180_000)
-      const third = repository.commit(filesOf('a', 'app:2'))
-      await one.later(180_000)
-      const { revisions } = await one.prune.service.history('a')
-      expect(revisions).toMatchObject([
-        { number: 2, current: true, commit: third },
-        { number: 1, current: false, commit: first },
-      ])
-    },
-  )
+  it('names the commit of each revision, and a commit without changes adds none', { timeout: 60_000 }, async () => {
+    const { one } = await world()
+    const repository = scratch.repository('repo')
+    const first = repository.commit(filesOf('a'))
+    scratch.appSet({ name: 'a' })
+    await one.round()
+    repository.commit({ 'README.md': 'nothing of it' })
+    await one.later(180_000)
+    const third = repository.commit(filesOf('a', 'app:2'))
+    await one.later(180_000)
+    const { revisions } = await one.prune.service.history('a')
+    expect(revisions).toMatchObject([
+      { number: 2, current: true, commit: third },
+      { number: 1, current: false, commit: first },
+    ])
+  })
 
-  it('is not trimmed during a freeze, and by the first deploy after it (case A4)', async () => {
+  it('is not trimmed during a freeze, but by the first deploy after it', async () => {
     const { store, one } = await world()
     const repository = scratch.repository('repo')
     repository.commit(filesOf('a'))
@@ -57,7 +53,7 @@ eachStore('the history of an application', (open) => {
   })
 
   it(
-    'reads the records of all applications once for each that is applied, and once more for each new release (prune 2.4)',
+    'reads the records of all applications once for each that is applied, and once more for each new release',
     { timeout: 90_000 },
     async () => {
       const { fake, one } = await world()
@@ -75,7 +71,7 @@ eachStore('the history of an application', (open) => {
       repository.commit(all('app:2'))
       await one.later(180_000)
       expect((await one.prune.service.history('d')).revisions).toHaveLength(2)
-      // The look before each apply, and the one after each that confirms it.
+      // One snapshot before each apply, and one after it as confirmation.
       expect(listed() - before - idle).toBeLessThanOrEqual(idle + 2 * names.length)
     },
   )

@@ -1,4 +1,4 @@
-/** Who bars a judgement of what is left over, as the loop finds it: a list that was kept counts while it is of what git and the app set say now. */
+/** Which applications block pruning in the loop. A stored plan is valid only while it matches git and the app set. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { filesOf, pruneController, pruneScratch, stopClock, type Controller, type Scratch } from '../../support/prune-world.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -11,7 +11,7 @@ afterEach(() => scratch.remove())
 const heldBy = async ({ prune }: Controller): Promise<string[]> =>
   (await prune.service.status()).pruneHeldBy.map((one) => `${one.application} ${one.reason}`)
 
-eachStore('a hold', (open) => {
+eachStore('pruning', (open) => {
   const world = async () => {
     const store = await open()
     await stopClock(store)
@@ -25,20 +25,20 @@ eachStore('a hold', (open) => {
   }
   const broken = { 'a.yml': 'services: {app: {image: x, pid: host}}' }
 
-  it('is of one whose newest commit can’t be planned, and ends with one that can (prune R21, R30)', { timeout: 60_000 }, async () => {
+  it('is blocked by an application whose newest commit cannot be planned, until a commit can be', { timeout: 60_000 }, async () => {
     const { one } = await world()
     expect(await heldBy(one)).toEqual([])
     scratch.repository('repo').commit(broken)
     await one.later(180_000)
     expect((await one.shown('a')).declared).toEqual(['a'])
     expect(await heldBy(one)).toEqual(['a new-commit'])
-    // As it was planned from: what it declared then counts again.
+    // Back at the planned commit, its stored plan is valid again.
     scratch.repository('repo').git('reset', '--quiet', '--hard', 'HEAD~1')
     await one.later(1_800_000)
     expect(await heldBy(one)).toEqual([])
   })
 
-  it('is of one whose repository can’t be asked, and of one that the app set changed (prune R30)', { timeout: 60_000 }, async () => {
+  it('is blocked by an application whose repository is unreachable, or whose app set entry changed', { timeout: 60_000 }, async () => {
     const { one } = await world()
     const { git } = scratch.repository('repo')
     git('branch', '--quiet', '-m', 'main', 'away')
@@ -54,7 +54,7 @@ eachStore('a hold', (open) => {
   })
 
   it(
-    'is, after a restart, of all until a pass says that their commit is the one that they were planned from; then no plan is needed (prune R20, R21, R30)',
+    'is blocked by every application after a restart, until its commit is confirmed unchanged, which needs no new plan',
     { timeout: 60_000 },
     async () => {
       const { store, fake, one } = await world()
@@ -66,7 +66,7 @@ eachStore('a hold', (open) => {
       unread = true
       await next.prune.tick()
       await next.prune.settled()
-      // Shown as its passes begin: the app set is read, and no repository was asked.
+      // The status as the reconciliations start: the app set is loaded, and no repository was fetched yet.
       await next.prune.tick()
       expect(await heldBy(next)).toEqual(['a unresolved', 'b unresolved'])
       await next.round()

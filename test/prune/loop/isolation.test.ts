@@ -1,4 +1,4 @@
-/** One that is broken, hangs or is not to be known keeps nobody else waiting, and unknown is never written on. */
+/** A broken, hung or unknown application delays no other, and unknown state never causes a write. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { EngineCalls, EngineRequest } from '../../../src/providers/swarm/index.ts'
 import {
@@ -23,7 +23,7 @@ let scratch: Scratch
 beforeEach(() => void (scratch = pruneScratch()))
 afterEach(() => scratch.remove())
 
-/** Refuses some calls while it is told to. */
+/** Refuses the calls that the predicate selects. */
 const refusing = (fake: FakeSwarm, refused: (request: EngineRequest) => boolean): EngineCalls => ({
   async call<T>(request: EngineRequest) {
     if (refused(request)) throw new EngineSaysNo(500, 'rpc error: code = DeadlineExceeded desc = context deadline exceeded')
@@ -31,9 +31,9 @@ const refusing = (fake: FakeSwarm, refused: (request: EngineRequest) => boolean)
   },
 })
 
-eachStore('applications beside each other', (open) => {
+eachStore('concurrent applications', (open) => {
   it(
-    'go on while one has no repository, one a file that is no release, and one a Swarm that never answers',
+    'continue while one has no repository, one an invalid release file, and one a Swarm that never responds',
     { timeout: 60_000 },
     async () => {
       const store = await open()
@@ -62,12 +62,12 @@ eachStore('applications beside each other', (open) => {
       })
       expect((await one.shown('broken')).faults[0]).toMatchObject({ file: 'broken.releases.yaml' })
       expect(await one.shown('hung')).toMatchObject({ state: 'waiting', sync: 'unknown', clusterId: null })
-      // Written by the tick after its pass.
+      // The tick after its reconciliation writes the status.
       await one.prune.tick()
-      // All but the good one hold back what a sweep could say.
+      // All but the working one block pruning.
       expect((await one.prune.service.status()).pruneHeldBy).toMatchObject([
         { application: 'broken', reason: 'never-planned', clusterId: fake.clusterId },
-        // Nobody knows which Swarm it means.
+        // Its Swarm is unknown.
         { application: 'hung', reason: 'never-planned', clusterId: null },
         { application: 'lost', reason: 'never-planned', clusterId: fake.clusterId },
       ])
@@ -77,7 +77,7 @@ eachStore('applications beside each other', (open) => {
   )
 
   it.each(['/services', '/configs', '/networks', '/secrets'])(
-    'write nothing while the list of %s can’t be read, whoever asks, and go on when it can (I5)',
+    'write nothing while the list of %s is unreadable, even on request, and resume when it is readable (I5)',
     { timeout: 60_000 },
     async (path) => {
       const store = await open()
@@ -110,7 +110,7 @@ eachStore('applications beside each other', (open) => {
     },
   )
 
-  it('that declare one release get it neither, both told; each goes on once only one does (prune R69)', { timeout: 60_000 }, async () => {
+  it('that declare the same release both report that and neither deploys it, until only one declares it', { timeout: 60_000 }, async () => {
     const store = await open()
     await stopClock(store)
     const fake = new FakeSwarm()
@@ -133,7 +133,7 @@ eachStore('applications beside each other', (open) => {
       expect(releases[0]?.notes.map((note) => note.code)).toContain('claimed-twice')
     }
     expect(imagesOn(fake)).toEqual(['a_app app:1'])
-    // The one that had it leaves it to the other: nothing is made anew.
+    // The previous owner hands the release over, and nothing is recreated.
     const [id] = fake.objects('service').map((service) => service.id)
     repository.commit({ 'a.releases.yaml': JSON.stringify({ releases: [] }) })
     await one.later(1_800_000)
@@ -144,7 +144,7 @@ eachStore('applications beside each other', (open) => {
   })
 
   it(
-    'many of them are planned by one look at their Swarm, and a pass without changes writes nothing there',
+    'are planned from one snapshot of their Swarm, and a reconciliation without changes writes nothing there',
     { timeout: 120_000 },
     async () => {
       const store = await open()

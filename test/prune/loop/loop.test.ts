@@ -27,7 +27,7 @@ const edge = (files: Record<string, string> = {}): Record<string, string> => ({
 })
 
 eachStore('applications', (open) => {
-  it('an automated one is deployed, shown as synced, and looked at again without a write (prune 2.4)', { timeout: 60_000 }, async () => {
+  it('an automated one is deployed, shown as synced, and reconciled again without a write', { timeout: 60_000 }, async () => {
     const store = await open()
     await stopClock(store)
     const fake = new FakeSwarm()
@@ -59,14 +59,14 @@ eachStore('applications', (open) => {
       pruneHeldBy: [],
       leftovers: [{ left: [], unmanaged: [], unclaimed: [], poison: [], unknown: null }],
     })
-    // And the next commit follows.
+    // The next commit is deployed too.
     scratch.repository('repo').commit({ 'web.yml': compose('app:2') })
     await one.later(180_000)
     expect(imagesOn(fake)).toEqual(['web_app app:2'])
     expect(await one.shown('edge')).toMatchObject({ sync: 'synced', releases: [{ revision: 2 }] })
   })
 
-  it('a manual one waits for a person, who gets exactly the plan that was approved, or nothing', { timeout: 60_000 }, async () => {
+  it('a manual one waits for a request, and applies exactly the approved plan or nothing', { timeout: 60_000 }, async () => {
     const store = await open()
     await stopClock(store)
     const fake = new FakeSwarm()
@@ -83,7 +83,7 @@ eachStore('applications', (open) => {
     expect(answer.plan.text).toContain('+ create    service web_app')
     expect((await one.shown('edge')).planHash).toBe(answer.plan.hash)
     expect((await one.prune.service.diff('edge')).text).toBe(answer.plan.text)
-    // Another plan than the one that is approved: nothing is written.
+    // The plan differs from the approved one, so nothing is written.
     scratch.repository('repo').commit({ 'web.yml': compose('app:2') })
     one.clock.ms += 2000
     const asked = await one.prune.service.apply('edge', { approve: answer.plan.hash, actor: ann })
@@ -92,7 +92,7 @@ eachStore('applications', (open) => {
     await one.round()
     expect(await one.shown('edge')).toMatchObject({ request: null, ended: { id: asked.request.id, by: 'ann', outcome: 'changed' } })
     expect(serviceNames(fake)).toEqual([])
-    // The plan as it is now is carried out.
+    // The current plan is applied.
     one.clock.ms += 2000
     const [fresh] = await one.prune.service.plan('edge')
     if (fresh?.kind !== 'plan') throw new Error('no plan')

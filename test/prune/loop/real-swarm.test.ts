@@ -1,4 +1,4 @@
-/** An installation that follows a repository onto a real Swarm of one node, asked as it is asked in service. */
+/** An installation syncs a repository to a real Swarm of one node, driven as in production. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { createEngineClient, type EngineClient } from '../../../src/lib/docker/client.ts'
@@ -61,7 +61,7 @@ serviceOr(
       services: { app: { image, command: ['sleep', '1000'], environment: { LEVEL: level }, stop_grace_period: '1s' } },
     })
 
-  it('are deployed wave by wave and healthy, follow their repository, and tell what other hands change (prune 2.4)', async () => {
+  it('are deployed wave by wave, become healthy, sync with their repository, and report external changes', async () => {
     const repository = scratch.repository('repo')
     const releases = releaseFile({ base: { wave: 1 }, front: { wave: 2 } })
     repository.commit({ 'edge.releases.yaml': releases, 'base.yml': compose('info'), 'front.yml': compose('info') })
@@ -83,7 +83,7 @@ serviceOr(
       { number: 2, current: true },
       { number: 1, current: false },
     ])
-    // Another installation under the same id sees who has it, and changes nothing (case prune 15).
+    // Another installation with the same id sees who owns it, and changes nothing.
     const before = await real.docker(['service', 'ls', '-q'])
     scratch.appSet({ name: 'other' })
     repository.commit({ 'other.releases.yaml': releaseFile({ other: {} }), 'other.yml': compose('info') })

@@ -5,7 +5,7 @@ const never = new AbortController().signal
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 describe('slots', () => {
-  it('let so many run at once, and the others in the order in which they came', async () => {
+  it('limit concurrency, and start waiting work in arrival order', async () => {
     const slots = createSlots(2)
     const ends: (() => void)[] = []
     const begun: number[] = []
@@ -28,7 +28,7 @@ describe('slots', () => {
     await Promise.all(works)
   })
 
-  it('are free again after a failure, and who leaves the line takes no place', async () => {
+  it('are freed after a failure, and an aborted waiter uses none', async () => {
     const slots = createSlots(1)
     await expect(slots.run(never, () => Promise.reject(new Error('broke')))).rejects.toThrow('broke')
     let end = (): void => {}

@@ -13,7 +13,7 @@ const sourcesAt = (clock: { ms: number }): Sources =>
   createSources({ cache: join(scratch.folder, 'cache'), credentials: [], environment: process.env, monotonic: () => clock.ms })
 
 describe('the sources of applications', { timeout: 60_000 }, () => {
-  it('answer all that ask at about the same time by one fetch, and who asks later by a new one', async () => {
+  it('share one fetch among concurrent requests, and fetch again for a later one', async () => {
     const repository = makeRepository(join(scratch.folder, 'repo'))
     const first = repository.commit({ a: '1' })
     const clock = { ms: 0 }
@@ -28,7 +28,7 @@ describe('the sources of applications', { timeout: 60_000 }, () => {
     expect(await sources.fetch(repository.folder, 'main', never)).toMatchObject({ commit: second })
   })
 
-  it('answer a person by what was fetched after the question, and several that ask together by one fetch', async () => {
+  it('use a fetch that began after a user’s request, shared among concurrent requests', async () => {
     const repository = makeRepository(join(scratch.folder, 'repo'))
     const first = repository.commit({ a: '1' })
     const clock = { ms: 0 }
@@ -39,11 +39,11 @@ describe('the sources of applications', { timeout: 60_000 }, () => {
     const [one, two] = await Promise.all([1, 1].map((askedMs) => sources.fetch(repository.folder, 'main', never, askedMs)))
     expect(one).toMatchObject({ commit: second })
     expect(two).toBe(one)
-    // The twin: whoever asks about nothing in particular is given that too.
+    // Negative twin: a request without a freshness requirement shares that fetch too.
     expect(await sources.fetch(repository.folder, 'main', never)).toBe(one)
   })
 
-  it('let go of one who leaves, and of nobody else', async () => {
+  it('abort only the caller that cancels', async () => {
     const repository = makeRepository(join(scratch.folder, 'repo'))
     const commit = repository.commit({ a: '1' })
     const sources = sourcesAt({ ms: 0 })
@@ -55,7 +55,7 @@ describe('the sources of applications', { timeout: 60_000 }, () => {
     expect(await stays).toMatchObject({ ok: true, commit })
   })
 
-  it('delete the cache of a repository that nobody used at two looks in a row (prune 2.4)', async () => {
+  it('delete the cache of a repository that was unused at two consecutive checks', async () => {
     const [one, two] = ['one', 'two'].map((name) => {
       const repository = makeRepository(join(scratch.folder, name))
       repository.commit({ a: '1' })
@@ -67,7 +67,7 @@ describe('the sources of applications', { timeout: 60_000 }, () => {
     expect(caches()).toBe(2)
     await sources.reclaim(new Set([one]))
     expect(caches()).toBe(2)
-    // One that is wanted again meanwhile stays.
+    // A cache that is needed again meanwhile is kept.
     await sources.reclaim(new Set([one, two]))
     await sources.reclaim(new Set([one]))
     expect(caches()).toBe(2)

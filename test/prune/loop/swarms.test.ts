@@ -1,4 +1,4 @@
-/** Several Swarms, several processes, several installations: who works where, and who only shows. */
+/** Several Swarms, processes and installations: which one writes where, and which only reports. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { EngineCalls } from '../../../src/providers/swarm/index.ts'
 import {
@@ -24,7 +24,7 @@ const noAnswer: EngineCalls = { call: () => Promise.reject(new Error('connect EC
 
 eachStore('applications on several Swarms', (open, database) => {
   it(
-    'go where they say, by the id of the Swarm; one that does not answer is unknown and blocks only its own (prune R76, 7.2)',
+    'are deployed to their destination by cluster id; an unreachable Swarm is unknown and blocks only its own',
     { timeout: 60_000 },
     async () => {
       const store = await open()
@@ -44,7 +44,7 @@ eachStore('applications on several Swarms', (open, database) => {
         { name: 'down', clusterId: null, error: expect.stringMatching(/ECONNREFUSED/) as string },
       ])
       expect((await one.prune.service.applications({ swarm: west.clusterId })).map(({ name }) => name)).toEqual(['b'])
-      // One that moves leaves its copy where it was, which is shown and stays (prune R77).
+      // A moved application leaves its old copy, which is reported and kept.
       scratch.appSet({ name: 'a', swarm: 'west' }, { name: 'b', swarm: 'west' })
       await one.later(10_000)
       await one.later(60_000)
@@ -55,7 +55,7 @@ eachStore('applications on several Swarms', (open, database) => {
     },
   )
 
-  it('two names for one Swarm are an error, and neither is written to (prune 7.2)', { timeout: 60_000 }, async () => {
+  it('two names for one Swarm are an error, and neither is written to', { timeout: 60_000 }, async () => {
     const store = await open()
     await stopClock(store)
     const fake = new FakeSwarm()
@@ -68,7 +68,7 @@ eachStore('applications on several Swarms', (open, database) => {
   })
 
   it(
-    'an id that another installation has is reported with who has it, planned and shown, and nothing is written (prune R74, cases B3, prune 15)',
+    'an id that another installation owns is reported with its owner; plans are shown, and nothing is written',
     { timeout: 60_000 },
     async () => {
       const [first, second] = [await open(), await open()]
@@ -94,13 +94,13 @@ eachStore('applications on several Swarms', (open, database) => {
       expect((await other.shown('b')).ended).toMatchObject({ id: request.id, outcome: 'refused' })
       expect(writesOn(fake, before)).toEqual([])
       expect(await toldOf(second, 'default')).toContain('applications.report-only')
-      // What is the first one's is none of the second's.
+      // The second installation owns none of the first one's releases.
       await other.later(60_000)
       expect((await other.prune.service.status()).leftovers[0]).toMatchObject({
         left: [],
         unmanaged: [{ release: 'a', controller: 'default' }],
       })
-      // The first goes on.
+      // The first one continues.
       scratch.appSet({ name: 'a' })
       await one.later(180_000)
       expect(imagesOn(fake)).toEqual(['a_app app:2'])
@@ -108,7 +108,7 @@ eachStore('applications on several Swarms', (open, database) => {
   )
 
   it(
-    'one process of an installation works; any other shows, takes what is asked for, and takes over (decisions 10)',
+    'one process of an installation is active; any other shows status, accepts requests, and can take over',
     { timeout: 60_000 },
     async () => {
       const db = await database()
@@ -136,18 +136,18 @@ eachStore('applications on several Swarms', (open, database) => {
       expect(await two.prune.service.history('a')).toMatchObject({
         revisions: [{ release: 'a', number: 1, current: true, owner: 'cd/default/a' }],
       })
-      // The first is silent: 30 s later the second works, and the first says nothing more.
+      // The first stops renewing. After 30 s the second is active, and the first reports nothing more.
       scratch.repository('repo').commit(filesOf('a', 'app:2'))
       await two.later(31_000)
       expect([one.prune.holds(), two.prune.holds()]).toEqual([false, true])
       await one.round()
       expect(one.prune.holds()).toBe(false)
       await two.prune.service.apply('a', { actor: ann })
-      // Half a life of the lease on the Swarm later at the latest.
+      // At most half a TTL of the controller lease later.
       await two.later(91_000)
       await two.later(15_000)
       expect(imagesOn(fake)).toEqual(['a_app app:2'])
-      // At a clean end nobody waits.
+      // After a clean shutdown, the takeover needs no wait.
       await two.prune.stop()
       await one.round()
       expect(one.prune.holds()).toBe(true)

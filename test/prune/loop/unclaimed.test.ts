@@ -1,4 +1,4 @@
-/** A release that an application declares, and that carries no stamp, or another controller's. */
+/** A declared release that has no stamp, or another controller's. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { recordLabels } from '../../../src/model/prune/record-names.ts'
 import { listAudit } from '../../../src/store/audit.ts'
@@ -11,7 +11,7 @@ let scratch: Scratch
 beforeEach(() => void (scratch = pruneScratch()))
 afterEach(() => scratch.remove())
 
-/** By other hands: the stamp off the newest revision, or off all. */
+/** Removes the stamp externally, from the newest revision or from all. */
 const takeStamps = (fake: FakeSwarm, which: 'newest' | 'all'): void => {
   const revisions = fake.objects('config').filter(({ labels }) => labels[recordLabels.record] === 'revision')
   for (const { name } of which === 'all' ? revisions : revisions.slice(-1))
@@ -37,7 +37,7 @@ eachStore('a declared release without a stamp', (open) => {
   }
 
   it(
-    'is shown, is written by no pass however equal, and gets its stamp by a person’s claim of exactly what was shown (prune R11)',
+    'is reported, never rewritten while its content matches, and stamped by a claim of exactly what was shown',
     {
       timeout: 60_000,
     },
@@ -88,7 +88,7 @@ eachStore('a declared release without a stamp', (open) => {
     },
   )
 
-  it('is claimed as it was shown or not at all: another record that lost its stamp since is another claim (prune R11)', async () => {
+  it('cannot be claimed with the old fingerprint after another record lost its stamp', async () => {
     const { fake, one, unclaimed, claim } = await world()
     takeStamps(fake, 'newest')
     await one.later(180_000)
@@ -101,7 +101,7 @@ eachStore('a declared release without a stamp', (open) => {
     expect(await claim(shown?.fingerprint ?? '')).toMatchObject({ revisions: [1, 2] })
   })
 
-  it('is stamped by the deploy that its content asks for, and what it was before stays as it is: the twin (prune R9)', async () => {
+  it('is stamped by a deploy of changed content, which leaves earlier revisions unchanged (negative twin)', async () => {
     const { fake, repository, one, unclaimed } = await world()
     takeStamps(fake, 'newest')
     repository.commit(filesOf('a', 'app:3'))
@@ -114,37 +114,33 @@ eachStore('a declared release without a stamp', (open) => {
 })
 
 eachStore('a declared release of another controller', (open, database) => {
-  it(
-    'is shown as unclaimed and never stamped anew, however equal, until a person moves it here (prune R11, R75)',
-    { timeout: 90_000 },
-    async () => {
-      const fake = new FakeSwarm()
-      const [first, second] = [await open(), await (await database()).open()]
-      for (const store of [first, second]) await stopClock(store)
-      scratch.repository('repo').commit(filesOf('a'))
-      scratch.appSet({ name: 'a' })
-      const old = await pruneController(scratch, first, { swarms: { '': fake.engine }, controllerId: 'old' })
-      await old.round()
-      expect((await old.shown('a')).sync).toBe('synced')
-      await old.prune.stop()
-      const before = fake.calls.length
-      const one = await pruneController(scratch, second, { swarms: { '': fake.engine } })
-      await one.round()
-      await one.later(180_000)
-      const { leftovers } = await one.prune.service.status()
-      expect(leftovers).toMatchObject([
-        { left: [], unclaimed: [{ release: 'a', application: 'a', controller: 'old', unstamped: [], fingerprint: null }] },
-      ])
-      expect((await one.shown('a')).error).toContain('belongs to controller old')
-      // Its own registration, and nothing else.
-      expect(writesOn(fake, before)).toEqual(['POST /configs/create'])
-      one.clock.ms += 2000
-      const moved = await one.prune.controllers.adopt(root, { from: 'old', swarm: '', reason: 'the id was changed' })
-      expect(moved).toMatchObject({ moved: ['a'], left: [] })
-      await one.later(180_000)
-      await one.later(180_000)
-      expect((await one.prune.service.status()).leftovers).toMatchObject([{ left: [], unclaimed: [] }])
-      expect(await one.shown('a')).toMatchObject({ sync: 'synced', error: null })
-    },
-  )
+  it('is shown as unclaimed and never restamped, even with equal content, until an admin adopts it', { timeout: 90_000 }, async () => {
+    const fake = new FakeSwarm()
+    const [first, second] = [await open(), await (await database()).open()]
+    for (const store of [first, second]) await stopClock(store)
+    scratch.repository('repo').commit(filesOf('a'))
+    scratch.appSet({ name: 'a' })
+    const old = await pruneController(scratch, first, { swarms: { '': fake.engine }, controllerId: 'old' })
+    await old.round()
+    expect((await old.shown('a')).sync).toBe('synced')
+    await old.prune.stop()
+    const before = fake.calls.length
+    const one = await pruneController(scratch, second, { swarms: { '': fake.engine } })
+    await one.round()
+    await one.later(180_000)
+    const { leftovers } = await one.prune.service.status()
+    expect(leftovers).toMatchObject([
+      { left: [], unclaimed: [{ release: 'a', application: 'a', controller: 'old', unstamped: [], fingerprint: null }] },
+    ])
+    expect((await one.shown('a')).error).toContain('belongs to controller old')
+    // It writes only its own registration.
+    expect(writesOn(fake, before)).toEqual(['POST /configs/create'])
+    one.clock.ms += 2000
+    const moved = await one.prune.controllers.adopt(root, { from: 'old', swarm: '', reason: 'the id was changed' })
+    expect(moved).toMatchObject({ moved: ['a'], left: [] })
+    await one.later(180_000)
+    await one.later(180_000)
+    expect((await one.prune.service.status()).leftovers).toMatchObject([{ left: [], unclaimed: [] }])
+    expect(await one.shown('a')).toMatchObject({ sync: 'synced', error: null })
+  })
 })

@@ -7,7 +7,7 @@ const web: TestRelease = { release: 'web', networks: ['net'], configs: ['a', 'b'
 const webNext: TestRelease = { ...web, configs: ['b', 'c'], services: ['app', 'worker'] }
 
 describe('a deploy with its records', () => {
-  it('leaves a head, one committed revision, and the ids of all that it made (prune R2, R79)', async () => {
+  it('leaves a head, one committed revision, and the ids of all created objects', async () => {
     const fake = new FakeSwarm()
     const context = await testContext(fake.engine)
     expect(await deployTest(context, web)).toMatchObject({ kind: 'deployed', revision: 1, warning: null })
@@ -29,7 +29,7 @@ describe('a deploy with its records', () => {
     for (const id of objects) expect(ids).toContain(id)
   })
 
-  it('has the intent, with all claims old and new, on the Swarm before its first object (prune R79)', async () => {
+  it('writes the intent, with all old and new claims, before its first object', async () => {
     const fake = new FakeSwarm()
     const context = await testContext(fake.engine)
     await deployTest(context, web)
@@ -44,7 +44,7 @@ describe('a deploy with its records', () => {
     expect(intent).toMatchObject({ number: 2, state: 'intent' })
     expect(intent?.body.claims.map((claim) => claim.name)).toEqual(['web_net', 'web_b', 'web_c', 'web_key', 'web_app', 'web_worker'])
     expect(intent?.body.carried.map((claim) => claim.name)).toEqual(['web_a'])
-    // What is known of it stands in the intent already.
+    // The intent already has the known object id.
     expect(intent?.body.carried[0]?.object).toMatch(/^con/)
   })
 
@@ -57,7 +57,7 @@ describe('a deploy with its records', () => {
     expect(fake.calls.slice(before)).toEqual(['GET /configs'])
   })
 
-  it('the same content for another application of this controller is a revision of its own, so that the stamp moves (prune R8, R9)', async () => {
+  it('writes a new revision for the same content under another application of this controller, so that the stamp moves', async () => {
     const fake = new FakeSwarm()
     const context = await testContext(fake.engine)
     await deployTest(context, web)
@@ -67,7 +67,7 @@ describe('a deploy with its records', () => {
     expect(fake.objects('service')).toEqual(services)
   })
 
-  it('of a release of another controller is refused, and nothing is written (prune R10, R73)', async () => {
+  it('of another controller’s release is refused, and nothing is written', async () => {
     const fake = new FakeSwarm()
     const key = freshSigningKey()
     const theirs = await testContext(fake.engine, { controllerId: 'theirs', key })
@@ -83,7 +83,7 @@ describe('a deploy with its records', () => {
     expect(fake.objects('config')).toEqual(before)
   })
 
-  it('whose answer is lost at any call ends deployed, at once or when it is run again', async () => {
+  it('whose response is lost at any call ends deployed, at once or when it is run again', async () => {
     for (let at = 1; ; at++) {
       const fake = new FakeSwarm()
       const context = await testContext(fake.engine)
@@ -102,7 +102,7 @@ describe('a deploy with its records', () => {
     }
   })
 
-  it('is stopped before its next write by a lease that is lost, and goes on with a new one', async () => {
+  it('stops before its next write when the lease is lost, and resumes with a new one', async () => {
     const fake = new FakeSwarm()
     let left = 2
     const key = freshSigningKey()
@@ -113,7 +113,7 @@ describe('a deploy with its records', () => {
     expect((await recordsOn(again)).releases).toMatchObject([{ head: { state: { epoch: 2 } } }])
   })
 
-  it('by an earlier epoch moves no head of a later one (case A4)', async () => {
+  it('from an earlier epoch does not update the head of a later one', async () => {
     const fake = new FakeSwarm()
     const key = freshSigningKey()
     const early = await testContext(fake.engine, { key, epoch: 7 })
@@ -128,7 +128,7 @@ describe('a deploy with its records', () => {
   })
 })
 
-/** Runs the world once without a fault to count its calls, then once for each of them with a death there. */
+/** Runs once without a failure to count the calls, then once with a crash at each of them. */
 const killedEverywhere = async (
   fault: 'die-before' | 'die-after',
   first: TestRelease | null,
@@ -148,7 +148,7 @@ const killedEverywhere = async (
     if (!dead) return at - 1
     const next = await testContext(fake.engine, { key, epoch: 2 })
     const where = `${fault} at call ${at}: ${last}`
-    // Not even for a moment.
+    // Nothing is unrecorded, even before the deploy is repeated.
     expect(await unrecorded(next), where).toEqual([])
     const again = await deployTest(next, then, { historyMax })
     expect(['deployed', 'unchanged'], `${where}: ${JSON.stringify(again)}`).toContain(again.kind)
@@ -169,7 +169,7 @@ const names = (release: TestRelease): string[] =>
     (release[`${kind}s`] ?? []).map((name) => `${kind} ${release.release}_${name}`),
   )
 
-describe('a controller killed at every single call of a deploy (prune R79; I1)', () => {
+describe('a controller killed at every single call of a deploy (I1)', () => {
   it.each(['die-before', 'die-after'] as const)(
     'of a first release converges when it is run again, and leaves nothing unrecorded: %s',
     async (fault) => {
@@ -181,7 +181,7 @@ describe('a controller killed at every single call of a deploy (prune R79; I1)',
     expect(await killedEverywhere(fault, web, webNext, 1)).toBeGreaterThan(15)
   })
 
-  it('would be found out without the intent: objects made first are unrecorded', async () => {
+  it('the check detects objects that are created before the intent as unrecorded', async () => {
     const fake = new FakeSwarm()
     const context = await testContext(fake.engine)
     await deployTest(context, web)

@@ -34,8 +34,8 @@ const world = async () => {
 }
 const dataOf = (config: { spec: Record<string, unknown> }): Buffer => Buffer.from(String(config.spec['Data']), 'base64')
 
-describe('a record that is not read', () => {
-  it('is reported, everything else is read as before, and only its own release is not deletable (prune R78, case prune 6)', async () => {
+describe('a poison record', () => {
+  it('is reported, leaves other records readable, and blocks only the deletion of its own release', async () => {
     const { context, put, web: target, api: other } = await world()
     const name = `leasehold.rev.${target.uid}.7`
     const poisons: [string, Record<string, string>, Buffer | string, string][] = [
@@ -56,19 +56,19 @@ describe('a record that is not read', () => {
     expect(doubted?.doubts.map((one) => one.code)).toEqual(Array(5).fill('unreadable-record'))
     if (!doubted) throw new Error('not read')
     expect(await removeRecords(context, doubted)).toMatchObject({ kind: 'refused' })
-    // Its neighbour deploys on, and so does it.
+    // Both the other release and this one can still be deployed.
     expect(await deployTest(context, { ...api, configs: ['b'] })).toMatchObject({ kind: 'deployed', revision: 2 })
     expect(await deployTest(context, { ...web, configs: ['b'] })).toMatchObject({ kind: 'deployed', revision: 11 })
   })
 
-  it('none of these is, where nothing is wrong: the twin', async () => {
+  it('does not occur among valid records (negative twin)', async () => {
     const { context } = await world()
     const { poison, releases } = await recordsOn(context)
     expect(poison).toEqual([])
     expect(releases.flatMap((one) => one.doubts)).toEqual([])
   })
 
-  it('is a copy under another uid: that is nobody’s, and the original stays what it was (case prune 4)', async () => {
+  it('includes a copy under another uid, which is unowned and leaves the original intact', async () => {
     const { context, web: original, configOf, put } = await world()
     for (const [from, to] of [
       [`leasehold.rel.${original.uid}`, 'leasehold.rel.payrollaaaaa'],
@@ -86,7 +86,7 @@ describe('a record that is not read', () => {
     expect(releases.find((one) => one.uid === original.uid)).toEqual(original)
   })
 
-  it('is a copy from another Swarm, as a restored backup is one (prune 7.2)', async () => {
+  it('includes a copy from another Swarm, such as a restored backup', async () => {
     const { configOf, web: original, context } = await world()
     const fake = new FakeSwarm()
     const there = await testContext(fake.engine)
@@ -95,7 +95,7 @@ describe('a record that is not read', () => {
     expect((await recordsOn({ ...there, own: context.own })).poison).toMatchObject([{ code: 'other-cluster' }])
   })
 
-  it('is one whose content, labels, or both were written by somebody without the key (prune R12)', async () => {
+  it('includes one whose content, labels or both were written without the key', async () => {
     const { context, web: target, configOf, put, relabel } = await world()
     const stranger = await testContext((await world()).fake.engine)
     const head = `leasehold.rel.${target.uid}`
@@ -108,12 +108,12 @@ describe('a record that is not read', () => {
     expect(poison.map((one) => one.code)).toEqual(['wrong-signature', 'wrong-signature'])
     expect(releases.find((one) => one.uid === target.uid)?.doubts.map((one) => one.code)).toEqual(['unreadable-record', 'missing-head'])
     await relabel(head, honest.labels)
-    // And no signature of an unregistered key counts, however right it is.
+    // Even a correct signature does not count if its key is unregistered.
     expect((await recordsOn({ ...context, own: stranger.own })).poison.map((one) => one.code)).toEqual(Array(5).fill('unknown-key'))
     expect((await recordsOn(context)).releases.map((one) => one.release)).toEqual(['api', 'web'])
   })
 
-  it('is none of a revision whose stamp is missing, which is nobody’s from then on; a blank one is (prune R2, R6, R11)', async () => {
+  it('includes a revision with a blank stamp, while a missing stamp only makes it unowned', async () => {
     const { context, web: target, configOf, relabel } = await world()
     const name = `leasehold.rev.${target.uid}.1`
     const { [recordLabels.owner]: stamp, ...rest } = configOf(name).labels
@@ -134,14 +134,14 @@ describe('a record that is not read', () => {
     })
   })
 
-  it('is one with the label of a stack, which a stack’s removal would take along (prune R35)', async () => {
+  it('includes one with a stack label, which removing that stack would delete', async () => {
     const { context, web: target, configOf, relabel } = await world()
     const name = `leasehold.rev.${target.uid}.1`
     await relabel(name, { ...configOf(name).labels, [namespaceLabel]: 'web' })
     expect((await recordsOn(context)).poison).toMatchObject([{ name, code: 'stack-label', uid: target.uid }])
   })
 
-  it('is a revision whose claims were moved from another one, or put into another state (prune R12)', async () => {
+  it('includes a revision whose claims were copied from another, or whose state was changed', async () => {
     const { context, web: target, configOf, relabel } = await world()
     await deployTest(context, { ...web, configs: ['b'] })
     const [first, second] = [1, 2].map((number) => `leasehold.rev.${target.uid}.${number}`) as [string, string]
@@ -151,18 +151,18 @@ describe('a record that is not read', () => {
     expect((await recordsOn(context)).poison).toMatchObject([{ name: first, code: 'wrong-signature' }])
   })
 
-  it('is one that a registered controller signed for another’s application (prune R12, R73)', async () => {
+  it('includes one that a registered controller signed for another controller’s application', async () => {
     const { fake, context } = await world()
     const key = freshSigningKey()
     const evil = await testContext(fake.engine, { controllerId: 'evil', key })
-    // It signs as prod, and its key is known as evil's.
+    // It signs as prod, but its key is registered as evil's.
     const forger = await testContext(fake.engine, { controllerId: 'prod', key })
     await deployTest(forger, { release: 'forged', configs: ['x'] })
     const { poison } = await recordsOn({ ...context, own: [...context.own, ...evil.own] })
     expect(poison.map((one) => one.code)).toEqual(['wrong-controller', 'wrong-controller'])
   })
 
-  it('makes the head’s current revision missing when it was deleted by hand, and the release is not deletable', async () => {
+  it('a manually deleted current revision is reported as missing, and the release is not deletable', async () => {
     const { context, web: target, configOf } = await world()
     await context.swarm.configs.remove(configOf(`leasehold.rev.${target.uid}.1`).id, context)
     expect((await recordsOn(context)).releases.find((one) => one.uid === target.uid)?.doubts).toMatchObject([{ code: 'missing-revision' }])
@@ -170,7 +170,7 @@ describe('a record that is not read', () => {
 })
 
 describe('a listing of records that fails', () => {
-  it('is no listing of none: nothing is deployed (prune R24)', async () => {
+  it('is not treated as empty, and nothing is deployed', async () => {
     const { fake, context } = await world()
     fake.plan('refuse', 1)
     const before = fake.objects('config')
@@ -180,7 +180,7 @@ describe('a listing of records that fails', () => {
 })
 
 describe('the history of a release', () => {
-  it('is kept to historyMax, never without the current one, and the claims of what went stay provable (prune R71, R39)', async () => {
+  it('is trimmed to historyMax, keeps the current revision, and preserves the claims of trimmed ones', async () => {
     const { context, web: target } = await world()
     const names = ['b', 'c', 'd', 'e']
     for (const name of names)
@@ -190,17 +190,17 @@ describe('the history of a release', () => {
     expect(read?.folded?.claims.map((one) => one.name)).toContain('web_a')
     const claimed = read ? claimsOf(read) : []
     expect(claimed.map((one) => one.name).toSorted()).toEqual(['a', 'app', ...names].map((name) => `web_${name}`).toSorted())
-    // Of each the id, also of what no revision that is left declared.
+    // Every claim has its object id, even if no remaining revision declares it.
     expect(claimed.every((one) => one.object !== null)).toBe(true)
   })
 
-  it('of the neighbours is not touched', async () => {
+  it('of other releases is not touched', async () => {
     const { context, api: neighbour } = await world()
     for (const name of ['b', 'c', 'd']) await deployTest(context, { ...web, configs: [name] }, { historyMax: 1 })
     expect((await recordsOn(context)).releases.find((one) => one.uid === neighbour.uid)).toEqual(neighbour)
   })
 
-  it('is not trimmed beside a record that can’t be read (prune R78)', async () => {
+  it('is not trimmed while one of its records is unreadable', async () => {
     const { context, web: target, put } = await world()
     await put(`leasehold.claims.${target.uid}`, { [recordLabels.record]: 'claims' }, 'x')
     await deployTest(context, { ...web, configs: ['b'] }, { historyMax: 1 })
@@ -217,13 +217,13 @@ describe('the history of a release', () => {
     expect(await shrinkRevision(context, revision, new Set([gone.id]))).toMatchObject({ kind: 'done' })
     const after = (await recordsOn(context)).releases.find((one) => one.uid === target.uid)
     expect(after ? claimsOf(after).map((one) => one.name) : []).toEqual(['web_b', 'web_app'])
-    // And what another changed meanwhile is not written over.
+    // A concurrent change is not overwritten.
     expect(await shrinkRevision(context, revision, new Set())).toMatchObject({ kind: 'lost' })
   })
 })
 
 describe('the records of a release that is gone', () => {
-  it('go last, the head as the very last, and a crash at any call leaves something to go on from (prune R31)', async () => {
+  it('are deleted with the head last, and a crash at any call can be resumed', async () => {
     for (const fault of ['die-before', 'die-after'] as const) {
       for (let at = 1; ; at++) {
         const { fake, context, web: target } = await world()

@@ -1,4 +1,4 @@
-/** The records on a real Swarm of one node: what the fake Engine shows elsewhere must be so here. */
+/** The records on a real Swarm of one node, to confirm the fake Engine's behaviour. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { EngineCalls } from '../../../src/providers/swarm/index.ts'
 import { createSwarm } from '../../../src/providers/swarm/index.ts'
@@ -13,7 +13,7 @@ import { swarmAvailable, type Swarm as RealSwarm } from '../../support/services/
 const { signal } = new AbortController()
 const context = { signal }
 
-/** What each step answers, without ids and versions. */
+/** Each step's result, without ids and versions. */
 const outcomes = async (engine: EngineCalls): Promise<unknown[]> => {
   const { configs, secrets, networks, services, info } = createSwarm(engine)
   const said: unknown[] = []
@@ -105,7 +105,7 @@ serviceOr(
     expect(await outcomes(engine)).toEqual(await outcomes(new FakeSwarm().engine))
   })
 
-  it('a deploy leaves its records and nothing unrecorded, and a second one nothing to do (prune R2, R79)', async () => {
+  it('a deploy writes its records and leaves nothing unrecorded, and a second one has nothing to do', async () => {
     const ours = await testContext(engine)
     expect(await deployTest(ours, web)).toMatchObject({ kind: 'deployed', revision: 1, warning: null })
     expect(await deployTest(ours, web)).toMatchObject({ kind: 'unchanged' })
@@ -118,7 +118,7 @@ serviceOr(
     expect(releases[0]?.folded?.claims.map((one) => one.name)).toContain('web_a')
   })
 
-  it.each([1, 2, 3])('killed at a call chosen by seed %i, the deploy run again converges (prune R79)', async (seed) => {
+  it.each([1, 2, 3])('a deploy killed at a call chosen by seed %i converges when it is run again', async (seed) => {
     const key = freshSigningKey()
     const release: TestRelease = { ...web, release: `seed${seed}` }
     let left = (seed * 7) % 17

@@ -1,11 +1,11 @@
-/** A plan beyond the limits must not get through one removal at a time (I8; cases prune 3, C7). */
+/** A plan beyond the limits must not get through one removal at a time (I8). */
 import { describe, expect, it } from 'vitest'
 import { defaultLimits } from '../../../src/model/sweep/limits.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import { compose, filesOf, releaseFile } from '../../support/prune-world.ts'
 
 describe('what one sweep found', { timeout: 120_000 }, () => {
-  it('waits for a person as a whole, also while its applications become healthy in turn', async () => {
+  it('needs approval as a whole, even while its applications become healthy in turn', async () => {
     const policy = { prune: true, wait: true }
     const files = (name: string) => ({
       ...filesOf(name),
@@ -28,7 +28,7 @@ describe('what one sweep found', { timeout: 120_000 }, () => {
     expect([w.names('adb'), w.names('bdb')]).toEqual([[], []])
   })
 
-  it('is still counted together when the quarantine of a part begins again', async () => {
+  it('is still counted together when the quarantine of a part restarts', async () => {
     const w = await pruneWorld({ apps: [{ name: 'shop' }, { name: 'a' }], files: filesOf('a') })
     w.declare()
     await w.pass()

@@ -1,4 +1,4 @@
-/** What an application that is still in the set drops: a release, or objects of one; after its apply, or before it. */
+/** An application in the app set drops a release or some of its objects, which are pruned after its apply or before it. */
 import { describe, expect, it } from 'vitest'
 import { root } from '../../support/engine.ts'
 import { mentions } from '../../support/mentions.ts'
@@ -11,7 +11,7 @@ const withPolicy = (policy: Record<string, unknown>, files = {}) => pruneWorld({
 const two = { 'shop.releases.yaml': releaseFile({ shop: {}, extra: {} }), 'extra.yml': compose() }
 
 describe('what an application drops', { timeout: 120_000 }, () => {
-  it('is reported in that pass if it is a release, and goes by its policy alone (prune R13, R38, R72; case prune 19)', async () => {
+  it('is reported in that reconciliation if it is a release, and deleted only under the application’s own policy', async () => {
     const w = await withPolicy({}, two)
     w.repo.commit(shop)
     await w.pass()
@@ -24,7 +24,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
     expect([w.names('extra'), w.names()]).toEqual([[], wholeShop])
   })
 
-  it('needs a person if it is a release of a manual application', async () => {
+  it('needs approval if it is a release of a manual application', async () => {
     const w = await withPolicy({}, two)
     w.repo.commit(shop)
     w.declare({ name: 'shop', automated: false, policy: { prune: true } })
@@ -35,7 +35,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
     expect(w.names('extra')).toEqual([])
   })
 
-  it('goes object by object, also beyond the history, and never a stranger (prune R55-R60, R67, R70, R71)', async () => {
+  it('is deleted object by object, even beyond the history, and never includes an unmanaged object', async () => {
     const w = await withPolicy({ historyMax: 1 })
     await w.byHand('config', { Name: 'shop_app', Labels: w.fake.objects('secret')[0]?.labels, Data: 'eA==' })
     for (const image of ['app:2', 'app:3', 'app:4']) {
@@ -55,7 +55,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
     expect(w.replicas('shop_app')).toBe(2)
   })
 
-  it('stays while the apply fails (prune R67)', async () => {
+  it('is kept while the apply fails', async () => {
     const w = await withPolicy({ pruneResources: true })
     w.wire.before = (call) => {
       if (call === 'POST /services/create') throw new EngineSaysNo(400, 'no')
@@ -68,7 +68,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
     expect(w.names()).toEqual(['shop_default', 'shop_next'])
   })
 
-  it('goes but for a kind that can’t be listed (prune R61; case C12)', async () => {
+  it('is deleted except for a kind that cannot be listed', async () => {
     const w = await withPolicy({ pruneResources: true })
     w.repo.commit(next())
     await w.pass()
@@ -79,7 +79,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
     expect(w.wire.deleted).toEqual(['shop_app', 'shop_conf'])
   })
 
-  it('is proved by names alone, also when what its revision used is gone (prune R62)', async () => {
+  it('is proved by names alone, even if what its revision used is gone', async () => {
     const w = await withPolicy({ pruneResources: true })
     w.fake.change('service', 'shop_app', (spec) => (spec['TaskTemplate'] = { ContainerSpec: { Image: 'app:1' } }))
     w.fake.take('config', 'shop_conf')
@@ -89,7 +89,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
     expect(w.wire.deleted).toEqual(['shop_app'])
   })
 
-  it('stays while two applications declare its release (prune R69)', async () => {
+  it('is kept while two applications declare its release', async () => {
     const w = await withPolicy({ pruneResources: true }, { 'rival.releases.yaml': releaseFile({ shop: {} }) })
     w.repo.commit(next())
     await w.pass()
@@ -102,7 +102,7 @@ describe('what an application drops', { timeout: 120_000 }, () => {
 describe('pruneFirst', { timeout: 120_000 }, () => {
   const policy = { prune: true, pruneResources: true, pruneFirst: true }
 
-  it('starts nothing new until the quarantine has passed and the old tasks are gone, and says so (prune R42, R67)', async () => {
+  it('starts nothing new until the quarantine has passed and the old tasks are gone, and reports the wait', async () => {
     const w = await withPolicy(policy)
     const said = async () => (await w.prune().service.application('shop')).error
     w.linger('shop_app')
@@ -121,7 +121,7 @@ describe('pruneFirst', { timeout: 120_000 }, () => {
     expect([w.names(), await said()]).toEqual([['shop_default', 'shop_next'], null])
   })
 
-  it('takes a dropped release away before the one that replaces it begins', async () => {
+  it('deletes a dropped release before its replacement starts', async () => {
     const w = await withPolicy(policy)
     w.repo.commit({ ...two, 'shop.releases.yaml': releaseFile({ extra: {} }) })
     await w.pass(2)
@@ -130,7 +130,7 @@ describe('pruneFirst', { timeout: 120_000 }, () => {
     expect([w.names(), w.replicas('extra_app')]).toEqual([[], 1])
   })
 
-  it('stops nothing of a manual application until a person syncs it, and that approval outlasts the wait', async () => {
+  it('stops nothing of a manual application until it is synced, and that approval outlasts the wait', async () => {
     const w = await withPolicy(policy)
     w.declare({ name: 'shop', automated: false, policy })
     await w.pass()
@@ -143,7 +143,7 @@ describe('pruneFirst', { timeout: 120_000 }, () => {
     expect([(await service.application('shop')).ended?.outcome, w.service('shop_app')]).toEqual(['applied', undefined])
   })
 
-  it('makes the old service anew when the commit is reverted after it went', async () => {
+  it('recreates the old service if the commit is reverted after its deletion', async () => {
     const w = await withPolicy(policy)
     w.linger('shop_app')
     w.repo.commit(next())

@@ -1,4 +1,4 @@
-/** When nothing may be concluded from what is not declared, and when only a person may. */
+/** When a sweep must not treat a release as undeclared, and when it needs approval. */
 import { copyFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { approvePlan } from '../../../src/engine/admin/sweeps/plans.ts'
@@ -17,7 +17,7 @@ const deny = (kind: string) => (w: PruneWorld) => {
 }
 
 describe('a sweep', { timeout: 120_000 }, () => {
-  it('hands a release over to a renamed manual application, over five sweeps and a restart (prune R16, R21, R23; cases prune 1, C10)', async () => {
+  it('hands a release over to a renamed manual application, across five sweeps and a restart', async () => {
     const w = await pruneWorld({ files: { 'store.releases.yaml': releaseFile({ shop: {} }) }, pruning: { pruneVolumes: true } })
     const from = w.fake.calls.length
     const held = async () => (await toldOf(w.store, 'default')).filter((code) => code === 'applications.prune-held').length
@@ -32,7 +32,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect(writesOn(w.fake, from)).toEqual([])
   })
 
-  it('touches nothing after a bad merge from ten to one, lets one of ten go, and runs exactly what is approved (cases prune 3, C7)', async () => {
+  it('touches nothing after a bad merge from ten to one, prunes one of ten, and runs exactly what is approved', async () => {
     const apps = Array.from({ length: 9 }, (_, index) => ({ name: `app${index}` }))
     const w = await pruneWorld({ apps, files: Object.fromEntries(apps.flatMap(({ name }) => Object.entries(filesOf(name)))) })
     const from = w.fake.calls.length
@@ -58,7 +58,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect((await readReceipt(w.context, root, 'app2')).removals[0]?.found?.planApproval).toMatchObject({ approvedBy: 'root' })
   })
 
-  it('needs a person for an empty set, whatever the limits allow (prune R18; case C6)', async () => {
+  it('needs approval for an empty app set, whatever the limits allow', async () => {
     const w = await pruneWorld({ apps: [] })
     w.scratch.appSet()
     await w.pass(3)
@@ -69,7 +69,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect(w.names('')).toEqual(['leasehold.ctl.default'])
   })
 
-  it('lets no plan of a mistake that was reverted stand for the same mistake made again (I8; case C7)', async () => {
+  it('does not reuse the plan of a reverted mistake when the mistake is repeated (I8)', async () => {
     const w = await pruneWorld({ apps: [] })
     const planOfEmptySet = async (): Promise<string> => {
       w.scratch.appSet()
@@ -85,7 +85,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect(w.replicas('keep_app')).toBe(1)
   })
 
-  it('needs a person for what departs with another app set (prune 7.3)', async () => {
+  it('needs approval for releases that depart with a change of app set', async () => {
     const w = await pruneWorld()
     const path = `${w.scratch.appSetPath}.new`
     w.declare()
@@ -108,7 +108,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     ],
     ['secrets may not be listed (case C3)', deny('secrets'), 'may not list secrets'],
     ['the records may not be listed (prune R24)', deny('configs'), 'may not list configs'],
-  ])('deletes nothing while %s, and goes on afterwards (prune R20)', async (_, spoil, said) => {
+  ])('deletes nothing while %s, and resumes afterwards', async (_, spoil, said) => {
     const w = await pruneWorld()
     w.declare()
     await w.pass(2)
@@ -120,7 +120,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('asks git itself: an application whose next pass is an hour away has just taken the release over (prune R30)', async () => {
+  it('checks git itself, and spares a release just taken over by an application that is not due for an hour', async () => {
     const heir = { name: 'heir', policy: { interval: '1h' } }
     const w = await pruneWorld({ files: filesOf('heir'), apps: [{ name: 'shop' }, heir] })
     w.declare(heir)
@@ -131,7 +131,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect([w.wire.deleted, w.replicas('shop_app'), await w.stages()]).toEqual([[], 2, []])
   })
 
-  it('is held by an application that can’t be planned, until a person lets exactly that pass (prune R21, R30)', async () => {
+  it('is blocked by an application that cannot be planned, until an operator overrides exactly that', async () => {
     const w = await pruneWorld()
     const letPass = (name: string) => w.prune().service.letPass(name, { actor: root, reason: 'it has no files yet' })
     w.declare({ name: 'broken' })
@@ -148,7 +148,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('spares a release with a record that can’t be read, and sweeps on beside other garbage (prune R78; case prune 6)', async () => {
+  it('spares a release with an unreadable record, and continues despite other invalid records', async () => {
     const w = await pruneWorld()
     const torn = `leasehold.rev.${w.service('shop_app')?.labels['leasehold.uid']}.2`
     for (const Name of [torn, 'leasehold.rel.aaaaaaaaaaaa']) await w.byHand('config', { Name, Labels: {}, Data: 'eA==' })
@@ -160,7 +160,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect([w.names(), w.names('leasehold.rel.aaaaaaaaaaaa').length]).toEqual([[], 1])
   })
 
-  it('spares the stack that it runs as, known by its container or by the setting, and all of another controller (prune R27, R73)', async () => {
+  it('spares its own stack, identified by its container or by the setting, and the releases of other controllers', async () => {
     const w = await pruneWorld({ controller: { environment: { ...process.env, HOSTNAME: '0123456789ab' } } })
     w.linger('shop_app', { Status: { State: 'running', ContainerStatus: { ContainerID: '0123456789abcdef' } } })
     w.declare()
@@ -177,7 +177,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('takes the old copy of a moved application once the new one is healthy, and no namesake on another Swarm (prune R76, R77; case prune 17)', async () => {
+  it('deletes the old copy of a moved application once the new one is healthy, but no namesake on another Swarm', async () => {
     const west = new FakeSwarm()
     const w = await pruneWorld({
       files: { 'twin.releases.yaml': releaseFile({ keep: {} }) },

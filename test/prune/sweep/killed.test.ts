@@ -5,7 +5,7 @@ import { root } from '../../support/engine.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 
 it(
-  'converges after a death at any call: no stranger lost, records last, every deletion on record (prune R26, R31; I7)',
+  'converges after a crash at any call: no unmanaged object is lost, records are last, and every deletion is recorded (I7)',
   { timeout: 900_000 },
   async () => {
     const w = await pruneWorld({ pruning: { graceMs: 1000, limits: { perSweep: 1, sharePercent: 5, perDay: 1000 } } })

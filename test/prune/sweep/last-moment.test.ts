@@ -1,10 +1,10 @@
-/** What changes after a removal was judged, and before its next step. */
+/** Changes between a removal's verdict and its next step. */
 import { describe, expect, it } from 'vitest'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import { FakeSwarm } from '../../support/swarm-engine.ts'
 
 describe('a removal', { timeout: 120_000 }, () => {
-  it('does not delete a service that was scaled up while another was being deleted (prune 7.1)', async () => {
+  it('does not delete a service that was scaled up while another was being deleted', async () => {
     const w = await pruneWorld({ files: { 'shop.yml': JSON.stringify({ services: { a: { image: 'a:1' }, b: { image: 'b:1' } } }) } })
     const scale = (Replicas: number) => Object.assign(w.service('shop_b')?.spec ?? {}, { Mode: { Replicated: { Replicas } } })
     w.declare()
@@ -17,7 +17,7 @@ describe('a removal', { timeout: 120_000 }, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('leaves the old copy of a moved application alone when the new one has failed since its last pass (prune R77)', async () => {
+  it('keeps the old copy of a moved application if the new one has failed since its last reconciliation', async () => {
     const west = new FakeSwarm()
     const w = await pruneWorld({ controller: { swarms: { west: west.engine } } })
     w.declare({ name: 'shop', swarm: 'west', policy: { interval: '1h' } })
@@ -32,7 +32,7 @@ describe('a removal', { timeout: 120_000 }, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('is not begun for a service that a manual application dropped and nobody synced (prune R67)', async () => {
+  it('does not start for a service that a manual application dropped, until it is synced', async () => {
     const services = { a: { image: 'a:1' } }
     const w = await pruneWorld({ files: { 'shop.yml': JSON.stringify({ services: { ...services, b: { image: 'b:1' } } }) } })
     w.declare({ name: 'shop', automated: false, policy: { pruneResources: true } })

@@ -1,4 +1,4 @@
-/** Prune on a real Swarm of three nodes. Each test has a controller id of its own; those that harm nodes come last, one after the other. */
+/** Prune on a real Swarm of three nodes. Each test has its own controller id. Those that damage nodes run last, one at a time. */
 import { renameSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createEngineClient } from '../../../src/lib/docker/client.ts'
@@ -44,7 +44,7 @@ onSwarm('prune on a real Swarm', () => {
     services: { app: w.service({ volumes: ['data:/data'], deploy, ...more }) },
     volumes: { data: {} },
   })
-  /** Ids and whole specs: scaling a service, or only marking it, shows. */
+  /** Ids and whole specs, so that scaling or marking a service is detected. */
   const services = async (prefix: string) =>
     ((await swarm.get('/services')) as { ID: string; Spec: { Name: string } }[])
       .filter((one) => one.Spec.Name.startsWith(prefix))
@@ -55,8 +55,8 @@ onSwarm('prune on a real Swarm', () => {
   const nodeIs = (w: RealWorld, node: number, state: string) =>
     w.polled(async () => (await docker(`node inspect -f {{.Status.State}} ${host(node)}`)).trim() === state, `node ${node} is ${state}`)
 
-  describe('with all nodes well', { concurrent: true, timeout }, () => {
-    it('waits for a task that ignores TERM for 60 s, says until when, and finishes by itself (case prune 12)', async () => {
+  describe('with all nodes healthy', { concurrent: true, timeout }, () => {
+    it('waits for a task that ignores TERM for 60 s, reports until when, and finishes by itself', async () => {
       const w = await world('slow')
       await w.deploy(withData(w, on(2), { stop_signal: 'SIGTERM', stop_grace_period: '60s' }), 1)
       w.declare()
@@ -70,7 +70,7 @@ onSwarm('prune on a real Swarm', () => {
       expect((await toldOf(w.context.store, 'slow')).filter((code) => code.startsWith('application.prune'))).toEqual(['application.pruned'])
     })
 
-    it('spares a renamed application with a manual policy through five sweeps and restarts (cases prune 1, C10)', async () => {
+    it('spares a renamed application with a manual policy through five sweeps and restarts', async () => {
       const w = await world('old')
       await w.deploy(withData(w, on(2)), 1)
       const state = async () => [
@@ -94,7 +94,7 @@ onSwarm('prune on a real Swarm', () => {
       expect([await w.names(), await w.volumes([2])]).toEqual([[], ['']])
     })
 
-    it('touches nothing after a bad merge from ten applications to one, and lets one of ten go (cases prune 3, C7)', async () => {
+    it('touches nothing after a bad merge from ten applications to one, and prunes one of ten', async () => {
       const w = await world('ten')
       const apps = Array.from({ length: 10 }, (_, number) => ({ name: `ten${number}` }))
       // One replica each, which no node has to run.
@@ -113,7 +113,7 @@ onSwarm('prune on a real Swarm', () => {
       expect(await services('ten')).toEqual(before.filter((one) => !one.includes('ten0_app')))
     })
 
-    it('sweeps past a record that is garbage, and spares a stranger and the network it uses (cases prune 6, prune 7)', async () => {
+    it('continues despite an invalid record, and spares an unmanaged service and the network that it uses', async () => {
       const w = await world('host')
       await w.deploy({ services: { app: w.service({ configs: ['conf'] }) }, configs: { conf: { file: 'file.txt' } } }, 1)
       const [head = ''] = await w.records()
@@ -136,7 +136,7 @@ onSwarm('prune on a real Swarm', () => {
       expect([await w.names(), await namesOn(swarm, garbage)]).toEqual([[], [garbage]])
     })
 
-    it('leaves a secret and a volume that an operator made, although the release declared their names (case prune 8; prune R54)', async () => {
+    it('keeps a secret and a volume that an operator created, although the release declared their names', async () => {
       const w = await world('late')
       const id = await swarm.create('/secrets/create', { Name: 'late_key', Data: btoa('of the operator') })
       const secret = await swarm.get(`/secrets/${id}`)
@@ -150,9 +150,9 @@ onSwarm('prune on a real Swarm', () => {
       expect([await w.names(), await swarm.get(`/secrets/${id}`), await w.volumes([2])]).toEqual([['late_key'], secret, ['late_data']])
     })
 
-    it.each(['scaled', 'draining'])('makes an application whole that comes back while it is %s (case prune 14)', async (stage) => {
+    it.each(['scaled', 'draining'])('restores an application that returns while it is %s', async (stage) => {
       const w = await world(stage)
-      // On the manager, where a network that is deleted too early lingers (docker facts 3.6).
+      // On the manager, where a network that is deleted too early lingers.
       await w.deploy(withData(w, on(1), { stop_signal: 'SIGTERM', stop_grace_period: '10m' }), 1)
       const container = (await docker(`ps -qf name=${stage}_app`)).trim()
       await swarm.docker(['exec', container, 'sh', '-c', 'echo precious > /data/file'])
@@ -172,7 +172,7 @@ onSwarm('prune on a real Swarm', () => {
       await docker(`kill ${again}`)
     })
 
-    it('keeps two Swarms apart, and removes what moved only once it runs on the other (case prune 17)', async () => {
+    it('keeps two Swarms apart, and deletes a moved release only once it runs on the other', async () => {
       const other = await startSwarm()
       endings.push(() => other.stop())
       const w = await world('web', { swarms: { b: engineAt(other.socket) } })
@@ -198,7 +198,7 @@ onSwarm('prune on a real Swarm', () => {
       expect([await w.names(), await namesOn(other, 'web_')]).toEqual([[], ['web_app', 'web_default']])
     })
 
-    it('reports a release and a service that git dropped, and removes them by policy, and nothing else (cases prune 19, C9)', async () => {
+    it('reports a release and a service that git dropped, and deletes only those, by policy', async () => {
       const w = await world('drop')
       await w.deploy(w.idle, 0)
       const both = JSON.stringify({ services: { ...w.idle.services, extra: w.service() } })
@@ -239,7 +239,7 @@ onSwarm('prune on a real Swarm', () => {
       await runsWith('v2')
     })
 
-    it('concludes nothing from an HTML page, a git outage or a denied list, and asks before the empty set (cases C1, C3, C4, C6)', async () => {
+    it('concludes nothing from an HTML page, a git outage or a denied list, and needs approval for an empty app set', async () => {
       const w = await world('blind')
       await w.deploy(w.idle, 0)
       const before = await services('blind_')
@@ -263,7 +263,7 @@ onSwarm('prune on a real Swarm', () => {
       expect(await w.names()).toEqual([])
     })
 
-    it('keeps a volume that a stack scaled to zero shares, or a container mounts, until they let go (prune R53; case A7)', async () => {
+    it('keeps a volume for as long as a stack scaled to zero shares it or a container mounts it', async () => {
       const w = await world('share')
       await w.deploy(withData(w, { mode: 'global' }), 3)
       await byHand('tenant_app', '--label com.docker.stack.namespace=tenant --replicas 0 --mount source=share_data,target=/data')
@@ -286,7 +286,7 @@ onSwarm('prune on a real Swarm', () => {
       expect(await w.volumes()).toEqual(['', '', ''])
     })
 
-    it('says that the job’s image is missing, and falls back on the Engines in the settings (prune R49, 7.4)', async () => {
+    it('reports that the job’s image is missing, and falls back to the configured Engines', async () => {
       const engines = new Map([['two', engineAt(swarm.node(2).socket)]])
       const w = await world('ladder', { reach: { image: 'missing:1', engines } })
       await w.deploy(withData(w, { mode: 'global' }), 3)
@@ -299,15 +299,18 @@ onSwarm('prune on a real Swarm', () => {
       expect((await w.sweep())?.items[0]?.why).toContain('No such image: missing:1')
     })
 
-    it.each([1, 2, 3, 4, 5, 6])('converges after a death at the call of seed %i: no stranger lost, records last', async (seed) => {
-      // Spread over the removal; the fifth falls just after the job that deletes volumes is created.
-      const at = 5 + ((seed * 14) % removalCalls)
-      expect(await playRemovalDeath(swarm, image, at)).not.toBeNull()
-    })
+    it.each([1, 2, 3, 4, 5, 6])(
+      'converges after a crash at the call of seed %i: no unmanaged object is lost, and records are last',
+      async (seed) => {
+        // Spread over the removal; the fifth falls just after the job that deletes volumes is created.
+        const at = 5 + ((seed * 14) % removalCalls)
+        expect(await playRemovalDeath(swarm, image, at)).not.toBeNull()
+      },
+    )
   })
 
   describe('with nodes that fail', { timeout }, () => {
-    it('deletes on the active node only, and on the drained and the down one when they are back (case prune 10)', async () => {
+    it('deletes on the active node only, and on the drained and the down one when they are back', async () => {
       const w = await world('three')
       await w.deploy(withData(w, { mode: 'global' }), 3)
       await docker(`node update --availability drain ${host(2)}`)
@@ -332,7 +335,7 @@ onSwarm('prune on a real Swarm', () => {
       ])
     })
 
-    it('claims no full coverage after a worker was killed and removed, until a person gives it up (prune R50, R52)', async () => {
+    it('reports no full coverage after a worker was killed and removed, until an operator acknowledges it', async () => {
       const w = await world('lost')
       await w.deploy(withData(w, { replicas: 3, placement: { max_replicas_per_node: 1 } }), 3)
       await w.pass()

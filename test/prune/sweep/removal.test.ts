@@ -1,4 +1,4 @@
-/** The way of a release whose application left: watched, scaled to zero, deleted in order, and every way back from there. */
+/** The removal of a departed application's release: quarantine, scale to zero, ordered deletion, and every way to cancel it. */
 import { describe, expect, it } from 'vitest'
 import { addFreeze, removeFreeze } from '../../../src/engine/admin/blocks/freezes.ts'
 import { addHold, removeHold } from '../../../src/engine/admin/blocks/holds.ts'
@@ -26,41 +26,37 @@ const scaled = async (options?: WorldOptions) => {
 }
 
 eachStore('a departed release', (open) => {
-  it(
-    'is watched, then runs nothing, then goes with its records last, and leaves a receipt (prune R14, R15, R29, R31, R39)',
-    slow,
-    async () => {
-      const w = await pruneWorld({ store: await open() })
-      w.declare()
-      await w.pass()
-      await w.pass(1, graceMs - 1)
-      expect([await w.stages(), w.replicas('shop_app')]).toEqual([['shop quarantine'], 2])
-      await w.pass(1, 1)
-      expect([await w.stages(), w.replicas('shop_app')]).toEqual([['shop scaled'], 0])
-      await w.pass(1, graceMs - 1)
-      expect(w.wire.deleted).toEqual([])
-      await w.pass(1, 1)
-      expect(w.wire.deleted.join(' ')).toMatch(/^shop_app shop_conf shop_key shop_default leasehold\.rev\.\w+\.1 leasehold\.rel\.\w+$/)
-      expect((await w.prune().service.status()).leftovers).toMatchObject([{ left: [] }])
-      await w.restart()
-      expect(await w.sweep()).toMatchObject({ gate: 'open', items: [], pruned: ['shop'], orphaned: [] })
-      expect((await toldOf(w.store, 'shop')).slice(-3)).toEqual(['removal.scaled', 'application.pruned', 'removal.gone'])
+  it('is quarantined, scaled to zero, then deleted with its records last, and leaves a receipt', slow, async () => {
+    const w = await pruneWorld({ store: await open() })
+    w.declare()
+    await w.pass()
+    await w.pass(1, graceMs - 1)
+    expect([await w.stages(), w.replicas('shop_app')]).toEqual([['shop quarantine'], 2])
+    await w.pass(1, 1)
+    expect([await w.stages(), w.replicas('shop_app')]).toEqual([['shop scaled'], 0])
+    await w.pass(1, graceMs - 1)
+    expect(w.wire.deleted).toEqual([])
+    await w.pass(1, 1)
+    expect(w.wire.deleted.join(' ')).toMatch(/^shop_app shop_conf shop_key shop_default leasehold\.rev\.\w+\.1 leasehold\.rel\.\w+$/)
+    expect((await w.prune().service.status()).leftovers).toMatchObject([{ left: [] }])
+    await w.restart()
+    expect(await w.sweep()).toMatchObject({ gate: 'open', items: [], pruned: ['shop'], orphaned: [] })
+    expect((await toldOf(w.store, 'shop')).slice(-3)).toEqual(['removal.scaled', 'application.pruned', 'removal.gone'])
 
-      const receipt = await readReceipt(w.context, root, 'shop')
-      expect(receipt).toMatchObject({ whole: true, removals: [{ verdict: 'deleted', cause: 'departed' }] })
-      expect(receipt.removals[0]?.calls.map((one) => one.resource.nativeID).toSorted()).toEqual(w.wire.deleted.toSorted())
-      const id = receipt.removals[0]?.removalID ?? ''
-      expect(await w.store.read((session) => removalsWithoutRow(session, [id, 'rm_0']))).toEqual(new Set(['rm_0']))
-      expect((await w.store.read((session) => removalsOfIntents(session, [id]))).get(id)).toMatchObject({ state: 'gone', explained: true })
-      await expect(readReceipt(w.context, { ...root, project: 'default' }, id)).rejects.toMatchObject({ code: 'not_found' })
-      await w.store.write((tx) => tx.db.deleteFrom('audit').where('kind', '=', 'proof').execute())
-      expect((await readReceipt(w.context, root, id)).whole).toBe(false)
-    },
-  )
+    const receipt = await readReceipt(w.context, root, 'shop')
+    expect(receipt).toMatchObject({ whole: true, removals: [{ verdict: 'deleted', cause: 'departed' }] })
+    expect(receipt.removals[0]?.calls.map((one) => one.resource.nativeID).toSorted()).toEqual(w.wire.deleted.toSorted())
+    const id = receipt.removals[0]?.removalID ?? ''
+    expect(await w.store.read((session) => removalsWithoutRow(session, [id, 'rm_0']))).toEqual(new Set(['rm_0']))
+    expect((await w.store.read((session) => removalsOfIntents(session, [id]))).get(id)).toMatchObject({ state: 'gone', explained: true })
+    await expect(readReceipt(w.context, { ...root, project: 'default' }, id)).rejects.toMatchObject({ code: 'not_found' })
+    await w.store.write((tx) => tx.db.deleteFrom('audit').where('kind', '=', 'proof').execute())
+    expect((await readReceipt(w.context, root, id)).whole).toBe(false)
+  })
 })
 
 describe('a removal', slow, () => {
-  it('is only shown until the controller opts in, and taken back when it opts out (prune R13)', async () => {
+  it('is only reported until the controller opts in, and cancelled when it opts out', async () => {
     const w = await pruneWorld({ pruning: { prune: false } })
     w.declare()
     await w.pass(4)
@@ -72,7 +68,7 @@ describe('a removal', slow, () => {
     expect([w.replicas('shop_app'), w.wire.deleted]).toEqual([2, []])
   })
 
-  it('gives everything back as it was when the application returns, also a manual one (case prune 14)', async () => {
+  it('restores everything when the application returns, even a manual one', async () => {
     const services = { app: { image: 'a:1', deploy: { replicas: 3 } }, agent: { image: 'a:1', deploy: { mode: 'global' } } }
     const w = await scaled({ files: { 'shop.yml': JSON.stringify({ services }) } })
     expect(JSON.stringify(w.service('shop_agent')?.spec)).toContain('node.id==leasehold-removing')
@@ -82,7 +78,7 @@ describe('a removal', slow, () => {
     expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
   })
 
-  it('waits for slow tasks without errors, and not for a node that is down (prune R41; case prune 12)', async () => {
+  it('waits for slow tasks without errors, but not for a node that is down', async () => {
     const w = await scaled()
     w.linger('shop_app')
     await w.pass()
@@ -95,7 +91,7 @@ describe('a removal', slow, () => {
     expect(await w.prune().service.explain('shop')).toMatchObject([{ stage: 'gone', notes: [expect.stringContaining('far-away')] }])
   })
 
-  it.each([1, 4, 5])('leaves no half stack when the application returns after %i deletions (case prune 14)', async (count) => {
+  it.each([1, 4, 5])('leaves no partial stack when the application returns after %i deletions', async (count) => {
     const w = await scaled()
     w.wire.before = (call) => {
       if (call.startsWith('DELETE') && w.wire.deleted.length >= count) throw new EngineSaysNo(500, 'busy')
@@ -108,7 +104,7 @@ describe('a removal', slow, () => {
     expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none', error: null })
   })
 
-  it('spares a stranger and an adopted secret, and keeps its records while the stranger uses its network (prune R40; cases prune 7, prune 8)', async () => {
+  it('spares an unmanaged service and an adopted secret, and keeps its records while that service uses its network', async () => {
     const w = await pruneWorld()
     const { Labels, TaskTemplate } = w.service('shop_app')?.spec ?? { Name: '' }
     await w.byHand('service', { Name: 'shop_debug', Labels, TaskTemplate: { Networks: (TaskTemplate as { Networks: unknown }).Networks } })
@@ -126,7 +122,7 @@ describe('a removal', slow, () => {
     expect((await w.prune().service.explain('shop')).map((one) => one.stage)).toEqual(['gone', 'spared'])
   })
 
-  it('keeps a network that another application declares as external, even before that is deployed; and reports such networks (prune R36)', async () => {
+  it('keeps and reports a network that another application declares as external, even before that is deployed', async () => {
     const guest = compose('a:1', { networks: { default: { external: true, name: 'shop_default' } } })
     const w = await pruneWorld({ files: { 'guest.releases.yaml': releaseFile({ guest: {} }), 'guest.yml': guest } })
     w.declare({ name: 'guest', automated: false, more: { allow: { networks: ['shop_default'] } } })
@@ -142,7 +138,7 @@ describe('a removal', slow, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('tries everything, keeps its records after a failure, and finishes with the next sweep (prune R25, R28, R32, R34)', async () => {
+  it('tries every member, keeps its records after a failure, and finishes in the next sweep', async () => {
     const w = await scaled()
     w.wire.before = (call) => {
       if (call.startsWith('DELETE /configs')) throw new EngineSaysNo(500, 'disk full')
@@ -156,7 +152,7 @@ describe('a removal', slow, () => {
     expect((await w.sweep()).pruned).toEqual(['shop'])
   })
 
-  it('stops asking after three answers of "in use", until a restart (prune R68)', async () => {
+  it('stops retrying after three "in use" responses, until a restart', async () => {
     const w = await scaled()
     let asked = 0
     w.wire.before = (call) => {
@@ -168,7 +164,7 @@ describe('a removal', slow, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('does not delete what somebody scaled up again', async () => {
+  it('does not delete a service that was scaled up again', async () => {
     const w = await scaled()
     w.fake.change('service', 'shop_app', (spec) => (spec['Mode'] = { Replicated: { Replicas: 1 } }))
     await w.pass(2)
@@ -176,7 +172,7 @@ describe('a removal', slow, () => {
     expect((await w.sweep()).items[0]?.why).toContain('shop_app changed after being scaled')
   })
 
-  it('is taken back by a hold, and begins anew when that ends', async () => {
+  it('is cancelled by a hold, and starts again when the hold ends', async () => {
     const w = await scaled()
     const hold = await addHold(w.context, root, { targetType: 'resource', targetID: `swarm/${w.fake.clusterId}/shop`, reason: 'wait' })
     await w.pass(3)
@@ -186,7 +182,7 @@ describe('a removal', slow, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('is not begun by a database that may be a copy, and a freeze stops it between two deletions (decisions 6)', async () => {
+  it('is not started by a database that may be a copy, and a freeze stops it between two deletions', async () => {
     const w = await pruneWorld()
     await w.store.write((tx) => addStop(tx, { scope: '*', code: 'elsewhere', why: 'copied', evidence: '{}', epoch: null }))
     w.declare()
@@ -202,7 +198,7 @@ describe('a removal', slow, () => {
     expect(w.names()).toEqual([])
   })
 
-  it('deletes nothing more once another process has the lock, and still writes down the answer that it got (I3, I7)', async () => {
+  it('deletes nothing more once another process has the lock, but still records the outcome of its last call (I3, I7)', async () => {
     const w = await scaled()
     const taken = { lock_owner: 'another', lock_fence: 99, lock_until: Number.MAX_SAFE_INTEGER }
     w.wire.before = (call) => call.startsWith('DELETE') && w.store.write((tx) => tx.db.updateTable('app_sets').set(taken).execute())
@@ -211,7 +207,7 @@ describe('a removal', slow, () => {
     expect((await readReceipt(w.context, root, 'shop')).removals[0]?.calls).toMatchObject([{ answer: { kind: 'accepted' } }])
   })
 
-  it('stops between two deletions when the application returns in the middle of a sweep (I10; case prune 14)', async () => {
+  it('stops between two deletions when the application returns in the middle of a sweep (I10)', async () => {
     const w = await scaled()
     w.wire.before = async (call) => {
       if (!call.startsWith('DELETE /services')) return
@@ -226,7 +222,7 @@ describe('a removal', slow, () => {
     expect([w.wire.deleted, w.names(), w.replicas('shop_app')]).toEqual([['shop_app'], wholeShop, 2])
   })
 
-  it('of a new kind goes alone and from the last wave, and a day’s limit stops the next (I8; prune R43)', async () => {
+  it('of a new kind starts alone and from the last wave, and the daily limit stops the next (I8)', async () => {
     const files = { 'shop.releases.yaml': releaseFile({ a: { wave: 0 }, b: { wave: 1 } }), 'a.yml': compose(), 'b.yml': compose() }
     const limits = { perSweep: 10, sharePercent: 100, perDay: 2 }
     const w = await pruneWorld({ files, pruning: { limits } })
@@ -244,7 +240,7 @@ describe('a removal', slow, () => {
     expect(w.names('a_')).toEqual([])
   })
 
-  it('logs each deletion as a warning with application and release (prune R37)', async () => {
+  it('logs each deletion as a warning with application and release', async () => {
     const lines: unknown[] = []
     const w = await scaled({ controller: { log: { ...silentLog, warn: (...line) => void lines.push(line) } } })
     expect(lines).toEqual([])
@@ -255,7 +251,7 @@ describe('a removal', slow, () => {
     expect(lines).toHaveLength(6)
   })
 
-  it('takes the last wave first, and the next when that is gone (prune R43)', async () => {
+  it('deletes the last wave first, and the next when that is gone', async () => {
     const files = {
       'shop.releases.yaml': releaseFile({ a: { wave: 0 }, b: { wave: 2 }, c: { wave: 1 } }),
       'a.yml': compose(),

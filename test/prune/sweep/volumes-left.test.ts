@@ -1,4 +1,4 @@
-/** Volumes are no members of a removal, and must be neither overlooked by a hold nor left without a word. */
+/** Volumes are not members of a removal, but holds must cover them, and any that remain must be reported. */
 import { describe, expect, it } from 'vitest'
 import { pruneSweepText } from '../../../src/cli/prune/sweep-text.ts'
 import { notWell } from '../../../src/cli/prune/text.ts'
@@ -20,7 +20,7 @@ describe('the volume of a departed release', { timeout: 120_000 }, () => {
     expect(w.left()).toEqual(['', '', ''])
   })
 
-  it('is named in the plan before it goes (prune R70)', async () => {
+  it('is named in the plan before it is deleted', async () => {
     const w = await volumeWorld()
     w.declare()
     await w.pass()
@@ -31,7 +31,7 @@ describe('the volume of a departed release', { timeout: 120_000 }, () => {
   it.each<[string, (w: VolumeWorld) => unknown]>([
     ['volume pruning was disabled', (w) => w.restart({ pruneVolumes: false })],
     ['its records no longer exist', (w) => w.records().map((name) => w.fake.take('config', name))],
-  ])('is reported as left when %s before every node was covered (prune R45, R50)', async (why, change) => {
+  ])('is reported as remaining when %s before every node was covered', async (why, change) => {
     const w = await volumeWorld()
     w.engines.delete('c')
     await w.depart()

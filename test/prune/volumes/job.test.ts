@@ -33,7 +33,7 @@ const play = async ({ validMs = 600_000, runsOn = 'n1', nodeId = 'n1', createdAt
   return { stdout, names: node.names() }
 }
 
-it('deletes exactly what the signed request names; only its whole reply counts, and only for that request (prune 7.4)', async () => {
+it('deletes exactly what the signed request names; only its complete reply counts, and only for that request', async () => {
   const { stdout, names } = await play({})
   expect([names.length, names.includes('data')]).toEqual([100, false])
   expect(replyIn(stdout, 'abc')).toMatchObject({ report: { deletions: [{ name: 'data', outcome: { kind: 'accepted' } }] } })

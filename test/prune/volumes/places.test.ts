@@ -4,8 +4,8 @@ import { eachStore } from '../../support/stores.ts'
 
 const place = (uid: string) => ({ uid, nodeId: 'node1', volume: `${uid}_data`, hostname: null })
 
-eachStore('where releases keep data', (open) => {
-  it('is read for those that are asked for, not for all that a Swarm ever had', async () => {
+eachStore('the recorded volume locations', (open) => {
+  it('are read only for the requested releases, not for all that a Swarm ever had', async () => {
     const store = await open()
     await store.write((tx) => addPlaces(tx, 'one', ['a', 'b', 'departed'].map(place)))
     await store.write((tx) => addPlaces(tx, 'another', [place('a')]))

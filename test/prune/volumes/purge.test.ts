@@ -1,4 +1,4 @@
-/** The volumes of a departed release on played nodes, through the whole loop. */
+/** The volumes of a departed release on simulated nodes, through the whole loop. */
 import { describe, expect, it } from 'vitest'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { identityOf } from '../../../src/prune/controller/identity.ts'
@@ -21,14 +21,14 @@ const refusing =
   (what: string, status = 500) =>
   (call: string) =>
     call.startsWith(what) && Promise.reject(new EngineSaysNo(status, 'it broke'))
-/** Runs between the look at node2 and the request to delete there: its Engine is asked who it is for the fourth time then. */
+/** Runs between the listing on node2 and the delete request there, when its Engine is asked for its node id the fourth time. */
 const afterTheLook = (w: VolumeWorld, change: () => unknown): void => {
   let asked = 0
   w.b.before = (call) => call === 'GET /info' && ++asked === 4 && change()
 }
 
-describe('which volumes go', () => {
-  it('all of its own: after the stack and a committed intent, before the records, each with a proof (prune R31, R48, R50)', async () => {
+describe('which volumes are deleted', () => {
+  it('all of the release’s: after the stack and a committed intent, before the records, each with a proof', async () => {
     const w = await volumeWorld()
     let then: unknown
     w.b.before = async (call) => call.startsWith('DELETE') && (then = [w.names('db_'), w.records().length, await callsOn(w, 'node2')])
@@ -40,13 +40,13 @@ describe('which volumes go', () => {
     expect(JSON.stringify(receipt)).toContain('all nodes were checked for volumes of db: host-node1, host-node2, host-node3')
   })
 
-  it('none without the opt-in (prune R44)', async () => {
+  it('none without the opt-in', async () => {
     const w = await volumeWorld({ pruning: { pruneVolumes: false } })
     await w.depart()
     expect([w.left(), w.records(), await w.rows()]).toEqual([everywhere, [], undefined])
   })
 
-  it('none that was there before, is another release’s, or has only the stack’s name: these are reported (prune R54)', async () => {
+  it('none that existed before, is another release’s, or has only the stack label: these are reported', async () => {
     const w = await volumeWorld()
     w.a.add('by-hand', { 'com.docker.stack.namespace': 'db' })
     w.b.volumes = []
@@ -58,10 +58,10 @@ describe('which volumes go', () => {
     expect((await w.coverage())?.reported.join()).toMatch(/by-hand is kept on host-node1.*already existed.*created by another release/)
   })
 
-  it.each(['db_data', 'db_{{.Service.Name}}'])('none while a service without tasks mounts %s (prune R53)', async (Source) => {
+  it.each(['db_data', 'db_{{.Service.Name}}'])('none while a service without tasks mounts %s', async (Source) => {
     const w = await volumeWorld()
     const TaskTemplate = { ContainerSpec: { Mounts: [{ Type: 'volume', Source }] } }
-    // As late as can be: while the nodes are looked at.
+    // As late as possible: while the nodes are being listed.
     w.b.before = () => w.service('other') ?? w.byHand('service', { Name: 'other', Mode: { Replicated: { Replicas: 0 } }, TaskTemplate })
     await w.depart()
     expect([w.left(), await w.stages()]).toEqual([everywhere, ['db residual']])
@@ -71,7 +71,7 @@ describe('which volumes go', () => {
     expect([w.left(), w.records()]).toEqual([['', '', ''], []])
   })
 
-  it('none that an application declares which is not deployed yet', async () => {
+  it('none that an undeployed application declares', async () => {
     const services = { app: { image: 'app:1', volumes: ['data:/data'] } }
     const heir = compose('', { services, volumes: { data: { external: true, name: 'db_data' } } })
     const w = await volumeWorld({ files: { 'heir.releases.yaml': releaseFile({ heir: {} }), 'heir.yml': heir } })
@@ -79,7 +79,7 @@ describe('which volumes go', () => {
     expect([w.left(), (await w.coverage())?.nodes[0]?.why]).toEqual([everywhere, expect.stringContaining('the release heir')])
   })
 
-  it('none while the services can’t be listed (case C3)', async () => {
+  it('none while the services cannot be listed', async () => {
     const w = await volumeWorld()
     w.b.before = () => void (w.wire.before = refusing('GET /services', 403))
     await w.depart()
@@ -94,21 +94,21 @@ describe('which volumes go', () => {
     ['a container came after the look', (w) => afterTheLook(w, () => w.b.containers.push(user))],
     ['the Engine keeps answering 409 (prune R33)', (w) => (w.b.before = refusing('DELETE', 409))],
   ]
-  it.each(doubts)('not on a node where %s; the other nodes go on, and the records stay', async (_what, arrange) => {
+  it.each(doubts)('none on a node where %s; the other nodes continue, and the records stay', async (_what, arrange) => {
     const w = await volumeWorld()
     arrange(w)
     await w.depart()
     expect([w.left(), w.records().length]).toEqual([['', 'db_data', ''], 2])
   })
 
-  it('not one that was replaced after the look', async () => {
+  it('none that was replaced after the listing', async () => {
     const w = await volumeWorld()
     afterTheLook(w, () => Object.assign(w.b.volumes[0] ?? {}, { Labels: null }))
     await w.depart()
     expect([w.left(), await callsOn(w, 'node2')]).toEqual([['', 'db_data', ''], ['changed']])
   })
 
-  it('none where the list of services may be another Swarm’s (prune 7.2)', async () => {
+  it('none if the list of services may be another Swarm’s', async () => {
     const w = await volumeWorld()
     w.b.before = () => Object.assign(w.fake, { clusterId: 'another' })
     await w.depart()
@@ -130,7 +130,7 @@ describe('which volumes go', () => {
 })
 
 describe('coverage', () => {
-  it('waits out a 409 under one intent (prune R48)', async () => {
+  it('waits out a 409 under one intent', async () => {
     const w = await volumeWorld()
     let refusals = 0
     w.b.before = (call) => call.startsWith('DELETE') && ++refusals < 3 && refusing('DELETE', 409)(call)
@@ -138,7 +138,7 @@ describe('coverage', () => {
     expect([w.records(), await callsOn(w, 'node2')]).toEqual([[], ['accepted']])
   })
 
-  it('without reach is the manager’s node alone; the rest stays open over a restart, and closes when it is reached (prune R45, R47)', async () => {
+  it('is only the manager’s node without a route to others; the rest stays open across a restart, and closes when reached', async () => {
     const w = await volumeWorld()
     w.engines.clear()
     w.c.listed.Spec.Availability = 'drain'
@@ -146,13 +146,13 @@ describe('coverage', () => {
     await w.restart()
     expect([await w.rows(), (await w.sweep()).residual]).toEqual([['done', 'unreached', 'drained'], ['db']])
     expect((await w.sweep()).items[0]?.why).toMatch(/db_data on host-node2 remains: unreached.*volumeJobImage/)
-    // Under each other's names: an Engine says itself which node it is.
+    // The names are swapped, because each Engine reports its own node id.
     w.engines.set('host-node2', w.c.engine).set('host-node3', w.b.engine)
     await w.pass()
     expect([await w.rows(), w.records(), await w.prune().volumes.list()]).toEqual([['done', 'done', 'done'], [], []])
   })
 
-  it.each(['fails', 'is empty'])('is none where the list of nodes %s (prune R46, R49)', async (how) => {
+  it.each(['fails', 'is empty'])('is empty if the list of nodes %s', async (how) => {
     const w = await volumeWorld()
     if (how === 'fails') w.wire.before = refusing('GET /nodes')
     else w.wire.nodes = []
@@ -160,7 +160,7 @@ describe('coverage', () => {
     expect([w.names('db_'), w.left(), w.records().length]).toEqual([[], everywhere, 2])
   })
 
-  it('explains a deletion whose answer was lost by the next look', async () => {
+  it('verifies a deletion whose response was lost by the next listing', async () => {
     const w = await volumeWorld()
     w.b.before = (call) => call.startsWith('DELETE') && w.b.volumes.pop() && Promise.reject(new Error('socket hang up'))
     await w.depart()
@@ -168,7 +168,7 @@ describe('coverage', () => {
     expect([await w.rows(), await callsOn(w, 'node2')]).toEqual([['done', 'done', 'done'], ['gone']])
   })
 
-  it('asks a failing node less and less often', async () => {
+  it('retries a failing node less and less often', async () => {
     const w = await volumeWorld()
     let looks = 0
     w.b.before = (call) => call === 'GET /volumes' && ++looks && refusing('GET')(call)

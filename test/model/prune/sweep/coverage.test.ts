@@ -43,7 +43,7 @@ const text = (list: readonly CoverageRow[], ids = list.map((one) => one.nodeId))
 const gone = [{ id: 'c', hostname: 'host-c' }]
 
 describe('the nodes that may have volumes of a release', () => {
-  it('are those on record and those of the Swarm together, by their ids (prune R52)', () => {
+  it('are the recorded nodes plus the current ones, by id', () => {
     const targets = targetNodes([{ id: 'a', hostname: 'host-a' }, ...gone], known([node('a'), node('b')]))
     expect(targets.read && targets.nodes.map((one) => [one.id, one.now !== null])).toEqual([
       ['a', true],
@@ -52,7 +52,7 @@ describe('the nodes that may have volumes of a release', () => {
     ])
   })
 
-  it('are not known from a list that could not be read, nor from an empty one (prune R46, R49)', () => {
+  it('are unknown if the node list is unreadable or empty', () => {
     expect(targetNodes(gone, unread('x')).read).toBe(false)
     expect(targetNodes(gone, known([])).read).toBe(false)
   })
@@ -61,28 +61,28 @@ describe('the nodes that may have volumes of a release', () => {
 describe('the coverage of a removal of volumes', () => {
   const three = [node('a'), node('b', { availability: 'drain' }), node('c', { state: 'down' })]
 
-  it('is done on the node that was asked, and open on one that is drained and one that is down (case prune 10)', () => {
+  it('is done on a checked node, and open on a drained node and a down node', () => {
     const list = rows(three, { a: asked(['web_data']) })
     expect(said(list)).toEqual({ a: 'done', b: 'drained', c: 'down' })
     expect(isComplete(list)).toBe(false)
     expect(openRows(list).map((one) => one.nodeId)).toEqual(['b', 'c'])
   })
 
-  it('closes both once they are back and were asked, and forgets nothing that was done (case prune 10; prune 7.4)', () => {
+  it('closes both rows once those nodes are back and checked, and keeps finished rows', () => {
     const before = rows(three, { a: asked(['web_data']) })
     const back = rows([node('a'), node('b'), node('c')], { b: asked(['web_data']), c: asked() }, before)
     expect(said(back)).toEqual({ a: 'done', b: 'done', c: 'nothing' })
     expect(isComplete(back)).toBe(true)
-    // Back, and not asked yet.
+    // The nodes are back but not checked yet.
     expect(said(rows([node('a'), node('b'), node('c')], {}, before))).toEqual({ a: 'done', b: 'unreached', c: 'unreached' })
   })
 
-  it('names what an earlier pass deleted where the next one finds nothing more (prune R49)', () => {
+  it('keeps the names of earlier deletions when a later check finds nothing', () => {
     const before = rows([node('a')], { a: { kind: 'failed', deleted: ['web_a'], why: 'broken' } })
     expect(rows([node('a')], { a: asked() }, before)).toMatchObject([{ coverage: 'done', deleted: ['web_a'] }])
   })
 
-  it('has a row for each thing that can be: nothing, refused, failed, unreached, paused, left (prune R49, R52; 7.4)', () => {
+  it('has a row for each state: nothing, refused, failed, unreached, paused, left', () => {
     const nodes = [node('a'), node('b'), node('d'), node('e'), node('f', { availability: 'pause' })]
     const list = rows(nodes, { a: asked(), b: asked([], ['web_data']), d: { kind: 'failed', deleted: ['web_a'], why: 'broken' } }, [], gone)
     expect(said(list)).toEqual({ a: 'nothing', b: 'refused', d: 'failed', e: 'unreached', f: 'drained', c: 'left' })
@@ -90,7 +90,7 @@ describe('the coverage of a removal of volumes', () => {
     expect(list.find((one) => one.nodeId === 'd')?.deleted).toEqual(['web_a'])
   })
 
-  it('is complete only when every row is done or nothing, and of no row it never is (prune R50; 7.4)', () => {
+  it('is complete only if every row is done or nothing, and never without rows', () => {
     expect(isComplete(rows([node('a'), node('b')], { a: asked(['v']), b: asked() }))).toBe(true)
     const open = ['drained', 'down', 'left', 'refused', 'failed', 'unreached'] as const
     const [row] = rows([node('a')], { a: asked() })
@@ -98,17 +98,17 @@ describe('the coverage of a removal of volumes', () => {
     expect(isComplete([])).toBe(false)
   })
 
-  it('is not claimed where a node was killed and taken out of the Swarm, although the counts agree (prune R52)', () => {
+  it('is incomplete if a node was killed and removed from the Swarm, although the counts match', () => {
     const list = rows([node('a'), node('b')], { a: asked(['web_data']), b: asked() }, [], gone)
     expect(said(list)).toEqual({ a: 'done', b: 'nothing', c: 'left' })
     expect(isComplete(list)).toBe(false)
     expect(text(list)).toContain('not covered: host-c (left: the node has left the Swarm)')
-    // Also where only an earlier row knows of it.
+    // The same holds if only an earlier row knows the node.
     const before = rows([node('a'), node('c', { state: 'down' })], { a: asked() })
     expect(said(rows([node('a')], {}, before))).toEqual({ a: 'nothing', c: 'left' })
   })
 
-  it('is closed of a node that left by a person, who says why, and of no other (prune 7.4)', () => {
+  it('can be acknowledged, with a reason, only for a node that left', () => {
     const list = rows([node('a'), node('b', { state: 'down' })], { a: asked() }, [], gone)
     const who = { by: 'ann', reason: 'the disk was destroyed' }
     expect(acknowledge(list, 'b', who)).toMatchObject({ ok: false, why: expect.stringContaining('has not left') })
@@ -116,7 +116,7 @@ describe('the coverage of a removal of volumes', () => {
     expect(acknowledge(list, 'c', { ...who, reason: ' ' })).toMatchObject({ ok: false })
     const done = acknowledge(list, 'c', who)
     expect(done.ok && openRows(done.rows).map((one) => one.nodeId)).toEqual(['b'])
-    // It holds over passes, and ends when the node is back.
+    // The acknowledgement persists, and lapses when the node rejoins.
     const after = done.ok ? done.rows : []
     expect(openRows(rows([node('a'), node('b')], { b: asked() }, after, gone))).toEqual([])
     expect(said(openRows(rows([node('a'), node('b'), node('c')], { b: asked() }, after, gone)))).toEqual({ c: 'unreached' })
@@ -125,14 +125,14 @@ describe('the coverage of a removal of volumes', () => {
   })
 })
 
-describe('what is said of volumes', () => {
+describe('the report on volumes', () => {
   const two = [node('a'), node('b')]
 
-  it('is nothing where every node was asked and none had any (prune R51)', () => {
+  it('is empty if every node was checked and none had a volume', () => {
     expect(text(rows(two, { a: asked(), b: asked() }))).toBe('')
   })
 
-  it('says "every node" only when each id of the Swarm was asked (prune R50, R52)', () => {
+  it('says "all nodes" only if every node id of the Swarm was checked', () => {
     const list = rows(two, { a: asked(['v']), b: asked() })
     expect(text(list)).toContain('all nodes were checked for volumes of web: host-a, host-b')
     for (const other of [text(list, ['a', 'b', 'd']), text(rows(two, { a: asked(['v']) })), text(list, ['a', 'd'])]) {
@@ -142,26 +142,26 @@ describe('what is said of volumes', () => {
     expect(text(list, ['a', 'b', 'd'])).toContain('not covered: d')
   })
 
-  it('warns without reach, even and especially where nothing was found, with the filter to look by (prune R45)', () => {
+  it('warns about unreachable nodes even if nothing was found, and gives the filter to check with', () => {
     const nothing = text(rows(two, { a: asked() }))
     expect(nothing).toMatch(/^warn /)
     expect(nothing).toContain('--filter label=com.docker.stack.namespace=web')
     expect(nothing).toContain('checked: host-a; not covered: host-b (unreached')
   })
 
-  it('of the only node there is are its volumes, or nothing (prune R45)', () => {
+  it('lists only the deleted volumes, or nothing, for a single node', () => {
     expect(text(rows([node('a')], { a: asked(['v2', 'v1']) }))).toBe('warn volumes of web deleted on host-a: v1, v2')
     expect(text(rows([node('a')], { a: asked() }))).toBe('')
   })
 
-  it('takes nodes that could not be read not for one node (prune R46)', () => {
+  it('does not treat an unreadable node list as a single node', () => {
     const list = rows([node('a')], { a: asked() })
     const [line] = coverageLines('web', list, unread('x'))
     expect(line).toMatchObject({ level: 'warn', text: expect.stringContaining('nodes could not be listed: x') })
     expect(coverageLines('web', list, known(['a']))).toEqual([])
   })
 
-  it('never says "every node" of a row that a person gave up (prune R50; 7.4)', () => {
+  it('never says "all nodes" if a node was acknowledged', () => {
     const given = acknowledge(rows([node('a')], { a: asked(['v']) }, [], gone), 'c', { by: 'ann', reason: 'burnt' })
     const all = given.ok ? text(given.rows, ['a']) : ''
     expect(all).toContain('volumes of web on host-c skipped by ann: burnt')

@@ -57,14 +57,14 @@ const sweep = (applications: readonly GateApplication[], releases: readonly Owne
 const names = (found: Departed): string[] => found.candidates.map((one) => `${one.release} ${one.reason}`)
 const codes = (found: Departed): string[] => found.spared.map((one) => `${one.release} ${one.code}`)
 
-describe('releases that nobody declares', () => {
-  it('are candidates when they are ours, their application has gone, and no list has them (prune R15)', () => {
+describe('undeclared releases', () => {
+  it('are candidates if they are owned, their application has left, and no plan declares them', () => {
     const found = sweep([app('edge', ['web'])], [owned('web', 'edge'), owned('old', 'gone'), owned('other', null)])
     expect(names(found)).toEqual(['old departed'])
     expect(codes(found)).toEqual(['other unowned', 'web declared'])
   })
 
-  it('are spared by any application that declares them, whatever their stamp says (prune R16, R23, case C10)', () => {
+  it('are spared by any application that declares them, whatever their stamp', () => {
     const found = sweep([app('new', ['web'])], [owned('web', 'old'), owned('WEB2', 'old')])
     expect(codes(found)).toEqual(['web handover'])
     expect(names(found)).toEqual(['WEB2 departed'])
@@ -72,19 +72,19 @@ describe('releases that nobody declares', () => {
     expect(codes(sweep([app('new', ['web'])], [owned('web', null)]))).toEqual(['web declared'])
   })
 
-  it('unowned are candidates in no way at all (prune R7)', () => {
+  it('are never candidates if they are unowned', () => {
     for (const applications of [[], [app('edge', ['x'])], [app('edge', ['x'], 'B')]])
       expect(names(sweep(applications, [owned('web', null)]))).toEqual([])
   })
 
-  it('on another Swarm under the same name neither spare nor are swept (prune R76, case prune 17)', () => {
+  it('with the same name on another Swarm are not swept and spare nothing', () => {
     const releases = [owned('web', 'b', { clusterId: 'B' })]
     const ground = groundOf([app('a', ['web'], 'A')], 'B')
     expect(names(sweep([app('a', ['web'], 'A')], releases, { ground }))).toEqual(['web departed'])
     expect(names(sweep([app('a', ['web'], 'A')], releases))).toEqual([])
   })
 
-  it('of an application that goes elsewhere are moved once it has converged there, and not before (prune R77, case prune 17)', () => {
+  it('of an application with a new destination count as moved only once it has converged there', () => {
     const applications = [app('edge', ['web'], 'B')]
     const of = (converged: boolean): Departed => sweep(applications, [owned('web', 'edge')], { policies: [policy('edge', { converged })] })
     expect(names(of(true))).toEqual(['web moved'])
@@ -92,7 +92,7 @@ describe('releases that nobody declares', () => {
     expect(codes(sweep(applications, [owned('web', 'edge')], { policies: [] }))).toEqual(['web not-converged'])
   })
 
-  it('of an application that dropped them are orphaned, and go only if it opted in (prune R13, R72, case prune 19)', () => {
+  it('that their application dropped are orphaned, and deleted only if it opted in', () => {
     const of = (more: Partial<ApplicationPolicy>, optIn = { prune: false, pruneVolumes: false }): unknown =>
       sweep([app('edge', ['web'])], [owned('web', 'edge'), owned('old', 'edge')], { policies: [policy('edge', more)], optIn }).candidates
     expect(of({})).toMatchObject([{ release: 'old', reason: 'orphaned', mode: 'delete', volumes: 'keep' }])
@@ -102,7 +102,7 @@ describe('releases that nobody declares', () => {
     ])
   })
 
-  it('without the controller’s opt-in are shown, and none is for deletion (prune R13, R44)', () => {
+  it('are only reported without the controller’s opt-in', () => {
     const of = (prune: boolean, pruneVolumes: boolean): unknown =>
       sweep([app('edge', ['web'])], [owned('old', 'gone')], { optIn: { prune, pruneVolumes } }).candidates
     expect(of(false, false)).toMatchObject([{ release: 'old', mode: 'report', volumes: 'keep' }])
@@ -112,13 +112,13 @@ describe('releases that nobody declares', () => {
     expect(optInProblem({ prune: true, pruneVolumes: true })).toBeNull()
   })
 
-  it('whose records are in doubt are not touched, and the others are (prune R78, case prune 6)', () => {
+  it('with doubtful records are spared, without affecting the others', () => {
     const found = sweep([app('edge', ['web'])], [owned('old', 'gone', { doubts: ['a record can not be read'] }), owned('older', 'gone')])
     expect(names(found)).toEqual(['older departed'])
     expect(found.spared).toMatchObject([{ release: 'old', code: 'doubtful', warn: true }])
   })
 
-  it('that are the controller’s own stack stay, with a warning (prune R27)', () => {
+  it('that are the controller’s own stack are spared, with a warning', () => {
     const releases = [owned('Leasehold', 'gone'), owned('old', 'gone')]
     const found = sweep([app('edge', ['web'])], releases, { ownStack: 'leasehold' })
     expect(names(found)).toEqual(['old departed'])
@@ -126,12 +126,12 @@ describe('releases that nobody declares', () => {
     expect(names(sweep([app('edge', ['web'])], releases))).toHaveLength(2)
   })
 
-  it('that two applications declare stay, and both are named (prune R69)', () => {
+  it('that two applications declare are spared, and both are named', () => {
     const found = sweep([app('a', ['web']), app('b', ['web'])], [owned('web', 'gone')])
     expect(found.spared).toMatchObject([{ code: 'contested', warn: true, why: expect.stringContaining('a and b') }])
   })
 
-  it('come by application in the order of their names, each from its last wave to its first (prune R19, R43)', () => {
+  it('are ordered by application, and within each from the last wave to the first', () => {
     const releases = [
       owned('c', 'y', { wave: 1 }),
       owned('b', 'x', { wave: 0, createdAt: 1 }),
@@ -144,34 +144,34 @@ describe('releases that nobody declares', () => {
       expect(sweep([app('edge', ['web'])], list).candidates.map((one) => one.release)).toEqual(order)
   })
 
-  it('of an application whose Swarm nobody can tell are left alone (prune R24, R76, case prune 17)', () => {
+  it('of an application whose Swarm is unknown are spared', () => {
     const ground: SweepGround = { ...groundOf([app('shop', ['x'])]), desired: [{ application: 'edge', clusterId: null, releases: [] }] }
     const found = sweep([app('shop', ['x'])], [owned('web', 'edge'), owned('old', 'gone')], { ground })
     expect([names(found), codes(found)]).toEqual([['old departed'], ['web unknown']])
   })
 
-  it('of an empty set are all of them, for a plan that waits for a person (prune R18, case C6)', () => {
+  it('are all candidates under an empty app set, in a plan that needs approval', () => {
     expect(names(sweep([], [owned('web', 'edge')]))).toEqual(['web departed'])
   })
 })
 
 describe('a rename with a manual policy', () => {
-  it('holds once by the new name, then spares in each of five sweeps, over a restart (prune R23, case prune 1)', () => {
+  it('blocks once under the new name, then spares the release in five sweeps and across a restart', () => {
     const unplanned = { ...app('new', ['web']), plan: null }
     const snapshot = { load: known(true as const), failed: [], draining: [], overrides: [] }
     expect(gateOf({ ...snapshot, applications: [unplanned] }, 'A')).toMatchObject({ kind: 'held', by: [{ application: 'new' }] })
     for (let pass = 0; pass < 5; pass++) {
-      // Nothing is remembered: each pass, also the first after a restart, is given only what is on record and planned now.
+      // Nothing is stored: each sweep, also the first after a restart, gets only the records and the current plans.
       const found = sweep([app('new', ['web'])], [owned('web', 'old')], { policies: [policy('new', { automated: false })] })
       expect(names(found)).toEqual([])
       expect(codes(found)).toEqual(['web handover'])
       expect(emptiedBy(found.candidates, found.spared, new Map())).toEqual({ pruned: [], residual: [], orphaned: [] })
     }
-    // Had nobody declared it, it would have been one.
+    // If no application declared it, it would be a candidate.
     expect(names(sweep([app('new', ['other'])], [owned('web', 'old')]))).toEqual(['web departed'])
   })
 
-  it('says who writes the stamp anew, and when (prune R23)', () => {
+  it('reports which application rewrites the stamp, and when', () => {
     const declared = [{ clusterId: 'A', release: 'web', application: 'new' }]
     const of = (stamped: string | null, automated: boolean): unknown =>
       handoverOf({ clusterId: 'A', release: 'web' }, stamped, declared, () => automated)
@@ -182,9 +182,9 @@ describe('a rename with a manual policy', () => {
   })
 })
 
-describe('the stamp that a sweep goes by', () => {
+describe('the stamp that a sweep uses', () => {
   const stamp = 'cd/prod/edge:release/web'
-  it('is the newest revision’s, and the head’s only of a release that is being taken back (prune R8, R31)', () => {
+  it('is the newest revision’s, or the head’s only for a release that is being deleted', () => {
     expect(stampForSweep('cd/prod/new:release/web', { stamp, state: 'removing' })).toBe('cd/prod/new:release/web')
     expect(stampForSweep(undefined, { stamp, state: 'removing' })).toBe(stamp)
     expect(stampForSweep(undefined, { stamp, state: 'residual' })).toBe(stamp)
@@ -203,17 +203,17 @@ describe('applications that a sweep emptied', () => {
       new Map(Object.entries({ 'uid-a': a, 'uid-b': b }).flatMap(([k, v]) => (v === null ? [] : [[k, v]]))),
     )
 
-  it('are named only when all that they had is gone: half gone is not gone (prune R17, R25)', () => {
+  it('count as pruned only when all their releases are gone', () => {
     expect(ends('gone', 'gone')).toEqual({ pruned: ['gone'], residual: [], orphaned: [] })
     for (const other of ['failed', 'under-way', null] as const)
       expect(ends('gone', other)).toEqual({ pruned: [], residual: [], orphaned: ['gone'] })
   })
 
-  it('with something that could not be taken are residual, and not emptied (prune R40)', () => {
+  it('are residual, not pruned, if something could not be deleted', () => {
     expect(ends('gone', 'residual')).toEqual({ pruned: [], residual: ['gone'], orphaned: [] })
   })
 
-  it('are not named for what was spared in doubt, nor when they are in the set again (prune R25, R29)', () => {
+  it('do not count as pruned if a release was spared as doubtful, or if they are back in the app set', () => {
     const doubtful = sweep([app('edge', ['web'])], [owned('a', 'gone'), owned('b', 'gone', { doubts: ['x'] })])
     const all = new Map<string, ReleaseOutcome>([['uid-a', 'gone']])
     expect(emptiedBy(doubtful.candidates, doubtful.spared, all)).toEqual({ pruned: [], residual: [], orphaned: ['gone'] })

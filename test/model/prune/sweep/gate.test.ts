@@ -30,7 +30,7 @@ const heldBy = (gate: Gate): string[] =>
 const never = planned('shop', { plan: null })
 
 describe('the gate of a sweep', () => {
-  it('is open once all that is wanted is planned, with what the same snapshot declares (prune R20, R22)', () => {
+  it('is open once every application is planned, with the declarations of the same snapshot', () => {
     const gate = gateOf(snapshot(), 'A')
     expect(gate).toMatchObject({
       kind: 'open',
@@ -45,18 +45,18 @@ describe('the gate of a sweep', () => {
     })
   })
 
-  it('declares each place of an application once, as a Swarm compares names (prune R22, R80)', () => {
+  it('declares each release of an application once, ignoring case', () => {
     const twice = planned('edge', { plan: { clusterId: 'A', specHash: 'spec', commit: 'c1', releases: ['web', 'WEB'] } })
     const gate = gateOf(snapshot({ applications: [twice] }), 'A')
     expect(gate.kind === 'open' && gate.ground.declared).toHaveLength(1)
   })
 
-  it('is held by a load that failed, whatever is planned (prune R20, R24, cases C1, C4)', () => {
+  it('is blocked by a failed load, whatever is planned', () => {
     expect(heldBy(gateOf(snapshot({ load: unread('the host answers with a web page') }), 'A'))).toEqual(['load-failed -'])
     expect(gateOf(snapshot({ load: unread('down'), applications: [] }), 'A').kind).toBe('held')
   })
 
-  it('is held by each of (b), (c) and (d), and names who it is (prune R20, R21)', () => {
+  it('is blocked by a failed change, a missing plan and a draining application, and names each', () => {
     expect(heldBy(gateOf(snapshot({ failed: [{ application: 'edge', why: 'no' }] }), 'A'))).toEqual(['diff-failed edge'])
     expect(heldBy(gateOf(snapshot({ applications: [planned('edge'), never] }), 'A'))).toEqual(['never-planned shop'])
     expect(heldBy(gateOf(snapshot({ draining: [{ application: 'old', clusterId: 'A' }] }), 'A'))).toEqual(['draining old'])
@@ -64,7 +64,7 @@ describe('the gate of a sweep', () => {
     expect(text).toMatch(/^blocked: shop: it has not been planned yet; old: /)
   })
 
-  it('holds on a plan of another spec, commit or Swarm, and on a commit that this pass could not find out (prune R30)', () => {
+  it('is blocked by a plan for another spec, commit or Swarm, and by an unresolved commit', () => {
     for (const stale of [{ specHash: 'other' }, { commit: 'c2' }, { commit: null }, { clusterId: 'B' }, { clusterId: null }]) {
       expect(countsAsPlan(planned('edge', stale))).toBe(false)
     }
@@ -73,11 +73,11 @@ describe('the gate of a sweep', () => {
       expect(heldBy(gateOf(snapshot({ applications: [planned('edge', stale), planned('shop')] }), 'A'))).toEqual(['plan-outdated edge'])
   })
 
-  it('of one Swarm is not held by what goes to another one (prune R76; 7.2; case prune 17)', () => {
+  it('of one Swarm is not blocked by an application that targets another', () => {
     const elsewhere = planned('shop', { clusterId: 'B', plan: null })
     const draining = [{ application: 'old', clusterId: 'B' }]
     expect(gateOf(snapshot({ applications: [planned('edge'), elsewhere], draining }), 'A').kind).toBe('open')
-    // What it declared before it went there is no plan for where it goes.
+    // Its plan for the previous Swarm is not valid for the new one.
     const outdated = gateOf(snapshot({ applications: [planned('edge'), planned('shop', { clusterId: 'B' })] }), 'A')
     expect(outdated.kind === 'open' && outdated.ground.desired).toMatchObject([
       { releases: ['edge-web'] },
@@ -89,7 +89,7 @@ describe('the gate of a sweep', () => {
     ])
   })
 
-  it('lets a person’s override pass exactly what was shown, and nothing else (prune R30)', () => {
+  it('accepts an override only for exactly the state that was shown', () => {
     const override = { id: 'o1', application: 'shop', code: 'never-planned' as const, specHash: 'spec', commit: 'c1' }
     const with_ = (more: object, application = never): Gate =>
       gateOf(snapshot({ applications: [planned('edge'), application], overrides: [{ ...override, ...more }] }), 'A')
@@ -97,13 +97,13 @@ describe('the gate of a sweep', () => {
     expect(open).toMatchObject({ kind: 'open', ground: { overridden: [override] } })
     for (const other of [{ application: 'edge' }, { specHash: 'x' }, { commit: 'c2' }, { code: 'plan-outdated' }])
       expect(with_(other).kind).toBe('held')
-    // What it declared last still spares.
+    // Its last declared releases are still spared.
     const outdated = planned('shop', { commit: 'c2' })
     const gate = with_({ code: 'plan-outdated', commit: 'c2' }, outdated)
     expect(gate.kind === 'open' && gate.ground.declared.map((one) => one.release)).toEqual(['edge-web', 'shop-web'])
   })
 
-  it('lets nobody pass a failed load, a failed change or work that is under way (prune R20)', () => {
+  it('allows no override of a failed load, a failed change or work in progress', () => {
     const all = gateOf(
       snapshot({ load: unread('x'), failed: [{ application: 'edge', why: 'y' }], draining: [{ application: 'old', clusterId: 'A' }] }),
       'A',
@@ -111,7 +111,7 @@ describe('the gate of a sweep', () => {
     expect(all.kind === 'held' && all.by.map((one) => one.overridable)).toEqual([null, null, null])
   })
 
-  it('of a set that declares nothing needs a person’s approval of just that plan (prune R18, case C6)', () => {
+  it('needs approval of the exact plan if the app set declares nothing', () => {
     const nothing = planned('edge', { plan: { clusterId: 'A', specHash: 'spec', commit: 'c1', releases: [] } })
     for (const applications of [[], [nothing]]) {
       const gate = gateOf(snapshot({ applications }), 'A')
@@ -119,7 +119,7 @@ describe('the gate of a sweep', () => {
       expect(gateText(gate, 'abc')).toContain('needs-approval(empty set)')
       expect(gateText(gate, 'abc')).toContain('leasehold prune apply --approve abc')
     }
-    // It is the set that is empty, not what goes to one Swarm.
+    // Only the whole app set counts as empty, not its part for one Swarm.
     expect(gateOf(snapshot(), 'B').kind).toBe('open')
   })
 })

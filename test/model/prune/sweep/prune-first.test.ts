@@ -30,12 +30,12 @@ const of = (more: Partial<PruneFirstInput> & { there?: boolean; finding?: Findin
 }
 
 describe('an apply that prunes first', () => {
-  it('begins where nothing is dropped, or what was is gone with its tasks (prune R42)', () => {
+  it('starts if nothing is dropped, or the dropped services and their tasks are gone', () => {
     expect(of()).toEqual({ kind: 'apply' })
     expect(of({ dropped: known([]), left: [task], nodes: known([node('down')]) })).toEqual({ kind: 'apply' })
   })
 
-  it('waits for the quarantine, for what holds the removal, and for the removal, and says which (prune R42, R67)', () => {
+  it('waits for the quarantine, for any block and for the removal, and reports which', () => {
     expect(of({ there: true })).toMatchObject({ kind: 'wait', for: 'quarantine', until: null })
     expect(of({ there: true, finding: { stage: 'watching', eligibleAt: 900_000 } })).toMatchObject({ for: 'quarantine', until: 900_000 })
     for (const what of ['limit', 'person', 'hold'] as const)
@@ -44,19 +44,19 @@ describe('an apply that prunes first', () => {
     expect(of({ there: true, finding: { stage: 'withdrawn', removal: 'rm_1', why: 'so' } })).toMatchObject({ for: 'person' })
   })
 
-  it('waits for tasks of a service that is off the list already: no overlap (prune R42)', () => {
+  it('waits for the tasks of a service that is already deleted, so that nothing overlaps', () => {
     expect(of({ left: [task] })).toMatchObject({ kind: 'wait', for: 'tasks', until: 34_000, why: expect.stringContaining('still') })
   })
 
-  it('is refused while a node that has one of the tasks is down, in its quarantine already (prune R42)', () => {
+  it('is refused, already during the quarantine, while a node with one of the tasks is down', () => {
     const nodes = known([node('down')])
     expect(of({ left: [task], nodes })).toMatchObject({ kind: 'refuse', why: expect.stringContaining('one') })
     expect(of({ left: [task], nodes, there: true, finding: { stage: 'watching', eligibleAt: 1 } }).kind).toBe('refuse')
-    // Another’s task there is nothing to it.
+    // Another service's task on that node does not matter.
     expect(of({ left: [{ ...task, serviceId: 's9' }], nodes })).toEqual({ kind: 'apply' })
   })
 
-  it('does not begin on what could not be read (prune R42)', () => {
+  it('does not start after a failed read', () => {
     const there = known([{ id: 's1', name: 'web_old', there: unread('x'), finding: null }])
     for (const more of [{ dropped: unread('x') }, { tasks: unread('x') }, { nodes: unread('x') }, { dropped: there }])
       expect(of(more).kind).toBe('unknown')

@@ -49,17 +49,17 @@ const order = (more: Partial<RemovalInput> = {}): string[] => {
 const records = [`leasehold.claims.${uid}`, `leasehold.rev.${uid}.9`, `leasehold.rev.${uid}.10`, `leasehold.rel.${uid}`]
 
 describe('the removal of a release', () => {
-  it('goes services, configs, secrets, networks, and the records last, the head after all (prune R31, R34, R41)', () => {
+  it('deletes services, configs, secrets, networks and then records, with the head last', () => {
     expect(order()).toEqual(['web_a', 'web_b', 'web_c', 'web_s', 'web_n', ...records])
     expect(removalOrder.at(-1)).toBe('record')
   })
 
-  it('has its volumes only if they were opted in, before the records (prune R31, R44)', () => {
+  it('includes volumes only if they are opted in, before the records', () => {
     expect(order({ volumes: 'delete' })).toEqual(['web_a', 'web_b', 'web_c', 'web_s', 'web_n', 'web_v', ...records])
     expect(order({ volumes: 'keep' })).not.toContain('web_v')
   })
 
-  it('never has a record among the stack’s configs, whatever stack it says to be of (prune R35)', () => {
+  it('never counts a record among the stack’s configs, whatever its stack label', () => {
     const label = { 'com.docker.stack.namespace': 'web' }
     for (const name of [`leasehold.rev.b00000000001.1`, 'leasehold.ctl.default', 'LEASEHOLD.odd', records[0] ?? '']) {
       expect(order({ objects: [{ ...object('config', name), labels: label }] })).toEqual(records)
@@ -69,23 +69,23 @@ describe('the removal of a release', () => {
     expect(isStackMember({ ...object('config', 'web_c'), labels: label })).toBe(true)
   })
 
-  it('is refused for no name, which would mean every stack there is (prune R34)', () => {
+  it('is refused for an empty name, which would match every stack', () => {
     for (const release of ['', ' ', '\t']) expect(order({ release })).toEqual(['refused'])
     expect(order({ uid: '' })).toEqual(['refused'])
   })
 
-  it('is refused for the stack that the controller runs as, in any case (prune R27, R34)', () => {
+  it('is refused for the controller’s own stack, ignoring case', () => {
     expect(order({ release: 'leasehold' })).toEqual(['refused'])
     expect(order({ release: 'LeaseHold' })).toEqual(['refused'])
     expect(order({ release: 'leasehold', ownStack: null })).not.toEqual(['refused'])
   })
 
-  it('is refused with records of another release or a controller (prune R35)', () => {
+  it('is refused with the records of another release or a controller', () => {
     for (const name of ['leasehold.rel.b00000000001', 'leasehold.ctl.default', 'web_c'])
       expect(order({ records: [config(records[3] ?? ''), config(name)] })).toEqual(['refused'])
   })
 
-  it('reports networks that an Engine made for an external one, all of them where nobody could look (prune R36)', () => {
+  it('reports networks created for an external reference, and all of them if the listing failed', () => {
     expect(networksLeft(['b', 'a', 'b', 'c'], ['a', 'b'])).toEqual(['a', 'b'])
     expect(networksLeft(['b', 'a'], null)).toEqual(['a', 'b'])
   })
@@ -113,22 +113,22 @@ const drain = (more: Partial<DrainInput> = {}): DrainInput => ({
   ...more,
 })
 
-describe('the tasks of services that were taken away', () => {
-  it('are gone when none is listed, and others’ tasks are none of it (prune R41)', () => {
+describe('the tasks of deleted services', () => {
+  it('are gone when none is listed, ignoring the tasks of other services', () => {
     expect(drainOf(drain())).toEqual({ kind: 'drained' })
     expect(drainOf(drain({ tasks: known([task('s2', 'n1')]) }))).toEqual({ kind: 'drained' })
   })
 
-  it('drain for their grace, and later than that go on draining (prune R41, case prune 12)', () => {
+  it('drain during their grace period, and are still waited for after it', () => {
     const tasks = known([task('s1', 'n1'), task('s1', 'n2')])
     expect(drainOf(drain({ tasks }))).toEqual({ kind: 'draining', tasks: 2, until: 60_000 + drainMarginMs, late: false })
     expect(drainOf(drain({ tasks, now: 3_600_000 }))).toMatchObject({ kind: 'draining', late: true })
-    // One that has ended, or was never placed, may hold a volume or begin yet.
+    // A task that has ended or was never placed may still use a volume, or start later.
     for (const state of ['shutdown', 'failed', 'pending'])
       expect(drainOf(drain({ tasks: known([task('s1', state === 'pending' ? '' : 'n1', state)]) })).kind).toBe('draining')
   })
 
-  it('on nodes that are down alone are said so, and those of a node that only does not answer drain (prune R42)', () => {
+  it('are reported as on down nodes only if all are there, and keep draining on a node that is merely unreachable', () => {
     const tasks = known([task('s1', 'n2')])
     expect(drainOf(drain({ tasks }))).toMatchObject({ kind: 'on-down-nodes', tasks: 1, nodes: [{ id: 'n2' }] })
     for (const state of ['unknown', 'disconnected', 'ready'] as const)
@@ -136,7 +136,7 @@ describe('the tasks of services that were taken away', () => {
     expect(drainOf(drain({ tasks, nodes: known([node('n1')]) })).kind).toBe('draining')
   })
 
-  it('are never gone by a list that could not be read (prune R41)', () => {
+  it('never count as gone after a failed listing', () => {
     expect(drainOf(drain({ tasks: unread('x') })).kind).toBe('unknown')
     expect(drainOf(drain({ tasks: known([task('s1', 'n2')]), nodes: unread('x') })).kind).toBe('unknown')
     expect(drainText(drainOf(drain({ tasks: unread('x') })))).toContain('could not be listed')
@@ -151,7 +151,7 @@ const stage = (more: Partial<StageInput>) =>
 const draining = { kind: 'draining' as const, tasks: 1, until: 70_000, late: false }
 
 describe('the next stage of a removal', () => {
-  it('takes the services first, and waits for their tasks before anything else (prune R34, R41)', () => {
+  it('deletes the services first, and waits for their tasks before anything else', () => {
     expect(stage({})).toMatchObject({ kind: 'delete', what: 'service' })
     const left = known(of('config', 'secret', 'network', 'record'))
     expect(stage({ left, drain: draining })).toMatchObject({ kind: 'wait', for: 'tasks', until: 70_000 })
@@ -161,7 +161,7 @@ describe('the next stage of a removal', () => {
     expect(stage({ left: known(of('network', 'record')) })).toMatchObject({ what: 'network' })
   })
 
-  it('comes to the volumes once nothing of the stack is left, and to the records once they are done (prune R31, R33)', () => {
+  it('moves to the volumes once the stack is gone, and to the records once those are done', () => {
     const left = known(of('record'))
     expect(stage({ left, volumes: 'not-begun' })).toEqual({ kind: 'volumes' })
     expect(stage({ left, volumes: { complete: true } })).toMatchObject({ kind: 'delete', what: 'record' })
@@ -170,7 +170,7 @@ describe('the next stage of a removal', () => {
     expect(stage({ left: known([]), volumes: 'off' })).toEqual({ kind: 'gone' })
   })
 
-  it('keeps the records with what could not be taken as open rows (prune R40, case prune 7)', () => {
+  it('keeps the records, with open rows for what could not be deleted', () => {
     const row = { kind: 'network' as const, name: 'web_n', why: 'it is in use by the service stranger' }
     const volume = { kind: 'volume' as const, name: 'web_v on n2', why: 'down' }
     expect(stage({ left: known(of('record')), kept: [row] })).toEqual({ kind: 'residual', open: [row] })
@@ -180,22 +180,22 @@ describe('the next stage of a removal', () => {
     })
   })
 
-  it('takes what it may although another member is held, and no volume and no record then (prune R32, R34)', () => {
+  it('deletes what it may while another member is blocked, but no volume or record', () => {
     const held = [{ kind: 'config' as const, name: 'web_c', why: 'x' }]
     expect(stage({ left: known(of('network', 'record')), held, volumes: 'not-begun' })).toMatchObject({ what: 'network' })
     expect(stage({ left: known(of('record')), held, volumes: 'not-begun' })).toMatchObject({ kind: 'held' })
-    // A service that is held uses the others.
+    // A blocked service still uses the other objects.
     const service = [{ kind: 'service' as const, name: 'web_a', why: 'x' }]
     expect(stage({ left: known(of('config', 'record')), held: service })).toMatchObject({ kind: 'held' })
   })
 
-  it('goes on with the rest where only nodes that are down had tasks (prune R41)', () => {
+  it('continues with the rest if the only tasks left are on nodes that are down', () => {
     expect(stage({ left: known(of('config')), drain: { kind: 'on-down-nodes', nodes: [node('n2', 'down')], tasks: 1 } })).toMatchObject({
       what: 'config',
     })
   })
 
-  it('takes the records in no world in which something else is left, open, held or unread (prune R31-R33)', () => {
+  it('never deletes the records while anything else is left, open, blocked or unread', () => {
     const worlds = fc.record({
       left: fc.oneof(
         fc.subarray([...members]).map((list) => known(list)),
@@ -233,7 +233,7 @@ describe('the next stage of a removal', () => {
     expect(taken).toBeGreaterThan(3)
   })
 
-  it('counts nothing left as success whatever errors said, and keeps them all where nobody could look (prune R26, R34)', () => {
+  it('succeeds despite errors if nothing is left, and keeps all errors if the listing failed', () => {
     expect(afterFailures(['a'], known(of('record', 'volume')))).toEqual({ kind: 'gone' })
     expect(afterFailures(['a'], known(of('network')))).toEqual({ kind: 'failed', errors: ['a'] })
     expect(afterFailures(['a'], unread('x'))).toMatchObject({ kind: 'failed', errors: ['a', expect.stringContaining('x')] })

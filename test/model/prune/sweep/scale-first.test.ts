@@ -24,7 +24,7 @@ const of = (services: readonly ScaledService[], more: Partial<ScaleInput> = {}):
 const withdrawn = { stage: 'withdrawn' as const, removal: 'rm_1', why: 'it is declared again' }
 
 describe('scaling to zero', () => {
-  it('is nothing that a finding gets which waits for its quarantine, a limit, a hold or a person (prune 7.1, case prune 3)', () => {
+  it('does not happen while a finding waits for its quarantine, a limit, a hold or an approval', () => {
     expect(of([service()], { finding: { stage: 'watching', eligibleAt: 0 }, scaledAt: 0 })).toMatchObject({ kind: 'leave' })
     for (const what of ['limit', 'person', 'hold'] as const)
       expect(of([service(), zero], { finding: { stage: 'waiting', for: what, why: 'so' }, scaledAt: 0 })).toEqual({
@@ -34,11 +34,11 @@ describe('scaling to zero', () => {
     expect(of([service()]).kind).toBe('scale')
   })
 
-  it('is the first step, with a mark that says what ran before (prune 7.1)', () => {
+  it('is the first step, with a mark that records the previous replica count', () => {
     expect(of([service()])).toEqual({ kind: 'scale', changes: [{ id: 's1', name: 'web_a', to: { kind: 'replicas', replicas: 0 }, mark }] })
   })
 
-  it('of a service on every node is a place that no node is, and of a job only the mark (prune 7.1)', () => {
+  it('gives a global service a constraint that matches no node, and a job only the mark', () => {
     expect(of([service({ mode: { kind: 'global', nowhere: false } }), service({ id: 's2', mode: { kind: 'job' } })])).toMatchObject({
       changes: [
         { to: { kind: 'constraint', add: nowhere }, mark: 'rm_1 -' },
@@ -47,20 +47,20 @@ describe('scaling to zero', () => {
     })
   })
 
-  it('goes on after a crash with what is left to scale, and is then written down (prune 7.1)', () => {
+  it('resumes after a crash with the remaining services, and is then recorded', () => {
     expect(of([zero, service({ id: 's2' })])).toMatchObject({ kind: 'scale', changes: [{ id: 's2' }] })
     expect(of([zero])).toEqual({ kind: 'written-down' })
   })
 
-  it('is followed by one more whole grace before anything is deleted (prune 7.1)', () => {
+  it('is followed by a full grace period before anything is deleted', () => {
     expect(of([zero], { scaledAt: 200 })).toEqual({ kind: 'wait', until: 1100 })
     expect(of([zero], { scaledAt: 101 })).toEqual({ kind: 'wait', until: 1001 })
     expect(of([zero], { scaledAt: 100 })).toEqual({ kind: 'delete' })
-    // Not by a clock that ran backwards.
+    // A clock that ran backwards does not end it.
     expect(of([zero], { scaledAt: 5000 }).kind).toBe('wait')
   })
 
-  it('leads to no deletion where somebody runs it again, took the mark off, or marked it otherwise (prune 7.1)', () => {
+  it('leads to no deletion if the service was scaled up, or its mark was removed or changed', () => {
     for (const one of [
       service({ mark }),
       service({ mark: null }),
@@ -75,7 +75,7 @@ describe('scaling to zero', () => {
     ).toBe('held')
   })
 
-  it('is taken back when the removal is withdrawn within that grace: what ran runs again (prune 7.1, case prune 14)', () => {
+  it('is undone when the removal is cancelled within that grace period', () => {
     expect(of([zero], { finding: withdrawn, scaledAt: 200 })).toEqual({
       kind: 'restore',
       changes: [{ id: 's1', name: 'web_a', to: { kind: 'replicas', replicas: 3 }, mark: null }],
@@ -84,18 +84,18 @@ describe('scaling to zero', () => {
     expect(of([everywhere], { finding: withdrawn })).toMatchObject({
       changes: [{ to: { kind: 'without-constraint', remove: nowhere }, mark: null }],
     })
-    // Somebody scaled it since: only the mark goes.
+    // It was scaled up meanwhile, so only the mark is removed.
     expect(of([service({ mode: { kind: 'replicated', replicas: 5 }, mark })], { finding: withdrawn })).toMatchObject({
       changes: [{ to: null, mark: null }],
     })
   })
 
-  it('takes nothing back that it did not scale (prune 7.1)', () => {
+  it('restores nothing that it did not scale', () => {
     const others = service({ mode: { kind: 'replicated', replicas: 0 }, mark: 'rm_2 3' })
     expect(of([others, service()], { finding: withdrawn })).toMatchObject({ kind: 'leave' })
   })
 
-  it('has a mark that reads back as it was written, and nothing else does (prune 7.1)', () => {
+  it('has a mark that parses back to its values, and rejects any other text', () => {
     for (const one of [
       { removal: 'rm_1', replicas: 0 },
       { removal: 'rm_1', replicas: 12 },

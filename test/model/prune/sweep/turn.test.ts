@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { turnOf, type TurnInput } from '../../../../src/model/prune/sweep/turn.ts'
 
-it('the volumes of an application that only moved go by a person alone: it is still wanted, and its data did not move (prune R77)', () => {
+it('the volumes of a moved application need approval, because its data did not move with it', () => {
   const moved: TurnInput = { rule: 'moved', application: null, emptySet: false, appSetChanged: false, volumeNames: ['db_data'] }
   expect(turnOf(moved).needsPerson).toContain('db_data')
   expect(turnOf({ ...moved, volumeNames: [] }).needsPerson).toBeNull()

@@ -49,7 +49,7 @@ const revision = (
   ...more,
 })
 
-/** As a caller does it: newest first, each read once, and no further than needed. */
+/** Walks as a caller does: newest first, each revision once, and no further than needed. */
 const readThrough = (start: Walk, history: readonly WalkRevision[], folded: readonly HeldClaim[] = []): Walked & { reads: number } => {
   let state = start
   let reads = 0
@@ -65,20 +65,20 @@ const proved = (walked: Walked): string[] => walked.proved.map((one) => `${one.o
 const unexpected = (walked: Walked): string[] => walked.unexpected.map((one) => `${one.object.kind} ${one.object.name}`)
 
 describe('names that are not declared', () => {
-  it('are what runs without what is declared, sorted (prune R55, R80)', () => {
+  it('are the live names minus the declared ones, sorted', () => {
     expect(undeclared(['web_b', 'web_a', 'web_c'], ['web_b', 'web_x'])).toEqual(['web_a', 'web_c'])
     expect(undeclared([], ['web_a'])).toEqual([])
     expect(undeclared(['web_A'], ['web_a'])).toEqual([])
   })
 
-  it('are parted by one revision, in order, and none of none (prune R57)', () => {
+  it('are split by the claims of one revision, keeping their order', () => {
     const list = ['c', 'a', 'b'].map((name) => ({ name }))
     expect(claim(list, new Set(['a', 'c']))).toEqual({ claimed: [{ name: 'c' }, { name: 'a' }], rest: [{ name: 'b' }] })
     expect(claim([], new Set(['a']))).toEqual({ claimed: [], rest: [] })
   })
 })
 
-describe('what a declared release might have dropped', () => {
+describe('the candidates that a declared release may have dropped', () => {
   const seen = (...list: RunningObject[]): UndeclaredInput['running'] => {
     const of = candidates(...list)
     return {
@@ -101,13 +101,13 @@ describe('what a declared release might have dropped', () => {
   const all = (more: Partial<UndeclaredInput> = {}): string[] =>
     Object.values(undeclaredIn(input(more)).candidates).flatMap((list) => list.map((one) => one.name))
 
-  it('is looked at where the plan changes the release or not, and not where it would install it (prune R63)', () => {
+  it('are found for an upgraded or unchanged release, but not for one that would be installed', () => {
     expect(all()).toEqual(['web_b', 'web_c'])
     expect(all({ action: 'upgrade' })).toEqual(['web_b', 'web_c'])
     expect(all({ action: 'install' })).toEqual([])
   })
 
-  it('is nothing where services, the manifest or the history could not be read (prune R61)', () => {
+  it('are empty if the services, the manifest or the history could not be read', () => {
     const services = { ...input().running, service: { ok: false as const, why: 'x' } }
     for (const more of [{ running: services }, { declared: unread('x') }, { history: unread('x') }]) {
       expect(all(more)).toEqual([])
@@ -115,13 +115,13 @@ describe('what a declared release might have dropped', () => {
     }
   })
 
-  it('leaves out a single other kind that could not be listed (prune R61)', () => {
+  it('omit only the kind that could not be listed, if it is not services', () => {
     const running = { ...input().running, config: { ok: false as const, why: 'x' } }
     expect(all({ running })).toEqual(['web_b'])
     expect(undeclaredIn(input({ running })).unknown).toMatchObject([{ kind: 'config' }])
   })
 
-  it('is nothing where another application declares the release too (prune R69)', () => {
+  it('are empty if another application also declares the release', () => {
     expect(all({ barred: 'edge and shop declare web' })).toEqual([])
   })
 })
@@ -130,7 +130,7 @@ describe('the walk through a release’s revisions', () => {
   const b = there('service', 'web_b')
   const start = (...list: RunningObject[]): Walk => beginWalk('edge', candidates(...list))
 
-  it('reads one revision in the ordinary case, and none without a candidate (prune R58)', () => {
+  it('reads one revision in the ordinary case, and none without a candidate', () => {
     const history = [
       revision(1, [named('service', 'web_b')]),
       revision(2, [named('service', 'web_b')]),
@@ -140,7 +140,7 @@ describe('the walk through a release’s revisions', () => {
     expect(readThrough(start(), history).reads).toBe(0)
   })
 
-  it('costs for four kinds what it costs for one (prune R58, R59)', () => {
+  it('reads no more revisions for four kinds than for one', () => {
     const four = (['service', 'network', 'config', 'secret'] as const).map((kind) => there(kind, 'web_x'))
     const history = [
       revision(
@@ -153,30 +153,30 @@ describe('the walk through a release’s revisions', () => {
     expect([walked.reads, walked.proved.length]).toEqual([2, 4])
   })
 
-  it('proves no config by a service of the same name (prune R59)', () => {
+  it('does not prove a config by a service with the same name', () => {
     const walked = readThrough(start(there('config', 'web_b'), b), [revision(1, [named('service', 'web_b')])])
     expect([proved(walked), unexpected(walked)]).toEqual([['service web_b 1'], ['config web_b']])
   })
 
-  it('takes the word of no other application’s revision, nor of an unowned one (prune R58)', () => {
+  it('ignores unowned revisions and those of other applications', () => {
     for (const application of ['other', null]) {
       const walked = readThrough(start(b), [revision(1, [named('service', 'web_b')], { application })])
       expect([proved(walked), unexpected(walked)]).toEqual([[], ['service web_b']])
     }
   })
 
-  it('reports what no revision claims, and never calls it proved (prune R60)', () => {
+  it('reports objects that no revision claims, and never calls them proved', () => {
     const walked = readThrough(start(b, there('network', 'web_n')), [revision(1, [named('service', 'web_b')])])
     expect([proved(walked), unexpected(walked)]).toEqual([['service web_b 1'], ['network web_n']])
   })
 
-  it('goes on after a revision that can not be read, with a warning (prune R61)', () => {
+  it('continues after an unreadable revision, with a warning', () => {
     const walked = readThrough(start(b), [{ read: false, number: 2, why: 'no JSON' }, revision(1, [named('service', 'web_b')])])
     expect(proved(walked)).toEqual(['service web_b 1'])
     expect(walked.warnings).toEqual([mentions('revision 2', 'no JSON')])
   })
 
-  it('proves a config or secret only with the mark of its making (prune R64, case prune 8)', () => {
+  it('proves a config or secret only if it has the created label', () => {
     for (const kind of ['config', 'secret'] as const) {
       const history = [revision(1, [named(kind, 'web_x')])]
       expect(proved(readThrough(start(there(kind, 'web_x')), history))).toEqual([`${kind} web_x 1`])
@@ -184,20 +184,20 @@ describe('the walk through a release’s revisions', () => {
     }
   })
 
-  it('proves no other object under a name that it claims (prune R66, case B6)', () => {
+  it('does not prove a different object with a claimed name', () => {
     const one = named('service', 'web_b')
     const of = (id: string): Walked => readThrough(start(b), [revision(1, [one], { objects: { [one.id]: id } })])
     expect(proved(of(b.id))).toEqual(['service web_b 1'])
     expect(unexpected(of('another'))).toEqual(['service web_b'])
   })
 
-  it('lets the newest revision decide that a claim has ended (prune R71)', () => {
+  it('lets the newest revision decide that a claim has ended', () => {
     const one = named('service', 'web_b')
     const walked = readThrough(start(b), [revision(2, [one], { objects: {} }), revision(1, [one])])
     expect([proved(walked), unexpected(walked)]).toEqual([[], ['service web_b']])
   })
 
-  it('goes on to what was folded of trimmed revisions (prune R71)', () => {
+  it('continues with the folded claims of trimmed revisions', () => {
     const folded = [{ ...named('service', 'web_b'), object: b.id }]
     expect(proved(readThrough(start(b), [revision(9, [])], folded))).toEqual(['service web_b folded'])
     expect(unexpected(readThrough(start(b), [revision(9, [])]))).toEqual(['service web_b'])

@@ -40,14 +40,14 @@ const said = (verdict: ObjectVerdict): string =>
 const lost = unread('it did not answer')
 
 describe('the verdict on one object', () => {
-  it('is deletable with all five proofs, and says them (prune 7.1)', () => {
+  it('is deletable with all five proofs, and records the evidence', () => {
     expect(objectVerdict(proven)).toEqual({
       kind: 'deletable',
       proof: { ...target, by: 'object-id', claim: 'claim-1', plan: 'h1', epoch: 3 },
     })
   })
 
-  it('P1: goes by our label or by the id on record, never by a name alone (prune R40, R54, case prune 7)', () => {
+  it('identifies the object by its ownership label or its recorded id, never by name alone', () => {
     const unmarked = { ...inspected, uid: null }
     const unknownId = known({ ...claimed, object: null })
     expect(of({ claim: unknownId })).toMatchObject({ kind: 'deletable', proof: { by: 'uid-label' } })
@@ -60,28 +60,28 @@ describe('the verdict on one object', () => {
     expect(said(of({ inspected: lost }))).toBe('held P1')
   })
 
-  it('P2: needs a signed claim of its kind and name; records in doubt are none (prune R12, R78)', () => {
+  it('needs a signed claim for its kind and name, and does not trust doubtful records', () => {
     expect(said(of({ claim: known(null) }))).toBe('spared stranger')
     expect(said(of({ claim: unread('a record of web can not be read') }))).toBe('held P2')
   })
 
-  it('P3: is spared by whoever declares it, now or by a last plan (prune R16, R69, case C10)', () => {
+  it('spares an object that any application declares, now or in its last plan', () => {
     expect(said(of({ freshPlan: known(['edge']) }))).toBe('spared declared')
     expect(said(of({ lastPlans: known(['shop']) }))).toBe('spared declared')
     expect(said(of({ freshPlan: lost }))).toBe('held P3')
     expect(said(of({ lastPlans: lost }))).toBe('held P3')
   })
 
-  it('P4: is spared while something that stays uses it (prune R40, R53, case prune 7)', () => {
+  it('spares an object while something that is not being deleted uses it', () => {
     const used = known([{ by: 'service' as const, id: 's2', name: 'stranger' }])
     expect(of({ references: used })).toMatchObject({ kind: 'spared', code: 'shared', why: mentions('service stranger') })
-    // In a plan, what goes with it does not count; when something is deleted, nothing is left out.
+    // In a plan, services of the same removal do not count. Just before a deletion, all references count.
     expect(said(of({ references: used, leaving: new Set(['s2']) }))).toBe('deletable')
     expect(said(of({ references: used, leaving: new Set(['s3']) }))).toBe('spared shared')
     expect(said(of({ references: lost }))).toBe('held P4')
   })
 
-  it('P5: needs the lease, the plan that was shown, and a look of seconds ago (prune 7.1, 7.3)', () => {
+  it('needs the controller lease, the plan that was shown, and a fresh read', () => {
     expect(said(of({ lease: known(null) }))).toBe('held P5')
     expect(said(of({ lease: lost }))).toBe('held P5')
     expect(said(of({ nowMs: 1000 + 90_000, inspectedMs: 1000 + 90_000 }))).toBe('held P5')
@@ -93,26 +93,26 @@ describe('the verdict on one object', () => {
     expect(said(of({ nowMs: Number.NaN }))).toBe('held P5')
   })
 
-  it('spares what was adopted: a config or secret without the mark of its making (prune R40, R64, case prune 8)', () => {
+  it('spares an adopted config or secret, which lacks the created label', () => {
     for (const kind of swarmKinds) {
       const facts = { target: { ...target, kind }, claim: known({ ...claimed, kind }), inspected: known({ ...inspected, created: false }) }
       expect(said(of(facts))).toBe(kind === 'config' || kind === 'secret' ? 'spared adopted' : 'deletable')
     }
   })
 
-  it('spares what a release used as external: networks that an Engine made for it too (prune R36, R65)', () => {
+  it('spares objects that the release used as external, including networks created for that', () => {
     expect(said(of({ external: known(true) }))).toBe('spared external')
     expect(said(of({ external: lost }))).toBe('held P2')
   })
 
-  it('of what is not there any more is that it has gone (prune R34, R66)', () => {
+  it('is gone for an object that no longer exists', () => {
     expect(said(of({ inspected: known(null) }))).toBe('gone')
-    // That it could not be read is not that.
+    // A failed read is not absence.
     expect(said(of({ inspected: lost }))).not.toBe('gone')
   })
 })
 
-// --- written on its own, from the page of requirements: what must all be true of something that may be deleted ------------------------------
+// --- an independent statement of the conditions for a deletion ---
 
 const read = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<Read<T>> =>
   fc.oneof({ weight: 7, arbitrary: value.map((one) => known(one)) }, { weight: 1, arbitrary: fc.constant(lost) })
@@ -179,8 +179,8 @@ const mayGo = (f: ObjectFacts): boolean => {
   return p1 && made && p3 && p4 && p5 && f.external.read && !f.external.value
 }
 
-describe('in any world', () => {
-  it('an object may be deleted when every proof is there, and in no other world (prune 7.1, R12, R40, R53)', () => {
+describe('for any facts', () => {
+  it('an object is deletable if and only if every proof is present', () => {
     let deletable = 0
     fc.assert(
       fc.property(world, (facts) => {
@@ -191,11 +191,11 @@ describe('in any world', () => {
       }),
       { numRuns: 5000, seed: 7 },
     )
-    // Both kinds of worlds were seen, or this would prove nothing.
+    // Both outcomes must have occurred, or this test would prove nothing.
     expect(deletable).toBeGreaterThan(20)
   })
 
-  it('any single fact that was not read holds what could have gone (prune 7.1)', () => {
+  it('any single unread fact blocks an otherwise deletable object', () => {
     const facts = ['inspected', 'claim', 'external', 'freshPlan', 'lastPlans', 'references', 'lease'] as const
     for (const fact of facts) expect(of({ [fact]: lost }).kind).toBe('held')
     expect(of({ plan: { shown: 'h1', now: lost } }).kind).toBe('held')

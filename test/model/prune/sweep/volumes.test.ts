@@ -19,32 +19,32 @@ const of = (more: Partial<VolumeFacts>): string => {
   return verdict.kind === 'spared' ? `spared ${verdict.code}` : verdict.kind
 }
 
-describe('a volume of a release that goes', () => {
-  it('goes with it when it is on record, carries our label and nothing uses it (prune R54)', () => {
+describe('a volume of a pruned release', () => {
+  it('is deleted if it is recorded, has the ownership label and is unused', () => {
     expect(of({})).toBe('delete')
   })
 
-  it('stays unless somebody opted in (prune R44)', () => {
+  it('is kept without the opt-in', () => {
     expect(of({ policy: { kind: 'off' } })).toBe('spared off')
   })
 
-  it('stays while any other service’s spec has it, also one that is scaled to zero (prune R53)', () => {
+  it('is kept while another service’s spec mounts it, even at zero replicas', () => {
     expect(of({ services: known(['other_db']) })).toBe('spared shared')
     expect(of({ services: unread('x') })).toBe('held')
   })
 
-  it('is only reported on the word of a label alone, or of a record alone (prune R54)', () => {
+  it('is only reported if it has just the label or just the record', () => {
     expect(of({ recorded: known(false) })).toBe('report')
     expect(of({ labels: known({ uid: null, stack: null }) })).toBe('report')
     expect(of({ recorded: known(false), labels: known({ uid: null, stack: 'web' }) })).toBe('report')
     expect(of({ recorded: known(false), labels: known({ uid: null, stack: 'other' }) })).toBe('spared stranger')
   })
 
-  it('stays when another release made it first under a shared name (prune R54)', () => {
+  it('is kept if another release created it first under a shared name', () => {
     expect(of({ labels: known({ uid: 'b00000000001', stack: 'web' }) })).toBe('spared stranger')
   })
 
-  it('stays while a container mounts it, and is only reported where counts and mounts disagree (case A7)', () => {
+  it('is kept while a container mounts it, and reported if the reference count and the mounts disagree', () => {
     expect(of({ containers: known({ mounting: ['c1'], counted: 1 }) })).toBe('spared in-use')
     expect(of({ containers: known({ mounting: ['c1'], counted: null }) })).toBe('spared in-use')
     expect(of({ containers: known({ mounting: ['c1'], counted: 0 }) })).toBe('report')
@@ -52,14 +52,14 @@ describe('a volume of a release that goes', () => {
     expect(of({ containers: known({ mounting: [], counted: null }) })).toBe('delete')
   })
 
-  it('goes without being asked for only after the age that a policy names (prune 7.1)', () => {
+  it('is deleted automatically only after the minimum age of the policy', () => {
     const policy = { kind: 'after' as const, minAgeMs: 10_000 }
     expect(of({ policy })).toBe('delete')
     expect(of({ policy, undeclaredForMs: 9_999 })).toBe('held')
     expect(of({ policy, undeclaredForMs: Number.NaN })).toBe('held')
   })
 
-  it('goes in no world in which one of its facts is missing (prune R53, R54)', () => {
+  it('is never deleted if any of its facts is missing', () => {
     const maybe = <T>(right: T, ...wrong: T[]) =>
       fc.oneof(
         { weight: 4, arbitrary: fc.constant(known(right)) },
