@@ -147,10 +147,10 @@ describe('the table of bound resources', () => {
     ['another attempt', seenAs({ tags: { ...tags, attempt: 't2' } })],
     ['another installation', seenAs({ tags: { ...tags, installation: 'install2' } })],
     ['a ref that it does not know', seenAs({ tags: { ...tags, ref: 'abcdefghijk2' } })],
-    ['a keyed tag that names a later epoch', seenAs({ tags: { ...tags, mac: macOf(own.epoch + 1) } })],
+    ['a signed tag that names a later epoch', seenAs({ tags: { ...tags, mac: macOf(own.epoch + 1) } })],
     ['unreadable labels', seenAs({ labels: null })],
-    ['what is on its way out', seenAs({ existence: 'going' })],
-    ['a disk that only its tag says to be of the attempt', seenAs({ fixedAttemptToken: null }, { kind: 'disk', immutableId: 'd1' })],
+    ['a resource that is being deleted', seenAs({ existence: 'going' })],
+    ['a disk that only its tag links to the attempt', seenAs({ fixedAttemptToken: null }, { kind: 'disk', immutableId: 'd1' })],
   ])('does not skip %s', (_, seen) => {
     const table = filled()
     expect(table.letsGo(seen, policy)).toBe(false)

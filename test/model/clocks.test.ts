@@ -104,8 +104,8 @@ describe('downtime does not count as idle time', () => {
 
   it.each([
     ['there was never a mark', null],
-    ['the mark is of now', now],
-    ['the mark lies ahead', now + 1],
+    ['the mark is at the current time', now],
+    ['the mark is in the future', now + 1],
   ])('nothing moves when %s', (_what, mark) => {
     expect(forgiveness(mark, now)).toBeNull()
   })

@@ -15,9 +15,9 @@ describe('the location of an SQLite file', () => {
   it.each<[string, Partial<FilePlace>]>([
     ['nothing: a plain restart, a VACUUM, a folder that was renamed', {}],
     ['a reboot, which gives devices new numbers', { bootId: 'boot-2', device: '64768' }],
-    ['a mount that was made anew in the same boot', { device: '2050' }],
-    ['a machine that says no id any more', { machineId: null }],
-    ['a file system that keeps no time of birth', { bornAt: null }],
+    ['a remount in the same boot', { device: '2050' }],
+    ['the machine id became unreadable', { machineId: null }],
+    ['the file system stopped reporting a creation time', { bornAt: null }],
   ])('is the same after %s', (_, change) => {
     expect(comparePlaces(file, { ...file, ...change })).toEqual({ kind: 'same' })
     expect(comparePlaces({ ...file, ...change }, file)).toEqual({ kind: 'same' })
@@ -27,11 +27,7 @@ describe('the location of an SQLite file', () => {
     ['another machine, also with the same disk', { machineId: 'b'.repeat(32) }, /another machine/],
     ['a copy beside it', { inode: '132' }, /copied or restored/],
     ['a copy that got the same inode number', { bornAt: '1780000000000000001' }, /copied or restored/],
-    [
-      'another file system in the same boot, which does not say when the file was made',
-      { device: '2050', bornAt: null },
-      /different file system/,
-    ],
+    ['another file system in the same boot, without creation times', { device: '2050', bornAt: null }, /different file system/],
   ])('is elsewhere: %s', (_, change, why) => {
     expect(comparePlaces(file, { ...file, ...change })).toEqual({ kind: 'elsewhere', why: expect.stringMatching(why) as string })
   })
@@ -45,7 +41,7 @@ describe('the location of a PostgreSQL database', () => {
   it.each<[string, Partial<ServerPlace>, RegExp]>([
     ['a dump restored into another cluster', { systemId: '7300000000000000002', databaseOid: '16390' }, /another PostgreSQL cluster/],
     ['a template copy, or a dump restored beside it', { databaseOid: '16390' }, /not the PostgreSQL database/],
-    ['a standby that took over, and a restore to an earlier time', { timeline: 2 }, /timeline 1 to 2/],
+    ['a failover or a point-in-time restore', { timeline: 2 }, /timeline 1 to 2/],
   ])('is elsewhere: %s', (_, change, why) => {
     expect(comparePlaces(server, { ...server, ...change })).toEqual({ kind: 'elsewhere', why: expect.stringMatching(why) as string })
   })

@@ -10,25 +10,25 @@ const facts = (patch: Partial<ReportFacts> = {}): ReportFacts => ({
 
 describe('a filter of a report', () => {
   it.each<[string, ReportFilter, Partial<ReportFacts>, Shown]>([
-    ['nothing asked', {}, { owner: null, kinds: null, labels: null }, []],
+    ['no filter', {}, { owner: null, kinds: null, labels: null }, []],
     ['its owner', { owner: 'ann' }, {}, []],
     ['another owner', { owner: 'bob' }, {}, null],
     ['no owner known', { owner: 'ann' }, { owner: null }, ['owner']],
     ['one of its kinds', { kind: 'disk' }, {}, []],
     ['another kind', { kind: 'ip' }, {}, null],
     ['no kind known', { kind: 'ip' }, { kinds: null }, ['kind']],
-    ['a kind that may have come along', { kind: 'ip' }, { perhapsKinds: ['ip'] }, ['kind']],
-    ['a kind that never comes along', { kind: 'box' }, { perhapsKinds: ['ip'] }, null],
+    ['a kind that may be a companion', { kind: 'ip' }, { perhapsKinds: ['ip'] }, ['kind']],
+    ['a kind that is never a companion', { kind: 'box' }, { perhapsKinds: ['ip'] }, null],
     ['a label of one of its resources', { label: 'team=web' }, {}, []],
     ['another value', { label: 'team=db' }, {}, null],
     ['a key that every object has', { label: 'constructor=x' }, {}, null],
-    ['labels that nobody keeps', { label: 'team=web' }, { labels: null }, ['label']],
+    ['labels that are not recorded', { label: 'team=web' }, { labels: null }, ['label']],
     ['unreadable labels of one of its resources', { label: 'team=web' }, { labels: [{}, null] }, ['label']],
     ['a value that was masked because it looks like a secret', { label: 'token=abc' }, { labels: [{ token: '***' }] }, ['label']],
     ['the same under another key', { label: 'team=abc' }, { labels: [{ token: '***' }] }, null],
     ['a label that one shows although another is unreadable', { label: 'team=web' }, { labels: [null, { team: 'web' }] }, []],
-    ['two that nobody can answer', { owner: 'ann', label: 'a=b' }, { owner: null, labels: null }, ['owner', 'label']],
-    ['one no beside one unknown', { owner: 'bob', label: 'a=b' }, { labels: null }, null],
+    ['two filters that cannot be evaluated', { owner: 'ann', label: 'a=b' }, { owner: null, labels: null }, ['owner', 'label']],
+    ['one excluding filter and one unknown', { owner: 'bob', label: 'a=b' }, { labels: null }, null],
   ])('%s: unknown rows are shown and marked, and excluded rows are hidden', (_, filter, patch, expected) => {
     expect(shownBy(filter, facts(patch))).toEqual(expected)
   })

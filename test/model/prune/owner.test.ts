@@ -109,7 +109,7 @@ describe('a stamp', () => {
     ['without a kind', 'cd/prod/edge:web'],
     ['without a name', 'cd/prod/edge:release/'],
     ['with more after its name', 'cd/prod/edge:release/web/x'],
-    ['with white space about it', ' cd/prod/edge:release/web'],
+    ['with surrounding white space', ' cd/prod/edge:release/web'],
     ['with another case', 'cd/prod/edge:Release/web'],
     ['without an owner', ':release/web'],
     ['that is garbage', '\u0000\uffff:::///'],

@@ -43,10 +43,10 @@ describe('a claim', () => {
   it.each<[string, Partial<ClaimFacts>, string, RegExp]>([
     ['that its application does not declare', { declared: ['api'] }, 'unfit', /does not declare/],
     ['of an application that was never planned', { declared: null }, 'unfit', /does not declare/],
-    ['that is not on record once', { found: null }, 'unfit', /exactly one/],
+    ['that is not recorded exactly once', { found: null }, 'unfit', /exactly one/],
     ['of another controller', { found: { ...found, headController: 'old' } }, 'unfit', /controller old: .*prune adopt/],
-    ['of nobody', { found: { ...found, headController: null } }, 'unfit', /prune adopt/],
-    ['whose records are in doubt otherwise', { found: { ...found, otherDoubts: ['x is not read'] } }, 'unfit', /x is not read/],
+    ['without a controller', { found: { ...found, headController: null } }, 'unfit', /prune adopt/],
+    ['whose records are otherwise doubtful', { found: { ...found, otherDoubts: ['x is not read'] } }, 'unfit', /x is not read/],
     ['with all its stamps', { found: { ...found, unstamped: 0 } }, 'unfit', /nothing to claim/],
     ['that changed since', { found: { ...found, fingerprint: 'other' } }, 'changed', /no longer match/],
   ])('is refused for a release %s', (_what, change, kind, why) => {

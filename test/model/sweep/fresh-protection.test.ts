@@ -5,8 +5,8 @@ import { changedSince, protectedNow, seenThen } from '../../../src/model/removal
 describe('the fresh read before an orphan removal', () => {
   it.each([
     ['a keep label that was set since', { labels: { keep: 'true' } }, 'label keep=true'],
-    ['a keep label without a word that denies it', { labels: { 'team/do-not-delete': 'please' } }, 'label team/do-not-delete=please'],
-    ['labels that can not be read', { labels: null }, 'its labels cannot be read, and one of them may protect it'],
+    ['a keep label without a negative value', { labels: { 'team/do-not-delete': 'please' } }, 'label team/do-not-delete=please'],
+    ['unreadable labels', { labels: null }, 'its labels cannot be read, and one of them may protect it'],
     ['a mark of the provider', { labels: {}, reportOnly: 'a cascade option' }, 'a cascade option'],
   ])('%s stops it', (_, found, why) => {
     expect(protectedNow(found)).toBe(why)
@@ -14,7 +14,7 @@ describe('the fresh read before an orphan removal', () => {
 
   it.each([
     ['no labels', { labels: {} }],
-    ['a keep label that says no', { labels: { keep: 'false' }, reportOnly: null }],
+    ['a keep label with a negative value', { labels: { keep: 'false' }, reportOnly: null }],
     ['a read that shows no labels: the listing did', {}],
   ])('%s does not', (_, found) => {
     expect(protectedNow(found)).toBeNull()
@@ -29,9 +29,9 @@ describe('the fresh read compared with what the sweep found', () => {
   it.each([
     ['other labels', { labels: { team: 'y', token: 'canary-secret' } }, 'labels'],
     ['one label less', { labels: { team: 'x' } }, 'labels'],
-    ['labels that can not be read any more', { labels: null }, 'labels'],
+    ['labels that are no longer readable', { labels: null }, 'labels'],
     ['another name', { name: 'bobs' }, 'name'],
-    ['something else that it is attached to', { attachedTo: ['m-1', 'm-9'] }, 'm-9'],
+    ['a different attachment', { attachedTo: ['m-1', 'm-9'] }, 'm-9'],
   ])('%s drops it', (_, found, why) => {
     expect(changedSince(then, found, hash)).toContain(why)
   })

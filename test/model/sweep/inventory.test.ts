@@ -87,13 +87,13 @@ describe('the inventory sanity check', () => {
     ['5 expected, 3 seen', { expected: 5, seen: 3 }, 'tripped'],
     ['1000 expected, 800 seen', { expected: 1000, seen: 800 }, 'passed'],
     ['1000 expected, 799 seen', { expected: 1000, seen: 799 }, 'tripped'],
-    ['1000 expected, 700 seen, 100 proved absent by exact reads', { expected: 1000, seen: 700, explained: 100 }, 'passed'],
-    ['1000 expected, 700 seen, 99 proved absent', { expected: 1000, seen: 700, explained: 99 }, 'tripped'],
+    ['1000 expected, 700 seen, 100 verified absent by id', { expected: 1000, seen: 700, explained: 100 }, 'passed'],
+    ['1000 expected, 700 seen, 99 verified absent', { expected: 1000, seen: 700, explained: 99 }, 'tripped'],
     ['tags unreadable on exactly 20 %', { hadTags: 1000, unreadable: 200 }, 'passed'],
     ['tags unreadable on 201 of 1000', { hadTags: 1000, unreadable: 201 }, 'tripped'],
-    ['tags unreadable on 950 of 1000 (case I2)', { hadTags: 1000, unreadable: 950 }, 'tripped'],
-    ['a person let it pass', { expected: 5, seen: 0, letPassBy: 'ada' }, 'let-pass'],
-    ['a person let pass what needed it not', { expected: 5, seen: 5, letPassBy: 'ada' }, 'passed'],
+    ['tags unreadable on 950 of 1000', { hadTags: 1000, unreadable: 950 }, 'tripped'],
+    ['an override of a failed check', { expected: 5, seen: 0, letPassBy: 'ada' }, 'let-pass'],
+    ['an override of a passing check', { expected: 5, seen: 5, letPassBy: 'ada' }, 'passed'],
   ] as const)('%s: %j is %s', (_, counts, expected) => {
     expect(judgeCounts({ ...plausible, ...counts }).kind).toBe(expected)
   })

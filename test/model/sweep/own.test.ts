@@ -37,40 +37,36 @@ describe('a ref that this database never issued, under this installation’s id'
   const bare = { fixedAttemptToken: null }
   const since = { macSince: T - 2 * hour }
   it.each<[string, Situation, VerdictReason]>([
-    ['a valid keyed tag proves it ours', { listed: [tagged('x', bare)], policy: valid }, 'contradiction.unknown-ref-of-ours'],
+    ['a valid signed tag verifies the installation', { listed: [tagged('x', bare)], policy: valid }, 'contradiction.unknown-ref-of-ours'],
     [
-      'also without the tag of the installation',
+      'also without the installation tag',
       { listed: [tagged('x', { ...bare, tags: { installation: null } })], policy: valid },
       'contradiction.unknown-ref-of-ours',
     ],
-    ['a wrong one is reported', { listed: [tagged('x')], policy: proving({ kind: 'wrong' }) }, 'contradiction.wrong-mac'],
+    ['a wrong signed tag is reported', { listed: [tagged('x')], policy: proving({ kind: 'wrong' }) }, 'contradiction.wrong-mac'],
     [
-      'by a key that is not here the fact fixed at creation decides',
+      'with an unknown key, the immutable token decides',
       { listed: [tagged('x')], policy: proving({ kind: 'unknown-key', keyId: 'k' }) },
       'contradiction.unknown-ref-of-ours',
     ],
     [
-      'and without one it is reported',
+      'with an unknown key and no immutable token, it is reported',
       { listed: [tagged('x', bare)], policy: proving({ kind: 'unknown-key', keyId: 'k' }) },
       'contradiction.wrong-mac',
     ],
-    ['none, and no room for one: the fact fixed at creation decides', { listed: [machine()] }, 'contradiction.unknown-ref-of-ours'],
+    ['no signed tag, and no room for one: the immutable token decides', { listed: [machine()] }, 'contradiction.unknown-ref-of-ours'],
     [
-      'none, and made before there were keys: the same',
+      'no signed tag, and created before there were keys: the immutable token decides',
       { listed: [machine({ createdAt: T - 3 * hour })], policy: proving({ kind: 'wrong' }, since) },
       'contradiction.unknown-ref-of-ours',
     ],
     [
-      'none, and nobody says when it was made: the same',
+      'no signed tag, and an unknown creation time: the immutable token decides',
       { listed: [machine({ createdAt: null })], policy: proving({ kind: 'wrong' }, since) },
       'contradiction.unknown-ref-of-ours',
     ],
-    ['none where each of ours has one', { listed: [machine()], policy: proving({ kind: 'wrong' }, since) }, 'contradiction.no-mac'],
-    [
-      'nothing but the tags: ignored (orphans R50)',
-      { listed: [machine(bare)], policy: proving({ kind: 'wrong' }, since) },
-      'foreign.unknown-ref',
-    ],
+    ['no signed tag although one is expected', { listed: [machine()], policy: proving({ kind: 'wrong' }, since) }, 'contradiction.no-mac'],
+    ['only the tags: ignored', { listed: [machine(bare)], policy: proving({ kind: 'wrong' }, since) }, 'foreign.unknown-ref'],
   ])('%s', (_, situation, expected) => {
     expect(reason({ ...situation, known: null })).toBe(expected)
     expect(reasonOf(expected).finding).toBe(expected !== 'foreign.unknown-ref')
@@ -84,11 +80,7 @@ describe('an orphan’s signed tag (I6)', () => {
 
   it.each<[string, Situation, VerdictReason]>([
     ['a wrong one', { listed: [tagged('x')], policy: proving({ kind: 'wrong' }) }, 'contradiction.wrong-mac'],
-    [
-      'one by a key that is not here',
-      { listed: [tagged('x')], policy: proving({ kind: 'unknown-key', keyId: 'k' }) },
-      'contradiction.wrong-mac',
-    ],
+    ['one with an unknown key', { listed: [tagged('x')], policy: proving({ kind: 'unknown-key', keyId: 'k' }) }, 'contradiction.wrong-mac'],
     ['none where one was written', { listed: [machine()], policy: valid }, 'contradiction.no-mac'],
     ['a disk beside it that has none', { listed: [tagged('x'), disk()], policy: valid }, 'contradiction.no-mac'],
     [

@@ -39,23 +39,27 @@ describe('ownership by two facts, one of them immutable (I6)', () => {
       'contradiction.tags-disagree',
     ],
     [
-      'recorded id, but a token fixed at creation that says otherwise',
+      'recorded id, but a conflicting immutable token',
       { listed: [machine({ fixedAttemptToken: 'token-2' })] },
       'contradiction.tags-disagree',
     ],
-    ['fixed token of an attempt whose id never reached us', { known: evidence({ instance: ended(), attempts: [unbound()] }) }, orphan],
     [
-      'fixed token and a tag that says otherwise',
+      'immutable token of an attempt whose id was never recorded',
+      { known: evidence({ instance: ended(), attempts: [unbound()] }) },
+      orphan,
+    ],
+    [
+      'immutable token and a conflicting tag',
       { known: evidence({ instance: ended(), attempts: [unbound()] }), listed: [machine({ tags: { attempt: 'token-2' } })] },
       'contradiction.tags-disagree',
     ],
     [
-      'fixed token of an attempt of another location (U9)',
+      'immutable token of an attempt in another location',
       { known: evidence({ instance: ended(), attempts: [unbound({ location: 'sim-b' })] }) },
       'contradiction.attempt-elsewhere',
     ],
     [
-      'fixed token of an attempt in another account (U16)',
+      'immutable token of an attempt in another account',
       { known: evidence({ instance: ended(), attempts: [unbound({ scope: 'simulated:two' })] }) },
       'contradiction.attempt-elsewhere',
     ],
@@ -65,7 +69,7 @@ describe('ownership by two facts, one of them immutable (I6)', () => {
       'contradiction.unknown-attempt',
     ],
     [
-      'fixed token of an attempt that recorded another id',
+      'immutable token of an attempt that recorded another id',
       { known: evidence({ instance: ended(), attempts: [attempt({ immutableId: 'uid-0' })] }) },
       'contradiction.another-identity',
     ],
@@ -75,12 +79,12 @@ describe('ownership by two facts, one of them immutable (I6)', () => {
       'contradiction.tags-only',
     ],
     [
-      'a name alone: the recorded native id with another immutable id (case B6, B13)',
+      'a name alone: the recorded native id with another immutable id',
       { listed: [machine({ fixedAttemptToken: null, resource: { immutableId: 'uid-9' } })] },
       'contradiction.tags-only',
     ],
     [
-      'listed in another account than the one swept (U16)',
+      'listed in another account than the one swept',
       { listed: [machine({ resource: { scope: 'simulated:two' } })] },
       'contradiction.other-scope',
     ],

@@ -119,13 +119,13 @@ describe('the fingerprint', () => {
     ['the loss of a member', [machine()]],
     ['a label', [machine({ labels: { leasehold: 'true', keep: 'true' } }), disk]],
     ['unreadable labels', [machine({ labels: null }), disk]],
-    ['a label of an internal', [machine(), internal('disk', { labels: {} })]],
+    ['a label of an internal resource', [machine(), internal('disk', { labels: {} })]],
     ['the name', [machine({ name: 'box-2' }), disk]],
     ['the immutable id', [machine({ resource: { immutableId: 'uid-9' } }), disk]],
     ['an edge', [machine(), internal('disk', { attachedTo: ['i-1', 'i-7'] })]],
     ['the time of its creation', [machine({ createdAt: T }), disk]],
     ['a shape that forbids its removal', [machine({ reportOnly: 'data disk' }), disk]],
-    ['the token fixed at creation', [machine({ fixedAttemptToken: null }), disk]],
+    ['the immutable token', [machine({ fixedAttemptToken: null }), disk]],
   ] as const)('changes with %s', (_, members) => {
     expect(text(...members)).not.toBe(base)
   })

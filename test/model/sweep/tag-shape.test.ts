@@ -17,18 +17,18 @@ describe('tags that were readable before', () => {
   it.each<[string, TagsNow, TagsThen | null, string]>([
     ['exactly a fifth lost them', now(800, ids(200)), then(1000), 'passed'],
     ['one more', now(799, ids(201)), then(1000), 'tripped'],
-    ['what never had readable tags has lost none', now(100, ids(60)), then(100, ids(60)), 'passed'],
-    ['others beside them have', now(70, [...ids(60), ...ids(30, 'j')]), then(100, ids(60)), 'tripped'],
+    ['resources whose tags were never readable have lost none', now(100, ids(60)), then(100, ids(60)), 'passed'],
+    ['other resources in the same cell still count', now(70, [...ids(60), ...ids(30, 'j')]), then(100, ids(60)), 'tripped'],
     ['the first listing of a cell has only itself to compare with', now(7, ids(3)), null, 'tripped'],
-    ['and passes when nearly all can be read', now(9, ids(1)), null, 'passed'],
-    ['an empty cell that fills up with what can not be read has lost nothing', now(0, ids(4)), then(0), 'passed'],
+    ['a first listing passes when nearly all tags are readable', now(9, ids(1)), null, 'passed'],
+    ['an empty cell that fills with unreadable resources has lost nothing', now(0, ids(4)), then(0), 'passed'],
     ['a cell that shrank is compared with what it shows', now(0, ids(3)), then(1000), 'tripped'],
-    ['and one that shrank and is read is plausible', now(3), then(1000), 'passed'],
+    ['a cell that shrank and is readable is plausible', now(3), then(1000), 'passed'],
     ['nothing there, and nothing there before', now(0), then(0), 'passed'],
-    ['950 of 1,000 show not one label any more', now(50, [], ids(950)), then(1000), 'tripped'],
-    ['what can not be read and what shows none are one loss', now(790, ids(105), ids(105, 'b')), then(1000), 'tripped'],
-    ['what never showed a label has lost none', now(100, [], ids(60)), then(100, ids(60)), 'passed'],
-    ['and in the first listing of a cell says nothing', now(2, [], ids(8)), null, 'passed'],
+    ['950 of 1,000 no longer show any label', now(50, [], ids(950)), then(1000), 'tripped'],
+    ['unreadable and absent labels count together', now(790, ids(105), ids(105, 'b')), then(1000), 'tripped'],
+    ['resources that never had a label have lost none', now(100, [], ids(60)), then(100, ids(60)), 'passed'],
+    ['resources without labels do not count in the first listing of a cell', now(2, [], ids(8)), null, 'passed'],
   ])('%s', (_, seen, before, expected) => {
     expect(guard(seen, before)).toBe(expected)
   })

@@ -28,9 +28,9 @@ const retained = { id: 'lh_000000000001', state: 'released', retained: true } as
 
 describe('whether the listing shows the bound resource', () => {
   it.each([
-    ['as it was made', machine(), evidence(), true],
+    ['as it was created', machine(), evidence(), true],
     ['with unreadable labels', machine({ labels: null }), evidence(), true],
-    ['on its way out', machine({ existence: 'going' }), evidence(), true],
+    ['while it is being deleted', machine({ existence: 'going' }), evidence(), true],
     ['retained by a release', machine(), evidence({ lease: retained }), true],
     ['under another installation’s tag', machine({ tags: { installation: 'inst0002' } }), evidence(), true],
     ['gone', machine({ existence: 'gone' }), evidence(), false],
@@ -47,11 +47,11 @@ describe('skipping plainly tracked resources during a listing', () => {
   it.each([
     ['the bound machine', machine(), evidence(), true],
     ['its disk, attached', internal('disk'), evidence(), true],
-    ['its disk, by its own fixed token', internal('disk', { attachedTo: [], fixedAttemptToken: token }), evidence(), true],
+    ['its disk, by its own immutable token', internal('disk', { attachedTo: [], fixedAttemptToken: token }), evidence(), true],
     ['a stray disk', internal('disk', { attachedTo: [] }), evidence(), false],
     ['a copy', double({ fixedAttemptToken: null }), evidence(), false],
     ['unreadable labels', machine({ labels: null }), evidence(), false],
-    ['on its way out', machine({ existence: 'going' }), evidence(), false],
+    ['while it is being deleted', machine({ existence: 'going' }), evidence(), false],
     ['another installation’s tag', machine({ tags: { installation: 'inst0002' } }), evidence(), false],
     ['another project’s ref', machine(), evidence({ ledger: ledger({ project: 'other' }) }), false],
     ['a retained box', machine(), evidence({ lease: retained }), false],

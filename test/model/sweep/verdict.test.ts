@@ -35,32 +35,24 @@ const retained = { id: 'lh_000000000001', state: 'released', retained: true } as
 describe('who owns the resource', () => {
   const bare = (tags: NonNullable<Parameters<typeof machine>[0]>['tags'] = {}) => machine({ fixedAttemptToken: null, tags })
   it.each<[string, Situation, VerdictReason]>([
-    ['no ledger row: never touched (R50, orphan case 7)', { known: null, listed: [bare()] }, 'foreign.unknown-ref'],
+    ['no ledger row: never touched', { known: null, listed: [bare()] }, 'foreign.unknown-ref'],
     [
       'a ref that was looked up and not found',
       { known: evidence({ ledger: null, instance: null, attempts: [] }), listed: [bare()] },
       'foreign.unknown-ref',
     ],
+    ['another installation’s, unknown here', { known: null, listed: [bare({ installation: 'inst0002' })] }, 'foreign.other-installation'],
     [
-      'another installation’s, unknown here (case B1)',
-      { known: null, listed: [bare({ installation: 'inst0002' })] },
-      'foreign.other-installation',
-    ],
-    [
-      'another installation’s on a ref of ours (case B3)',
+      'another installation’s tag on a known ref',
       { listed: [double({ tags: { installation: 'inst0002' } })] },
       'foreign.other-installation',
     ],
     [
-      'our recorded resource under another installation’s tag',
+      'a recorded resource under another installation’s tag',
       { listed: [machine({ tags: { installation: 'inst0002' } })] },
       'contradiction.other-installation',
     ],
-    [
-      'another project of this installation (decisions 9)',
-      { known: evidence({ ledger: ledger({ project: 'other' }) }) },
-      'held.other-project',
-    ],
+    ['another project of this installation', { known: evidence({ ledger: ledger({ project: 'other' }) }) }, 'held.other-project'],
     ['the same, ended long ago', { known: evidence({ ledger: ledger({ project: 'other' }), instance: ended() }) }, 'held.other-project'],
     [
       'no readable ref',
@@ -225,11 +217,11 @@ describe('a clone of a live box', () => {
 
 describe('owners that are gone, have ended or exhausted their retries', () => {
   it.each<[string, Situation, VerdictReason]>([
-    ['the row is gone, the ledger’s is not (R51, R9, R10, orphan case 3)', { known: ownerGone() }, 'orphan.owner-gone'],
-    ['the row was deleted by hand, so its end is not recorded (U4)', { known: ownerGone({ ledger: ledger() }) }, 'orphan.owner-gone'],
-    ['it is terminated (R55)', { known: evidence({ instance: ended() }) }, 'orphan.owner-ended'],
+    ['the row is gone, the ledger’s is not', { known: ownerGone() }, 'orphan.owner-gone'],
+    ['the row was deleted by hand, so its end is not recorded', { known: ownerGone({ ledger: ledger() }) }, 'orphan.owner-gone'],
+    ['it is terminated', { known: evidence({ instance: ended() }) }, 'orphan.owner-ended'],
     [
-      'its removal was given up (R91, R98)',
+      'its removal exhausted its retries',
       { known: evidence({ instance: instance({ state: 'terminating', gaveUpAt: T - hour }) }) },
       'orphan.gave-up',
     ],

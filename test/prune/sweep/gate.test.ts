@@ -100,14 +100,14 @@ describe('a sweep', { timeout: 120_000 }, () => {
   })
 
   it.each<[string, (w: PruneWorld) => () => unknown, string]>([
-    ['the app set is a web page (case C1)', (w) => (w.scratch.appSetText('<html>later</html>'), () => w.declare()), 'was not loaded'],
+    ['the app set is a web page', (w) => (w.scratch.appSetText('<html>later</html>'), () => w.declare()), 'was not loaded'],
     [
-      'git is away (case C4)',
+      'git is unreachable',
       (w) => (w.repo.git('branch', '-m', 'main', 'away'), () => w.repo.git('branch', '-m', 'away', 'main')),
       'keep: its revision could not be resolved',
     ],
-    ['secrets may not be listed (case C3)', deny('secrets'), 'may not list secrets'],
-    ['the records may not be listed (prune R24)', deny('configs'), 'may not list configs'],
+    ['secrets may not be listed', deny('secrets'), 'may not list secrets'],
+    ['the records may not be listed', deny('configs'), 'may not list configs'],
   ])('deletes nothing while %s, and resumes afterwards', async (_, spoil, said) => {
     const w = await pruneWorld()
     w.declare()

@@ -87,12 +87,12 @@ describe('which volumes are deleted', () => {
   })
 
   const doubts: [string, (w: VolumeWorld) => unknown][] = [
-    ['a container mounts it and the Engine counts none (case A7)', (w) => w.b.containers.push(user)],
-    ['the Engine counts a container and lists none (case A7)', (w) => w.b.counted.push('db_data')],
+    ['a container mounts it and the Engine counts none', (w) => w.b.containers.push(user)],
+    ['the Engine counts a container and lists none', (w) => w.b.counted.push('db_data')],
     ['a plugin keeps its data', (w) => Object.assign(w.b.volumes[0] ?? {}, { Driver: 'ceph' })],
-    ['the containers can’t be listed (prune R49)', (w) => (w.b.before = refusing('GET /containers'))],
+    ['the containers can’t be listed', (w) => (w.b.before = refusing('GET /containers'))],
     ['a container came after the look', (w) => afterTheLook(w, () => w.b.containers.push(user))],
-    ['the Engine keeps answering 409 (prune R33)', (w) => (w.b.before = refusing('DELETE', 409))],
+    ['the Engine keeps answering 409', (w) => (w.b.before = refusing('DELETE', 409))],
   ]
   it.each(doubts)('none on a node where %s; the other nodes continue, and the records stay', async (_what, arrange) => {
     const w = await volumeWorld()
