@@ -1,6 +1,6 @@
 /**
- * `npm run demo`: what Leasehold does, in under a minute, on this machine and with the real commands. Everything is made in a temporary folder with a
- * coordinator of its own; nothing is left behind, also after Ctrl-C. What it says about an outcome it has looked up: nothing is played.
+ * `npm run demo` shows Leasehold in under a minute, with real commands on this machine. It uses its own coordinator in a temporary folder,
+ * and leaves nothing behind, even after Ctrl-C. Every outcome that it reports is looked up, not scripted.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { EventView, ExplanationView, FindingView, InstanceView, LeaseView, SweepView } from '../src/model/wire/index.ts'
@@ -15,7 +15,7 @@ const settings = {
   LEASEHOLD_SIMULATED_ORPHAN_SWEEP_DELETE: 'on',
 }
 
-/** Asks until the answer is there; says that it waits, and for what. @throws DemoError after `seconds` */
+/** Polls until there is a result, and prints what it is waiting for. @throws DemoError after `seconds` */
 const until = async (why: string, seconds: number, check: () => Promise<boolean>): Promise<void> => {
   if (await check()) return
   say(`(Waiting: ${why}.)`)
@@ -26,7 +26,7 @@ const until = async (why: string, seconds: number, check: () => Promise<boolean>
   }
 }
 
-/** What a command printed behind a name. */
+/** The value of a named field in a command's output. */
 const field = ({ out }: Ran, name: string): string => {
   const value = new RegExp(`^${name} +(\\S+)`, 'm').exec(out)?.[1]
   if (value === undefined) throw new DemoError(`the command did not print its ${name}`)
@@ -57,7 +57,7 @@ const boxes = async (stage: Stage): Promise<void> => {
   await stage.run('list', '--all')
 }
 
-/** What became of the interrupted create, from the events of the lease: whatever it is, it is told as it is. */
+/** Describes the actual outcome of the interrupted create, from the lease's events. */
 const outcomeOf = (lease: LeaseView, events: readonly EventView[]): string => {
   const found = events.find((one) => one.code === 'attempt.found')
   const verdict = (found?.payload as { verdict?: string } | undefined)?.verdict
@@ -232,7 +232,7 @@ for (const [signal, number] of [
   process.on(signal, () => {
     if (!ending) void end(128 + number)
   })
-// A reader that went away (`npm run demo | head`) ends it too, and everything is cleared away.
+// A closed pipe (`npm run demo | head`) also stops the demo and cleans up.
 process.stdout.on('error', () => {
   if (!ending) void end(1)
 })
@@ -241,7 +241,7 @@ try {
   await (flags.length > 0 ? showDashboard : play)(stage)
   await end(0)
 } catch (error) {
-  // What fails because it was stopped is no failure of the demo's.
+  // Errors caused by stopping the demo are not failures.
   if (!ending) {
     process.stderr.write(`\ndemo: ${error instanceof DemoError ? error.message : String((error as Error).stack)}\n`)
     await end(1)

@@ -18,7 +18,7 @@ const readOr = (file, fallback) => {
   }
 }
 
-/** When the process began, in the kernel's words: a pid alone is used again. Empty where there is no /proc. */
+/** The kernel's start time of a process, since pids are reused. Empty without /proc. */
 const startOf = (pid) => {
   const stat = readOr(`/proc/${pid}/stat`, '')
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? ''
@@ -74,8 +74,8 @@ const make = (folder) => {
 const remove = (folder) => fs.rmSync(folder, { recursive: true, force: true })
 
 /**
- * Removes a stale lock under a second one, so that of two that see it stale neither removes the fresh lock of the other.
- * The second lock is held for the time of a few system calls; one that is older than that is swept away.
+ * Removes a stale lock under a second lock, so two processes that both find it stale cannot remove each other's new one. The second lock
+ * lasts only a few system calls, so an older one is removed.
  */
 const removeStale = (folder) => {
   const breaker = `${folder}.break`

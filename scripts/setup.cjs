@@ -60,7 +60,7 @@ const bringNode = async () => {
 
 const install = async (why) => {
   say(`${why}: running npm ci`)
-  // Gone first: it is what says that an installation is complete, and this one isn't until npm writes it again.
+  // Deleted first, because this file marks a complete installation. npm writes it again at the end.
   fs.rmSync(path.join(root, 'node_modules', '.package-lock.json'), { force: true })
   const [command, ...first] = npmCommand()
   await run(command, [...first, 'ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error', '--engine-strict=false'], root)

@@ -9,7 +9,7 @@ const coloured = process.stdout.isTTY === true && (process.env['NO_COLOR'] ?? ''
 const paint = (style: Style, text: string): string => (coloured ? styleText(style, text, { validateStream: false }) : text)
 
 let silent = false
-/** Nothing more is said: the demo was stopped. */
+/** Suppresses further output once the demo is stopped. */
 export const mute = (): void => void (silent = true)
 
 const put = (text: string): void => {
@@ -32,7 +32,7 @@ export const heading = (text: string): void => put(`\n${paint('cyan', `== ${text
 export const say = (text: string): void => put(`${wrapped(text)}\n`)
 export const good = (text: string): void => put(`${paint('green', wrapped(text))}\n`)
 export const command = (line: string): void => put(`\n${paint('bold', `$ ${line}`)}\n`)
-/** What a command printed, set in from the story. */
+/** A command's output, indented. */
 export const output = (text: string): void => put(text.replace(/^(?=.)/gm, '  '))
 export const gap = (): void => put('\n')
 

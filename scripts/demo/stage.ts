@@ -1,4 +1,4 @@
-/** Where the demo plays: a folder, a port and a coordinator of its own, and real commands. Whatever happens, `clear` leaves nothing of it behind. */
+/** The demo's own folder, port and coordinator, and real commands against them. `clear` removes all of it, whatever happened. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -49,14 +49,14 @@ const freePort = async (): Promise<number> => {
   return port
 }
 
-/** Nothing of the user's own settings: neither the environment, nor, because of a file in the folder, a configuration. */
+/** Excludes the user's settings: their environment and, through a file in the folder, their configuration. */
 const environment = (settings: Record<string, string>): Record<string, string | undefined> => ({
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('LEASEHOLD_') && name !== 'FORCE_COLOR')),
   NO_COLOR: '1',
   ...settings,
 })
 
-/** @param settings beside those of the place: how often sweeps come, and what they may do */
+/** @param settings added to the folder and port settings, such as the sweep interval and mode */
 export const makeStage = async (settings: Record<string, string>): Promise<Stage> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-demo-'))
   const data = join(folder, 'data')
@@ -167,7 +167,7 @@ export const makeStage = async (settings: Record<string, string>): Promise<Stage
     async clear() {
       cleared = true
       noteRefs()
-      // The coordinator first, so that it starts nothing more; boxes are nobody's children and would live on.
+      // Stop the coordinator first, so it starts nothing more. Boxes are detached and would outlive it.
       const ending = [...children].map(async (child) => {
         if (child.exitCode === null && child.signalCode === null) {
           const ended = once(child, 'exit')
@@ -183,7 +183,7 @@ export const makeStage = async (settings: Record<string, string>): Promise<Stage
           try {
             process.kill(pid, 'SIGKILL')
           } catch {
-            // It went by itself.
+            // Already exited.
           }
         if (left.length === 0) break
         await pause(20)

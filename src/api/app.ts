@@ -1,4 +1,4 @@
-/** What the files of routes share: the types of the server, of a request's asker, and what a handler works with. */
+/** Types shared by the route files: the server, the request's actor, and the handlers' dependencies. */
 import type {
   FastifyBaseLogger,
   FastifyInstance,
@@ -27,7 +27,7 @@ export type Api = FastifyInstance<RawServerDefault, RawRequestDefaultExpression,
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** Who asks; not there on public routes. */
+    /** The authenticated caller. Absent on public routes. */
     actor: Actor
   }
   interface FastifyContextConfig {
@@ -40,25 +40,25 @@ declare module 'fastify' {
 export interface EngineState {
   /** Do the pipelines run? */
   ready(): boolean | Promise<boolean>
-  liveness: { /** Why expiry stands still, or null. */ paused(): string | null }
+  liveness: { /** Why expiry is paused, or null. */ paused(): string | null }
 }
 
-/** What the routes of applications ask. A `Prune` is one. */
+/** The part of `Prune` that the application routes use. */
 export type PruneDoor = Pick<Prune, 'service' | 'controllers' | 'volumes' | 'webhookSecret'>
 
-/** What handlers work with. */
+/** The handlers' dependencies. */
 export interface Wiring {
   context: EngineContext
   engine: EngineState
   version: string
   metrics: Metrics
-  /** Looked at by the doctor; null: there is none to look at. */
+  /** Checked by the doctor. Null: there is none. */
   dataFolder: string | null
   /** Null: no app set is named in the settings. */
   prune: PruneDoor | null
-  /** Ends when the server closes: whoever waits answers then. */
+  /** Aborts when the server closes, so waiting requests respond. */
   closing: AbortSignal
-  /** After a revocation: nobody is let in by what was remembered. */
+  /** Clears the token cache after a revocation. */
   forgetTokens: () => void
   /** Counts a failed sign-in. @returns the error to answer with */
   refuseSignIn: (request: FastifyRequest, error: unknown) => unknown

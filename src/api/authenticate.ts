@@ -1,4 +1,4 @@
-/** From the `Authorization` header to who asks. Only a token's hash is looked up, compared and remembered. */
+/** Resolves the `Authorization` header to an actor. Only a token's hash is looked up, compared and cached. */
 import type { Actor } from '../engine/actor.ts'
 import { hashOfToken, tokenPrefix } from '../engine/admin/index.ts'
 import { oidcSession, sessionPrefix, tokenOfSession } from '../engine/admin/access/sessions.ts'
@@ -20,7 +20,7 @@ export interface Authenticator {
    * @throws LeaseholdError unauthorized; for an OIDC token also forbidden and issuer_unavailable
    */
   identify(header: string | undefined): Actor | Promise<Actor>
-  /** Forgets everybody: after a revocation in this process. */
+  /** Clears the cache after a revocation in this process. */
   forget(): void
 }
 
@@ -73,7 +73,7 @@ export const createAuthenticator = (context: EngineContext, oidc: Oidc | null = 
     return actor
   }
 
-  /** A lease's own token is derived from its id, so it needs no look-up: whether the lease is there, the request itself finds out. */
+  /** A lease's token is derived from its id, so it needs no lookup. The request itself finds out whether the lease exists. */
   const ofLease = (token: string): Actor => {
     const leaseId = leaseOfToken(context.installation.secret, token)
     if (leaseId === null) return unauthorized('the token is not valid for this coordinator')
@@ -106,7 +106,7 @@ export const createAuthenticator = (context: EngineContext, oidc: Oidc | null = 
   }
 }
 
-/** Lets in one token and no other: for a command that asks the routes inside its own process. */
+/** Accepts exactly one token, for a command that calls the routes in its own process. */
 export const onlyToken = (token: string, actor: Actor): Authenticator => ({
   identify: (header) =>
     hashOfToken(tokenIn(header)) === hashOfToken(token) ? actor : unauthorized('the token was not issued for this command'),

@@ -1,4 +1,4 @@
-/** Every error leaves as `{error, message, …details}` with a code of the registry; what nobody foresaw leaves without details and is logged. */
+/** Every error is sent as `{error, message, …details}` with a registered code. An unexpected error is logged, and sent without details. */
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify'
 import type { Log } from '../engine/context.ts'
 import { errorText, redact } from '../lib/redact.ts'
@@ -7,7 +7,7 @@ import { diskProblem, isDatabaseUnavailable } from '../store/unavailable.ts'
 
 export const largestBody = 256 * 1024
 
-/** Fastify's own refusals, in our words. */
+/** Converts Fastify's own errors. */
 const translate = (error: FastifyError): LeaseholdError | null => {
   switch (error.code) {
     case 'FST_ERR_CTP_BODY_TOO_LARGE':
@@ -25,7 +25,7 @@ const translate = (error: FastifyError): LeaseholdError | null => {
 
 const known = (error: unknown): LeaseholdError | null => {
   if (error instanceof LeaseholdError) return error
-  // What came in broken has a status; a client that goes away in the middle of its body looks like a broken connection otherwise.
+  // Malformed requests have a status. Without this check, a client that disconnects mid-body would look like a broken connection.
   const refusal = error instanceof Error ? translate(error as FastifyError) : null
   if (refusal !== null) return refusal
   if (!isDatabaseUnavailable(error)) return null
@@ -58,7 +58,7 @@ export const createErrorHandler =
     reply.code(refusal.status).send({ ...refusal.details, error: refusal.code, message: refusal.message })
   }
 
-/** What Node refuses before there is a request: it gets the same form. */
+/** The standard error format, for requests that Node rejects before Fastify sees them. */
 export const rawBadRequest = (status: 400 | 408 | 431): string => {
   const reasons = { 400: 'Bad Request', 408: 'Request Timeout', 431: 'Request Header Fields Too Large' }
   const body = JSON.stringify({

@@ -60,7 +60,7 @@ export interface ApiOptions {
   engine: EngineState
   version: string
   log: Log & { isLevelEnabled?: (level: string) => boolean }
-  /** What the engine tells of is in here; missing: only what the database shows. */
+  /** The engine's metrics. Omitted: only those read from the database. */
   metrics?: Metrics
   /** The address that it will listen on; on loopback only its names are answered to. Default 127.0.0.1. */
   host?: string
@@ -208,7 +208,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
   const app: Api = server.withTypeProvider<SchemaTypes>()
   app.setErrorHandler(handleError)
   app.setValidatorCompiler(validatorCompiler)
-  // Compiled serializers cost 150 ms at start and save 0.4 µs per lease; that answers are what their schemas say, the tests hold.
+  // Compiled serializers cost 150 ms at startup and save 0.4 µs per lease. The tests check that responses match their schemas.
   app.setSerializerCompiler(() => (body: unknown) => JSON.stringify(body))
   app.setNotFoundHandler((request) => {
     throw routeNotFound(request)

@@ -1,4 +1,4 @@
-/** Who may do what with applications. They belong to no project, so a token of one project is let in nowhere here (decisions, Roles). */
+/** Authorization for applications. They belong to no project, so project-scoped tokens are always refused. */
 import { requireGlobalAdmin, requireOperator, type Actor } from '../engine/actor.ts'
 import { LeaseholdError } from '../model/errors.ts'
 
@@ -11,16 +11,16 @@ const requireEveryProject = (actor: Actor): void => {
     forbid(`applications are not project-scoped and need a token for all projects; this token is limited to project ${actor.project}`)
 }
 
-/** Everybody over every project reads. */
+/** Any global token may read. */
 export const mayRead = requireEveryProject
 
-/** A plan asks repositories and Swarms. */
+/** Planning contacts repositories and Swarms. */
 export const mayPlan = (actor: Actor): void => {
   requireEveryProject(actor)
   if (actor.role === 'user') forbid('this action needs the role operator, approver or admin; this token has the role user')
 }
 
-/** An approver begins exactly one plan, and nothing else. */
+/** An approver may apply only an exact plan. */
 export const mayApply = (actor: Actor, approve: string | undefined): void => {
   requireEveryProject(actor)
   if (actor.role === 'user')
@@ -36,5 +36,5 @@ export const mayLetPass = (actor: Actor): void => {
 
 export const mayChangeControllers = requireGlobalAdmin
 
-/** After it nobody looks for that data any more. */
+/** After this, Leasehold no longer looks for that data. */
 export const mayGiveUpVolumes = requireGlobalAdmin

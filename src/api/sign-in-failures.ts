@@ -17,7 +17,7 @@ export const createSignInFailures = (now: () => number = () => performance.now()
       const at = now()
       const known = buckets.get(address)
       const left = known ? Math.min(burst, known.left + (at - known.at) * perMs) : burst
-      // The oldest are forgotten first: an address that fails on stays.
+      // The least recently failing addresses are evicted first.
       buckets.delete(address)
       if (buckets.size >= mostAddresses) buckets.delete(buckets.keys().next().value as string)
       const within = left >= 1

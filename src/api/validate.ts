@@ -13,7 +13,7 @@ interface Shape {
 const asNumber = (value: string): unknown => (/^-?\d{1,15}$/.test(value) ? Number(value) : value)
 const asFlag = (value: string): unknown => (value === 'true' ? true : value === 'false' ? false : value)
 
-/** A query has only texts: those that stand for numbers, flags and lists are read as such, and nothing else is. */
+/** Query values are strings. Converts only those whose schema is a number, boolean or list. */
 const readQuery = (shape: Shape, query: Record<string, unknown>): Record<string, unknown> => {
   const read: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(query)) {

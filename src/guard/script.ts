@@ -1,21 +1,21 @@
 /**
- * The guard of a direct box: it ends the box by the decision table when nobody is left to do so (leases R103, R104). It is shell text that a provider is handed
- * at creation and runs in the box's first process, in place of the dead-man clock. Its files are described in `model/direct/guard-files.ts`.
+ * The guard of a direct box stops the box by the decision table, without a coordinator or CLI. It is shell text that the provider receives
+ * at creation and runs in the box's first process, instead of the backstop. Its files are described in `model/direct/guard-files.ts`.
  *
- * It never reads the wall clock. It counts on from the time of whoever last wrote the labels, so a host whose clock is wrong ends nothing early.
+ * It never reads the wall clock. It counts from the time of the labels' last writer, so a wrong host clock stops nothing early.
  *
- * Not in here: how a box waits and how it ends, which each provider knows; and removing what a stopped box leaves, which takes a claim and is `cleanup`'s job.
+ * Each provider decides how a box waits and stops. Deleting a stopped box's remains needs a claim, and is done by `cleanup`.
  */
 import { directTable } from '../model/direct/table.ts'
 import { guardFiles } from '../model/direct/guard-files.ts'
 import { anyCase, renderTable } from './table.ts'
 
-/** A sleep stands still while the machine is suspended, and labels that are edited by hand wake nobody. */
+/** Limits each wait, because a sleep pauses during a suspend, and manual label edits do not wake the guard. */
 const longestWaitSeconds = 60
 
 /**
- * Defines `lh_guard FOLDER PROVIDER`, which takes one look. It succeeds if the box stays, with the seconds until the next look in `lh_wait`, and fails if the box
- * must end now. `lh_say STATUS` reports a status: to the folder, and as one line on standard output when it changes.
+ * Defines `lh_guard FOLDER PROVIDER`, which runs one check. It succeeds if the box stays, with the seconds until the next check in
+ * `lh_wait`, and fails if the box must stop now. `lh_say STATUS` writes a status to the folder, and as one line to stdout when it changes.
  */
 export const guardScript = `${renderTable(directTable)}
 lh_said='' lh_whole=''

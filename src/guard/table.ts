@@ -1,4 +1,4 @@
-/** The decision table (leases R95, R104) rendered as POSIX sh. It uses nothing but the shell's builtins, because an image may have little else. */
+/** The decision table for direct boxes as POSIX sh. It uses only shell builtins, because an image may have little else. */
 import { type DirectRule, type DirectTable, directReasons } from '../model/direct/table.ts'
 
 /** A `case` pattern that matches any of these words, in any case. */

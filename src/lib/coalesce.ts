@@ -13,7 +13,7 @@ export interface CoalesceOptions {
   largest: number
   /** At most so many batches at once (default 1). */
   concurrent?: number
-  /** Under load (the batch before held several) the next one is let fill for so long, in ms; default 0: it goes at once. */
+  /** Under load, when the previous batch had several items, the next one fills for this many ms. Default 0: it runs at once. */
   gatherMs?: number
 }
 

@@ -1,4 +1,4 @@
-/** Calls that can't hang: the caller goes on at the deadline, whatever the callee does. */
+/** Calls that cannot hang: the caller continues at the deadline, whatever the callee does. */
 
 export class DeadlineError extends Error {
   readonly code = 'deadline_exceeded'
@@ -24,7 +24,7 @@ export const withDeadline = async <T>(
     reject(reason)
   }
   const timer = setTimeout(() => end(new DeadlineError(`${what} timed out after ${ms} ms`)), ms)
-  // Not `AbortSignal.any`, which cost a removal more than all else that it does in memory.
+  // Avoids `AbortSignal.any`, which cost more than all of a removal's other in-memory work.
   const stop = (): void => end(parent.reason as Error)
   parent.addEventListener('abort', stop, { once: true })
   try {

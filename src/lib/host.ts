@@ -45,7 +45,7 @@ export const findMachineId = (paths: readonly string[] = ['/etc/machine-id', '/v
 /** A new one for each boot: what was recorded under another is surely dead. Null where the system does not say. */
 export const bootId = (): string | null => read('/proc/sys/kernel/random/boot_id')?.trim() ?? null
 
-/** Seconds since boot, suspended time included: the clock of dead-man deadlines. Null where the system does not say. */
+/** Seconds since boot, including suspended time: the clock of backstops. Null if the system does not report it. */
 export const uptimeSeconds = (): number | null => {
   const text = read('/proc/uptime')
   return text === null ? null : Number(text.split(' ')[0])

@@ -11,7 +11,7 @@ export const letterFirst = (length: number): string => {
   return text
 }
 
-// A crowd that ends makes a dozen ids for each of its leases: asking the system for a few bytes at a time took as long as a quarter of its statements.
+// Buffered, because a mass expiry makes a dozen ids per lease, and small random reads took a quarter as long as its statements.
 const pool = Buffer.alloc(4096)
 let used = pool.length
 
@@ -25,7 +25,7 @@ export const hex = (bytes: number): string => {
   return pool.toString('hex', used - bytes, used)
 }
 
-// Counts on for ever, so that transactions of several milliseconds that make ids in turn keep the order of each; 26 bits, begun low.
+// Never reset, so interleaved transactions with different timestamps each keep their order. 26 bits, starting low.
 let counter = randomInt(2 ** 20)
 
 /** What ids of this millisecond begin with: every later one is greater. */

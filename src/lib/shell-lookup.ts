@@ -1,7 +1,7 @@
 /**
- * Shell text that looks `$1` up as the shell itself would, before it is run: what is missing is then said in a line for people, not with a script's path, and
- * with a shell's numbers: 126 not executable, 127 not found. Its variables have names of their own, and none is left: one of the same name in the caller's
- * environment would be lost to the command.
+ * Shell text that looks `$1` up as the shell would before running it. A failure is then a readable line without a script's path, with the
+ * shell's status: 126 for not executable, 127 for not found. Its variables have private names and are unset afterwards, so they overwrite
+ * none of the caller's.
  */
 export const lookUpCommand = `# $1: what is wrong, $2: the exit status.
 refuse() {

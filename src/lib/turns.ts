@@ -1,20 +1,20 @@
 /**
- * Turns of the event loop, which all of a process share. Long work stops after each stretch; an answer that somebody waits for needs several turns, and would
- * get only one between two stretches.
+ * Shares the event loop between background work and requests. Background work yields after each step, but a request needs several turns and
+ * would otherwise get only one per step.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
-/** So many turns at most: what never ends keeps long work from nothing. */
+/** The most turns to yield, so a request that never ends cannot starve background work. */
 const mostTurns = 8
 
-/** So many who wait at once keep the process busy by themselves: what long work takes then, it takes from them. */
+/** This many pending requests saturate the process, so background work would slow them down. */
 const crowd = 16
 const restMs = 25
 
 let waitedFor = 0
 let crowdedAt = Number.NEGATIVE_INFINITY
 
-/** Somebody waits for the answer. */
+/** Marks work that a caller is waiting for. */
 export const inHaste = async <T>(work: () => Promise<T>): Promise<T> => {
   if (++waitedFor >= crowd) crowdedAt = performance.now()
   try {

@@ -17,9 +17,9 @@ export interface SharedState {
 export interface Metrics {
   /** One call to a provider has ended. @param outcome its answer's kind, or `error` */
   called(provider: string, operation: string, outcome: string, seconds: number): void
-  /** What was given up is proved gone (case E3). @param seconds since it was given up */
+  /** Records a verified deletion. @param seconds since the resource was released */
   reclaimed(provider: string, cause: string, seconds: number): void
-  /** @param whole with what this process counts, which is of all projects */
+  /** @param whole includes this process's counters, which cover all projects */
   render(shared: SharedState, whole: boolean, applications?: ApplicationFacts): Promise<string>
   contentType: string
 }

@@ -1,4 +1,4 @@
-/** The audit, whether its chain is whole, and the receipt of a deletion. */
+/** The audit trail, the verification of its chain, and deletion receipts. */
 import { Type } from 'typebox'
 import { readAudit, verifyAudit } from '../../engine/admin/index.ts'
 import { readReceipt } from '../../engine/receipt/index.ts'

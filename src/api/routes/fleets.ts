@@ -1,4 +1,4 @@
-/** Boxes that are kept ready. */
+/** Fleets: warm pools of boxes. */
 import { Type } from 'typebox'
 import { createFleet, deleteFleet, listFleets, scaleFleet } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'

@@ -1,4 +1,4 @@
-/** Which installation this database is, and a person's word on which database is the true one. */
+/** The database's installation, and the operator's choice to adopt or fork a copy. */
 import { adoptInstallation, forkInstallation, readInstallationView, rotateKey } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { adoptBody, forkBody, Installation, reasonBody } from '../schemas/installation.ts'

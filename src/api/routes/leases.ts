@@ -1,4 +1,4 @@
-/** Leases as their holders see them (leases 2.1). */
+/** Leases as their holders see them. */
 import { postponeForRetention } from '../../engine/backstop.ts'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { Type } from 'typebox'
@@ -51,7 +51,7 @@ import {
 } from '../schemas/leases.ts'
 
 const tags = ['leases']
-/** decisions, Defaults: 201 if active within 55 s, else 202. */
+/** A create returns 201 if the lease is active within this time, otherwise 202. */
 const waitMs = 55_000
 const stepMs = 1_000
 

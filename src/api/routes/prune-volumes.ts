@@ -1,4 +1,4 @@
-/** The volumes of pruned releases (prune 7.4). */
+/** The volumes of pruned releases. */
 import { Type } from 'typebox'
 import { wire } from '../../prune/wire.ts'
 import { answers, type Api, type PruneDoor } from '../app.ts'

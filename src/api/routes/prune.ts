@@ -1,4 +1,4 @@
-/** Applications that are declared in files (decisions 10: `/v1/prune/…`). */
+/** Applications that are declared in files, under `/v1/prune/…`. */
 import { Type } from 'typebox'
 import { LeaseholdError } from '../../model/errors.ts'
 import { wire } from '../../prune/wire.ts'

@@ -1,4 +1,4 @@
-/** Removals, and what a person says of one that stands still. */
+/** Removals, and operator actions on one that has stopped. */
 import { Type, type TSchema } from 'typebox'
 import { acknowledgeAbsence, closeRemoval, getRemoval, listRemovals } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
@@ -8,7 +8,7 @@ import { acknowledgeBody, closeBody, Removal, removalId, removalQuery } from '..
 const tags = ['removals']
 const one = (description: string) => answer(description, { removal: ref(Removal) })
 
-/** What a person says of one removal. */
+/** Registers an operator action on one removal. */
 const word = <Body extends TSchema>(
   body: Body,
   { answered, ...said }: { operationId: string; summary: string; description: string; answered: string },

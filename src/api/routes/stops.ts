@@ -1,4 +1,4 @@
-/** What keeps things from being removed: holds and freezes. */
+/** Holds and freezes, which block deletions. */
 import { Type } from 'typebox'
 import { addFreeze, addHold, listFreezes, listHolds, removeFreeze, removeHold } from '../../engine/admin/index.ts'
 import { answers, type Api, type Wiring } from '../app.ts'

@@ -1,4 +1,4 @@
-/** Sweeps on demand, their certificates, and why something is judged as it is. */
+/** Sweeps on demand, sweep reports, and explanations of verdicts. */
 import { Type } from 'typebox'
 import { dryRunSweep, getSweep, overrideInventoryCheck, listSweeps, requestSweep } from '../../engine/admin/index.ts'
 import { explainKey } from '../../engine/explain/index.ts'

@@ -1,9 +1,9 @@
 /** Building blocks of the schemas. Request objects are closed: a field that nobody reads is an error, never ignored. */
 import { Type, type Static, type TObject, type TProperties, type TSchema } from 'typebox'
 
-/** In the words of an error message, where the keywords of the schema say it badly. */
+/** Describes the expected value for error messages, where the schema's keywords do that badly. */
 export const expected = 'x-expected'
-/** A number that JSON can write and nobody can count (1e999) is read as null (leases R14). */
+/** Marks a field in which a number that overflows to infinity, such as 1e999, is read as null. */
 export const nonFiniteIsNull = 'x-non-finite-is-null'
 
 interface Options {
@@ -57,18 +57,18 @@ export const ref = <T extends TSchema>(schema: T) => Type.Unsafe<Static<T>>({ $r
 /** An answer's body. */
 export const answer = <P extends TProperties>(description: string, properties: P): TObject<P> => Type.Object(properties, { description })
 
-/** Null is as good as missing: both give the default (decisions, Defaults). */
+/** Null counts as missing: both select the default. */
 export const withoutNulls = <T extends object>(body: T): { [K in keyof T]: Exclude<T[K], null> } =>
   Object.fromEntries(Object.entries(body).filter(([, value]) => value !== null)) as { [K in keyof T]: Exclude<T[K], null> }
 
-/** Which filters could not be answered for a row; there only in a list that was filtered, while it says something. */
+/** The filters that could not be evaluated for a row. Present only in a filtered list, and only if there are any. */
 export const unknowns = () =>
   may(Type.Array(text(), { description: 'The requested filters that cannot be evaluated for this item: owner, kind, label.' }))
-/** Beside a filtered list: unknown is not no. */
+/** The number of such rows in a filtered list: unknown does not mean no match. */
 export const unknownCount = () => whole({ description: 'The number of items included because a filter could not be evaluated for them.' })
 export const countUnknown = (rows: readonly { unknown?: string[] }[]): number => rows.filter((row) => row.unknown !== undefined).length
 
-/** The filters of reports: what is shown, never what is deleted. */
+/** Report filters affect only what is shown, never what is deleted. */
 export const reportFilters = {
   owner: may(text({ minLength: 1, description: 'Filter by owner.' })),
   kind: may(text({ minLength: 1, description: 'Filter by resource kind.' })),

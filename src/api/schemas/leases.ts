@@ -24,7 +24,7 @@ import {
   whole,
 } from './kinds.ts'
 
-/** How far the taking back of a lease is. */
+/** The progress of a lease's cleanup. */
 export const Cleanup = closed({
   state: oneOf(['none', 'preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed', 'failed', 'held', 'wiping', 'returned'], {
     description:

@@ -1,4 +1,4 @@
-/** Plans of removals: what waits for a person, and its approval. */
+/** Removal plans and their approval. */
 import { Type } from 'typebox'
 import { planStates } from '../../model/sweep/plans.ts'
 import { closed, component, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'

@@ -1,4 +1,4 @@
-/** Removals: how far each is, and what a person says of it. */
+/** The progress of removals, and operator actions on them. */
 import { Type } from 'typebox'
 import { removalStates } from '../../model/removal/state.ts'
 import { closed, component, flag, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'

@@ -10,12 +10,12 @@ export interface TlsFiles {
 export type EngineAddress =
   | { kind: 'unix'; path: string }
   | { kind: 'tcp'; host: string; port: number; tls: TlsFiles }
-  /** `socket`: the Engine's address over there; null: what the `docker` command there takes by itself. */
+  /** `socket` is the Engine's address on the remote host. Null: the default of its `docker` command. */
   | { kind: 'ssh'; user: string | null; host: string; port: number | null; socket: string | null }
 
 export class AddressError extends Error {}
 
-/** Where an Engine is that nothing names: for boxes and for applications alike. An empty variable counts as unset. */
+/** The default Engine address, for both boxes and applications. An empty variable counts as unset. */
 export const defaultHost = (environment: Readonly<Record<string, string | undefined>>): string =>
   environment['LEASEHOLD_DOCKER_HOST'] || 'unix:///var/run/docker.sock'
 
@@ -31,7 +31,7 @@ const asUrl = (host: string): URL => {
 
 const withoutPassword = (host: string): string => host.replace(/:[^:@/]*@/, ':***@')
 
-/** A name that ssh could take for an option of its own is none. */
+/** Rejects names that ssh could read as an option. */
 const plain = /^[A-Za-z0-9_][A-Za-z0-9._-]*$/
 
 const sshAddress = (url: URL): EngineAddress => {
@@ -71,7 +71,7 @@ export const parseAddress = (host: string, tls: TlsFiles | null): EngineAddress 
 
 const bracketed = (host: string): string => (host.includes(':') ? `[${host}]` : host)
 
-/** For people. */
+/** A readable form of the address. */
 export const addressText = (address: EngineAddress): string => {
   if (address.kind === 'unix') return `unix://${address.path}`
   if (address.kind === 'tcp') return `tcp://${bracketed(address.host)}:${address.port}`

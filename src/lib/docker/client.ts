@@ -38,9 +38,9 @@ export interface EngineClient {
   readonly address: EngineAddress
   /** @throws EngineError, EngineUnreachable; the signal's reason when that ended */
   call<T>(call: EngineCall): Promise<EngineAnswer<T>>
-  /** The answer as it comes; whoever asks ends it. */
+  /** Streams the response. The caller must close it. */
   stream(call: EngineCall): Promise<IncomingMessage>
-  /** Takes the connection over after the Engine has agreed: what a command says and is told. */
+  /** Takes over the connection after the upgrade, for a command's input and output. */
   hijack(call: EngineCall): Promise<Duplex>
   /** The API version that both sides speak, e.g. `1.41`. */
   version(signal: AbortSignal): Promise<string>
@@ -139,7 +139,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
       request.end(text ?? undefined)
     })
 
-  /** Every failure under its own name: no answer, or the caller's own end. */
+  /** Distinguishes an unreachable Engine from an abort by the caller. */
   const guarded = async <T>(
     call: Pick<EngineCall, 'method' | 'path' | 'signal' | 'limitMs'>,
     work: (signal: AbortSignal) => Promise<T>,
@@ -181,7 +181,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
   }
 
   const version = async (signal: AbortSignal): Promise<string> => {
-    // Shared by all that wait; a failure is asked for again, and one caller's end is not the others'.
+    // Shared by all waiting callers. A failure is retried, and one caller's abort does not affect the others.
     const own = (negotiated ??= negotiate(AbortSignal.timeout(defaultLimitMs)))
     own.catch(() => {
       if (negotiated === own) negotiated = null

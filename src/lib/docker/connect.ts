@@ -6,7 +6,7 @@ import type { ConnectionOptions } from 'node:tls'
 import type { EngineAddress } from './address.ts'
 import { connectSsh } from './ssh.ts'
 
-/** Half open: a command in a box whose input has ended still has something to say. @throws where a TLS file can't be read */
+/** Half-open, because a command can still write after its input has ended. @throws if a TLS file cannot be read */
 export const connectEngine = (address: EngineAddress): Duplex => {
   switch (address.kind) {
     case 'unix':

@@ -1,7 +1,7 @@
 /** What can go wrong with a call to an Engine. Texts are redacted, and hold nothing that was sent in a body. */
 import { redact } from '../redact.ts'
 
-/** The Engine answered, and its answer is no. */
+/** The Engine returned an error. */
 export class EngineError extends Error {
   readonly status: number
   /** The Engine's own words. */

@@ -8,7 +8,7 @@ const longestWord = 500
 
 /** Whole words: nothing of them is looked at by a shell on this side, and no name begins with a dash. */
 export const sshArguments = ({ user, host, port, socket }: EngineAddress & { kind: 'ssh' }): string[] => [
-  // Nobody is there to be asked.
+  // Never prompts.
   '-o',
   'BatchMode=yes',
   '-o',
@@ -18,11 +18,11 @@ export const sshArguments = ({ user, host, port, socket }: EngineAddress & { kin
   ...(port === null ? [] : ['-p', String(port)]),
   '--',
   host,
-  // A shell over there takes this apart.
+  // The remote shell parses this.
   `docker ${socket === null ? '' : `--host '${socket.replaceAll("'", `'\\''`)}' `}system dial-stdio`,
 ]
 
-/** Looks like a socket as far as HTTP needs one. Its end is the end of the program; what that said last is the reason. */
+/** Implements as much of a socket as HTTP needs. It closes when ssh exits, with ssh's last output as the reason. */
 class SshStream extends Duplex {
   #child: ChildProcess
   #said = ''
@@ -35,7 +35,7 @@ class SshStream extends Duplex {
       if (!this.push(chunk)) child.stdout?.pause()
     })
     child.stderr?.on('data', (chunk: Buffer) => (this.#said = (this.#said + chunk.toString()).slice(-longestWord)))
-    // It has ended, or is about to: why, its end says.
+    // ssh has exited or is about to, and its exit reports why.
     child.stdin?.on('error', () => {})
     child.on('error', (error) => this.destroy(new Error(`cannot run ssh: ${error.message}`)))
     child.on('close', (code, signal) => {

@@ -1,4 +1,7 @@
-/** The Engine's calls that this provider makes, and what it reads in their answers. Not-found counts only where it is said of that very object (leases R86). */
+/**
+ * The Engine calls that this provider makes, and the response fields that it reads. A not-found counts only if it names the requested
+ * object.
+ */
 import type { EngineAddress } from '../../lib/docker/address.ts'
 import { type EngineClient, createEngineClient, filters, segment } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
@@ -49,7 +52,7 @@ export interface Image {
 
 const saysNotFound = /no such (container|volume|image|network)|(network|volume|image) .*not found/i
 
-/** A 404 of a path or a proxy proves nothing of the object. */
+/** A 404 for a path, or from a proxy, proves nothing about the object. */
 export const isNotFound = (error: unknown): boolean => isStatus(error, 404) && saysNotFound.test(error.answer)
 
 export const orNull = async <T>(asked: Promise<T>): Promise<T | null> => {
@@ -68,12 +71,12 @@ export interface Api {
   containers(wanted: Record<string, readonly string[]>, signal: AbortSignal): Promise<ListedContainer[]>
   networks(label: string, signal: AbortSignal): Promise<Network[]>
   volumes(label: string, signal: AbortSignal): Promise<Volume[]>
-  /** By id or name; null: an exact not-found. */
+  /** By id or name. Null means an exact not-found. */
   container(id: string, signal: AbortSignal): Promise<Container | null>
   network(id: string, signal: AbortSignal): Promise<Network | null>
   volume(name: string, signal: AbortSignal): Promise<Volume | null>
   post<T>(path: string, body: unknown, signal: AbortSignal, query?: Record<string, string | number>): Promise<T>
-  /** False: it was not there. @throws EngineError */
+  /** False if the object did not exist. @throws EngineError */
   delete(path: string, signal: AbortSignal, query?: Record<string, string | boolean>): Promise<boolean>
 }
 
@@ -102,7 +105,7 @@ const apiOf = (client: EngineClient): Api => {
   }
 }
 
-/** One client for each address, kept. */
+/** Caches one client per address. */
 export const createApis = (): ((address: EngineAddress) => Api) => {
   const known = new Map<string, Api>()
   return (address) => {

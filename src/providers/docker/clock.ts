@@ -1,14 +1,14 @@
-/** The dead-man clock of a box from outside. */
+/** Moves a box's backstop from outside the box. */
 import { runExec } from '../../lib/docker/exec.ts'
 import type { RearmContext } from '../contract.ts'
 import type { Api } from './api.ts'
 import type { Box } from './look.ts'
 import { rearmScript } from './scripts.ts'
 
-/** As the script says it. */
+/** The script's exit status for an outdated request. */
 const tooLate = 9
 
-/** The box may live so many seconds from now on. @throws where it does not run, or its clock can't be moved */
+/** Sets the backstop to this many seconds from now. @throws if the box is not running or the backstop cannot be moved */
 export const moveClock = async (api: Api, box: Box, lifetimeSeconds: number, { signal, stands, order }: RearmContext): Promise<void> => {
   if (box.container?.State !== 'running') throw new Error(`cannot extend the expiry of ${box.nativeId}: the box is not running`)
   const command = ['/bin/sh', '-c', rearmScript, 'leasehold', String(Math.max(1, Math.ceil(lifetimeSeconds))), String(order)]

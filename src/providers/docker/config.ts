@@ -3,7 +3,7 @@ import { AddressError, defaultHost, type EngineAddress, parseAddress } from '../
 import { ConfigError, engineConfigKeys } from '../contract.ts'
 
 export interface DockerConfig {
-  /** As it is given; `address` is what it means. */
+  /** As configured. `address` is the parsed form. */
   host: string
   /** Paths of PEM files on the coordinator's machine, for `tcp://`; null: none. */
   tlsCa: string | null
@@ -17,15 +17,15 @@ export interface DockerConfig {
   pull?: 'missing' | 'never'
   /** Where a box's volume is mounted, and where commands begin. */
   folder: string
-  /** `own`: a network with a way out; `internal`: one without. */
+  /** `own`: a network with outside access. `internal`: one without. */
   network: 'own' | 'internal'
-  /** `writable`, or `readonly`: all but the volume, `/tmp`, `/run` and `/var/tmp` is as the image has it. */
+  /** With `readonly`, only the volume, `/tmp`, `/run` and `/var/tmp` are writable. */
   root: 'writable' | 'readonly'
-  /** How long a removal lets what runs in a box end by itself, between TERM and KILL. */
+  /** The time between TERM and KILL in a removal. */
   graceSeconds: number
-  /** Of a box, in MB of 2^20 bytes; null: no limit. */
+  /** Per box, in MiB. Null: no limit. */
   memoryMb: number | null
-  /** Of a box; null: no limit. */
+  /** Per box. Null: no limit. */
   cpus: number | null
 }
 

@@ -1,4 +1,4 @@
-/** The container of a box, as it is asked for. */
+/** The create request for a box's container. */
 import { labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels.ts'
 import type { CreateRequest } from '../contract.ts'
@@ -15,7 +15,7 @@ export interface ContainerPlan {
   request: CreateRequest
   config: DockerConfig
   image: Image
-  /** Whom commands run as; empty: root. */
+  /** The user that commands run as. Empty: root. */
   user: string
   /** The id of the box's network. */
   network: string
@@ -32,7 +32,7 @@ export const containerBody = ({ request, config, user, image, network }: Contain
   return {
     Image: image.Id,
     Hostname: request.name.replaceAll(/[^A-Za-z0-9-]/g, '-').slice(0, 63),
-    // The clock is root's, whoever commands run as.
+    // The backstop runs as root, whichever user commands run as.
     User: '0:0',
     Entrypoint: direct
       ? ['/bin/sh', '-c', guardedScript(direct.guard), 'leasehold', labelTime(direct.nowMs), grace, labelLines(request.labels)]
@@ -42,7 +42,7 @@ export const containerBody = ({ request, config, user, image, network }: Contain
     WorkingDir: config.folder,
     StopSignal: 'SIGTERM',
     Healthcheck: { Test: ['NONE'] },
-    // Tags and no secrets: a look at the container shows them.
+    // Tags but no secrets, because inspecting the container shows these.
     Env: [
       `LEASEHOLD_REF=${request.ref}`,
       `LEASEHOLD_INSTALLATION=${request.installation}`,

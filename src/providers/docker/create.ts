@@ -1,8 +1,8 @@
 /**
- * Making a box: its network, its volume, its container, in this order, each with all labels in the call that makes it. Any step may be repeated: the volume's
- * name decides which of two creates with one token is the first, the container's which of two attempts.
+ * Creates a box: network, volume, then container, each with all its labels in the create call. Any step may be repeated. The volume's name
+ * decides between two creates with one token, and the container's name between two attempts.
  *
- * A call that changes something is never cut short by the caller's end: it is waited for, and nothing more is begun.
+ * An abort never interrupts a mutating call: the call is awaited, and no further one starts.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isStatus } from '../../lib/docker/errors.ts'
@@ -23,7 +23,7 @@ import { errorText, note, tag } from './words.ts'
 const stepMs = 25_000
 const step = (): AbortSignal => AbortSignal.timeout(stepMs)
 
-/** Nothing more is to be done, and why: what this call made is taken back. */
+/** A final failure. Everything that this call created is rolled back. */
 class Refusal extends Error {
   readonly code: string
 
@@ -33,7 +33,7 @@ class Refusal extends Error {
   }
 }
 
-/** What this very call made. */
+/** The objects that this call created. */
 interface Made {
   networks: string[]
   volume: string | null
@@ -64,7 +64,7 @@ const makeNetwork = async (making: Making): Promise<string> => {
       '/networks/create',
       {
         Name: partName(request),
-        // An Engine of before 1.44 takes a name twice otherwise.
+        // Otherwise an Engine before API 1.44 accepts a duplicate name.
         CheckDuplicate: true,
         Driver: 'bridge',
         Internal: config.network === 'internal',
@@ -92,7 +92,7 @@ const nameTaken = (what: string): never => {
 const ownBox = async ({ api, request }: Pick<Making, 'api' | 'request'>): Promise<Box | undefined> =>
   (await lookAt(api, request.ref, step())).boxes.find((box) => box.token === request.attemptToken)
 
-/** @returns the network that the box is made by: that of whoever made the volume */
+/** @returns the box's network, which is that of the create that made the volume */
 const makeVolume = async (making: Making, network: string): Promise<string> => {
   const { api, request, made } = making
   const name = partName(request)
@@ -126,7 +126,7 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
     return id
   } catch (error) {
     if (!isStatus(error, 409)) throw error
-    // An Engine takes the name before there is a container of that name to be seen.
+    // The Engine reserves the name before the container becomes visible.
     let there = await api.container(name, step())
     for (let tries = 0; there === null && tries < 50; tries++) {
       await sleep(100)
@@ -163,7 +163,7 @@ const startContainer = async (making: Making, container: string): Promise<void> 
   if (now?.State.Running !== true) throw new Refusal('box_start_failed', `the box exited immediately after starting; ${needs}`)
 }
 
-/** Takes back what this call made, and says whether nothing of the attempt is left. */
+/** Deletes what this call created, and reports whether nothing of the attempt is left. */
 const takeBack = async ({ api, request, made }: Making, scope: ScopeId, why: Refusal | Error): Promise<CreateOutcome> => {
   const message = why.message
   let box: Box | undefined
@@ -196,7 +196,7 @@ const imageFor = async (api: Api, { image: name, host }: DockerConfig, signal: A
   return image
 }
 
-/** Makes a box, or finds the one that this token has made: never a second one. */
+/** Creates a box, or finds the one that this token created. Never creates a second one. */
 export const createBox = async (
   api: Api,
   scope: ScopeId,
@@ -217,7 +217,7 @@ export const createBox = async (
     image = await imageFor(api, { ...config, image: request.machine.image ?? config.image }, signal)
     before = await ownBox({ api, request })
   } catch (error) {
-    // Nothing was asked for yet. An earlier call with this token may have made something all the same.
+    // This call has changed nothing yet, but an earlier call with this token may have created something.
     if (error instanceof Refusal && before === undefined && (await ownBox({ api, request }).catch(() => null)) === undefined)
       return { kind: 'rejected', code: error.code, message: error.message }
     return { kind: 'uncertain', message: errorText(error), resource: null }

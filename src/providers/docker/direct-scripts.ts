@@ -1,4 +1,4 @@
-/** The shell scripts of a direct box. What `scripts.ts` says of its own holds for these too. */
+/** The shell scripts of a direct box. The rules in `scripts.ts` apply to these too. */
 import { guardFiles } from '../../model/direct/guard-files.ts'
 import { firstProcess } from '../cloud/first-process.ts'
 import { guardFolder, providerName } from './words.ts'

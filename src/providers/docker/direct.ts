@@ -37,7 +37,7 @@ const filesOf = async (api: Api, container: string, signal: AbortSignal): Promis
   }
 }
 
-/** What a read of a direct box shows in place of the labels of its creation; nothing for a brokered box. @throws when the signal ends */
+/** The current labels of a direct box, which replace those from its creation in a read. Nothing for a brokered box. @throws on abort */
 export const directSight = async (api: Api, box: Box, signal: AbortSignal): Promise<Sight> => {
   if (!isGuarded(box)) return {}
   const [created, state] = [labelsIn(box), stateOf(box)]
@@ -46,7 +46,7 @@ export const directSight = async (api: Api, box: Box, signal: AbortSignal): Prom
     labels,
     guard: guardState({ process, labels, status }),
   })
-  // Never started, so nothing has moved.
+  // Never started, so its labels have not changed.
   if (state === 'created') return sight(created, null)
   // A volume can only be read through a container. With neither, the Engine's own labels are all that the box has.
   if (box.container === null) return sight(box.guardVolume === null ? created : null, null)
@@ -58,7 +58,7 @@ export const directSight = async (api: Api, box: Box, signal: AbortSignal): Prom
   }
 }
 
-/** leases R98. @throws where a call fails */
+/** Writes a direct box's new labels and wakes its guard. @throws if a call fails */
 export const relabelBox = async (api: Api, box: Box, { labels, nowMs }: RelabelRequest, signal: AbortSignal): Promise<RelabelOutcome> => {
   if (!isGuarded(box)) return { kind: 'replaced', why: `${box.nativeId} is not a direct box` }
   const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} is no longer running` }
@@ -74,7 +74,7 @@ export const relabelBox = async (api: Api, box: Box, { labels, nowMs }: RelabelR
     if (!isStatus(error, 404, 409, 500)) throw error
     failure = errorText(error)
   }
-  // The end of the box takes the script with it, and the Engine may learn of that a moment later.
+  // A box that stops kills the script too, and the Engine may notice the stop a moment later.
   const runs = (await api.container(box.container.Id, signal))?.State.Running === true
   if (!runs || (await directSight(api, box, signal)).guard?.kind === 'ended') return ended
   return { kind: 'unknown', error: `failed to update the labels of ${box.nativeId}: ${failure}` }

@@ -41,7 +41,7 @@ const checkImage = async (api: Api, config: DockerConfig, signal: AbortSignal): 
 const engineText = ({ Name: name, ServerVersion: version, ID: id }: EngineInfo, api: string): string =>
   `Engine ${version} on ${name} (${id}), API ${api}`
 
-/** Can boxes be made there, and of what? */
+/** Checks that the Engine can create boxes, and has their image. */
 export const checkEngine = async (api: Api, config: DockerConfig, signal: AbortSignal): Promise<DoctorCheck[]> => {
   const name = 'docker: engine'
   try {

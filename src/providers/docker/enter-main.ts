@@ -36,7 +36,7 @@ const carry = (stream: Duplex, { tty, write }: DockerRelay, begun: () => Promise
 const sizeTries = 40
 const sizePauseMs = 50
 
-/** The Engine refuses a size for what it is just starting. */
+/** The Engine refuses to resize a command that is still starting. */
 const keepSize = (client: EngineClient, exec: string): void => {
   const tell = async (): Promise<void> => {
     for (let tries = 0; tries < sizeTries; tries += 1) {

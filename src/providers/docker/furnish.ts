@@ -1,10 +1,10 @@
-/** What a box has besides its image, once it runs: what commands find set, and a volume that their user may write. */
+/** Sets up a running box: the variables for its commands, and a volume that their user can write to. */
 import { randomBytes } from 'node:crypto'
 import { runExec } from '../../lib/docker/exec.ts'
 import type { Api } from './api.ts'
 import { furnishScript } from './scripts.ts'
 
-/** @throws where the box does not take it */
+/** @throws if the setup fails */
 export const furnish = async (
   api: Api,
   container: string,

@@ -1,10 +1,11 @@
 /**
- * What makes a box itself and no other. Its **network** is made first, and the Engine gives that an id which is never used again: it is the box's immutable
- * id, and volume and container carry it from their making on, so that whatever is left of a box says which one it was. Network and volume have the
- * attempt's token in a name that can't be changed; the container was made with both of them. These are the second fact, beside the labels.
+ * The identity of a box. Its **network** is created first, and the Engine never reuses a network id, so that is the box's immutable id. The
+ * volume and the container carry it from creation, so any remaining part identifies its box. The network and the volume have the attempt's
+ * token in their immutable names, and the container is created with both. These attributes are the second proof of ownership, beside the
+ * labels.
  *
- * A volume has no id, and the time that an Engine says it was made at moves with what is written into it (seen on 20.10): it is known by its name, which
- * holds the token, and its labels.
+ * A volume has no id, and its creation time changes when it is written to (seen on 20.10). It is identified by its labels and its name,
+ * which contains the token.
  */
 import type { ScopeId } from '../../model/ids.ts'
 import type { CreateRequest, ResourceIdentity } from '../contract.ts'
@@ -14,7 +15,7 @@ import { engineLocation, guardFolder, note, ownerKind, tag } from './words.ts'
 /** `leasehold-<ref>-<attempt number>`: the container's name, and the box's. */
 export const nativeIdOf = (ref: string, attemptNumber: number | string): string => `leasehold-${ref}-${attemptNumber}`
 
-/** Of network and volume. */
+/** The name of the network and the volume. */
 export const partName = (request: Pick<CreateRequest, 'ref' | 'attemptNumber' | 'attemptToken'>): string =>
   `${nativeIdOf(request.ref, request.attemptNumber)}-${request.attemptToken}`
 
@@ -32,7 +33,7 @@ export interface PartName {
 
 const partPattern = /^(leasehold-([a-z][a-z0-9]{11})-\d{1,9})-([A-Za-z0-9_.-]{16,64})$/
 
-/** Null for a name that no attempt gave. */
+/** Null for a name that no attempt would give. */
 export const parsePartName = (name: string): PartName | null => {
   const [, nativeId, ref, token] = partPattern.exec(name) ?? []
   return nativeId && ref && token ? { nativeId, ref, token } : null
@@ -41,13 +42,13 @@ export const parsePartName = (name: string): PartName | null => {
 /** Null for text that this provider never wrote. */
 export const refOfNativeId = (nativeId: string): string | null => /^leasehold-([a-z][a-z0-9]{11})-\d{1,9}$/.exec(nativeId)?.[1] ?? null
 
-/** An id as the Engine gives them to networks and containers. */
+/** Whether this is an Engine id of a network or container. */
 export const isEngineId = (text: string): boolean => /^[0-9a-f]{64}$/.test(text)
 
 export interface BoxFacts {
   token: string
   volume: string
-  /** Null: it is no direct box. */
+  /** Null unless it is a direct box. */
   guardVolume: string | null
   /** Null: it was never seen, or is gone. */
   container: string | null
@@ -71,7 +72,7 @@ export const identityOf = (scope: ScopeId, nativeId: string, network: string, fa
   },
 })
 
-/** On everything that one create makes. What is known of the network goes on what is made after it. */
+/** The labels of every object of one create. Objects created after the network also get its id. */
 export const labelsOf = (
   request: CreateRequest,
   made: { network: string | null; folder: string; user: string },
@@ -88,6 +89,6 @@ export const labelsOf = (
   ...(made.network === null ? {} : { [note.network]: made.network }),
 })
 
-/** Do the labels say what the name says? */
+/** Whether the labels match the name. */
 export const agree = (name: PartName, labels: Labels | null): boolean =>
   labels?.[tag.ref] === name.ref && labels[tag.attempt] === name.token

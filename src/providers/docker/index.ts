@@ -1,10 +1,10 @@
 /**
- * Boxes as containers. A **box** is a container with a volume and a network of its own, and one member to the engine (leases R80): it goes whole, in a call
- * that may be repeated. Its first process is a shell script that is also its dead-man clock; in a direct box it is the guard instead (`direct.ts`).
+ * Boxes as containers. A **box** is a container with its own volume and network. The engine sees it as one member, deleted by one
+ * idempotent call. Its first process is a shell script that acts as the backstop or, in a direct box, as the guard (`direct.ts`).
  *
- * - The network is made first, and its id is the box's; volume and container carry it. See `identity.ts`.
- * - Labels are the tags. They nominate, and never decide: what has them and was not made with network and volume of a box is reported and left alone.
- * - An Engine says who it is. "Not found" counts only if it is the one that the box was made on.
+ * - The network is created first, and its id is the box's. The volume and the container carry it. See `identity.ts`.
+ * - Labels are the tags. They only select candidates: a labelled container without a box's network and volume is reported and left alone.
+ * - A not-found counts only from the Engine on which the box was created.
  *
  * It publishes no ports and does not use Swarm. A box is not a sandbox against anyone who may use the Engine.
  */
@@ -30,7 +30,7 @@ import { clearBox, leftoversOf } from './wipe.ts'
 import { engineLocation, errorText, ownerKind, providerName } from './words.ts'
 
 export interface DockerProviderOptions {
-  /** When given, a request of another installation is refused. */
+  /** If set, requests of another installation are refused. */
   installation?: InstallationId
 }
 
@@ -57,7 +57,7 @@ const manualRemoval = ({ immutableId, facts }: ResourceIdentity, config: DockerC
   ].join('; ')
 }
 
-/** Why there is no box to do something with. */
+/** Why the box cannot be acted on. */
 const notThere = (located: Exclude<Located, { kind: 'box' }>): string =>
   located.kind === 'unknown' ? located.error : located.kind === 'absent' ? located.proof : located.why
 
@@ -123,7 +123,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
         if (error instanceof EngineUnreachable || context.signal.aborted) return errorText(error)
         throw error
       })
-      // The first question had no answer: nothing was asked for.
+      // The first query failed, so nothing was created.
       if (typeof asked === 'string') return { kind: 'rejected', code: 'engine_unavailable', message: asked }
       return createBox(api, asked.scope, request, config, context)
     },
@@ -140,7 +140,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
         const located = await locate(api, resource, signal)
         if (located.kind !== 'box') return located
         const found = { ...foundOf(located.box, resource.scope), ...(await directSight(api, located.box, signal)) }
-        // Under the identity that was asked for: what has lost its container is known by what was recorded of it.
+        // Returns the requested identity, because a box without its container is known only by its record.
         return {
           kind: 'present',
           found: { ...found, resource: { ...found.resource, facts: { ...found.resource.facts, ...resource.facts } } },

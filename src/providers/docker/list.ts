@@ -1,4 +1,7 @@
-/** The listing of an Engine: containers, networks and volumes with a ref, as boxes. One cell: it is complete when all three answered, and the Engine is the same still. */
+/**
+ * Lists an Engine's containers, networks and volumes with a ref, as boxes. The single cell is complete if all three queries succeed and the
+ * Engine is still the same.
+ */
 import { type ScopeId, isInstallationId } from '../../model/ids.ts'
 import type { Coverage, FindOutcome, ListingItem } from '../contract.ts'
 import type { Api } from './api.ts'
@@ -9,7 +12,7 @@ import { engineLocation, errorText, ownerKind, tag } from './words.ts'
 
 const pageSize = 100
 
-/** Several installations may use one Engine: what another one clearly calls its own is its affair. */
+/** Several installations may share an Engine. Objects that clearly name another one are ignored. */
 const isForeign = ({ labels }: Stray, installation: string | undefined): boolean => {
   const said = labels[tag.installation]
   return installation !== undefined && said !== undefined && said !== installation && isInstallationId(said)
@@ -20,7 +23,7 @@ const coverage = (state: Coverage['state'], pages: number): ListingItem => ({
   coverage: { location: engineLocation, kind: ownerKind, state, pages },
 })
 
-/** The scope is asked for last: an Engine that took the place of another meanwhile shows as one. */
+/** Reads the scope last, to detect an Engine that was replaced meanwhile. */
 const lookWhole = async (api: Api, ref: string | null, signal: AbortSignal): Promise<{ look: Look; scope: ScopeId }> => {
   const before = await scopeNow(api, signal)
   const look = await lookAt(api, ref, signal)
@@ -46,7 +49,7 @@ export async function* listBoxes(api: Api, installation: string | undefined, sig
     return
   }
   yield* items
-  // The Engine answers each of the three in one.
+  // The Engine does not paginate any of the three.
   yield coverage({ kind: 'complete' }, Math.max(1, items.filter((item) => item.type === 'page').length))
 }
 

@@ -1,4 +1,4 @@
-/** From a recorded identity to the box that it names, or the proof that there is none. */
+/** Resolves a recorded identity to its box, or to proof of its absence. */
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, ResourceIdentity } from '../contract.ts'
 import type { Api } from './api.ts'
@@ -10,7 +10,7 @@ import { engineLocation, ownerKind } from './words.ts'
 export type Located =
   | { kind: 'box'; box: Box; contradictions: Contradiction[] }
   | { kind: 'absent'; proof: string; contradictions: Contradiction[] }
-  /** What is there is not what the identity names. */
+  /** The existing object does not match the identity. */
   | { kind: 'replaced'; why: string }
   | { kind: 'unknown'; error: string }
 
@@ -21,7 +21,7 @@ interface Named {
   container: string | undefined
 }
 
-/** Null for what this provider never wrote. */
+/** Null for an identity that this provider would not write. */
 const named = ({ location, kind, nativeId, immutableId, facts }: ResourceIdentity): Named | null => {
   const ref = refOfNativeId(nativeId)
   const { volume, container } = facts
@@ -31,7 +31,7 @@ const named = ({ location, kind, nativeId, immutableId, facts }: ResourceIdentit
   return { ref, network: immutableId, volume, container }
 }
 
-/** Every recorded part by itself: a listing by label shows nothing that has lost its way into one. */
+/** Reads each recorded part by id, because a listing by label can miss one. */
 const leftOf = async (api: Api, { network, volume, container }: Named, signal: AbortSignal): Promise<string | null> => {
   const [net, vol, con] = await Promise.all([
     api.network(network, signal),
@@ -43,7 +43,7 @@ const leftOf = async (api: Api, { network, volume, container }: Named, signal: A
   return con === null ? null : `container ${con.Name.replace(/^\//, '')}`
 }
 
-/** @throws where a call fails: nothing is known then */
+/** @throws if a call fails, since nothing is known then */
 export const locate = async (api: Api, resource: ResourceIdentity, signal: AbortSignal): Promise<Located> => {
   const name = named(resource)
   if (name === null) return { kind: 'replaced', why: `${resource.nativeId} (${resource.immutableId}) is not a valid box identity` }
@@ -56,7 +56,7 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
   if (box === undefined) {
     const left = await leftOf(api, name, signal)
     if (left !== null) return { kind: 'replaced', why: `${left} exists but does not belong to box ${resource.nativeId}` }
-    // Asked last, of what was read before it: an Engine in the place of another proves nothing.
+    // Checked last, to cover the earlier reads: a different Engine's answers prove nothing.
     const still = await sameEngine(api, resource.scope, signal)
     if (still !== null) return { kind: 'unknown', error: still }
     return {
@@ -74,7 +74,7 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
     return { kind: 'replaced', why: `network ${name.network} belongs to box ${box.nativeId}, which another attempt created` }
   if (name.container === undefined || box.container === null || box.container.Id === name.container)
     return { kind: 'box', box, contradictions }
-  // The recorded container is in no listing of this box: another one stands in its place.
+  // The recorded container is not listed for this box: another one has replaced it.
   const stray = `container ${box.container.Id} has all the labels of ${resource.nativeId} but is not the container that was created`
   if ((await api.container(name.container, signal)) !== null)
     return { kind: 'replaced', why: `container ${name.container} does not belong to box ${resource.nativeId}` }
@@ -88,7 +88,7 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
   }
 }
 
-/** Null: it is; else why nothing of the resource can be known here. */
+/** Null if it is the expected Engine. Otherwise the reason why the resource cannot be checked here. */
 const sameEngine = async (api: Api, expected: ScopeId, signal: AbortSignal): Promise<string | null> => {
   const { scope } = await scopeNow(api, signal)
   return scope === expected ? null : `the responding Docker Engine is ${scope}, but the box belongs to ${expected}`

@@ -1,6 +1,6 @@
 /**
- * Everything on an Engine that carries a ref, put together into boxes. What carries one and is no part of a box, a copy of labels say, is a stray: reported,
- * never touched.
+ * Groups an Engine's objects with a ref into boxes. An object with a ref that belongs to no box, such as one with copied labels, is a
+ * stray: reported, never touched.
  */
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FoundResource, ListedResource, OwnershipTags } from '../contract.ts'
@@ -12,9 +12,9 @@ export interface Box {
   nativeId: string
   ref: string
   token: string
-  /** The id of the network that makes it, also when that is gone. */
+  /** The id of the network that identifies the box, even if that network is gone. */
   network: string
-  /** Those of its name that are there: one, or more where a create was interrupted in a race. */
+  /** The existing networks with its name. There are several only if a create was interrupted in a race. */
   networks: Network[]
   volume: Volume | null
   /** Of a direct box: the volume with its current labels. */
@@ -37,7 +37,7 @@ export interface Look {
 const volumesOf = ({ Mounts: mounts }: Pick<ListedContainer, 'Mounts'>): string[] =>
   (mounts ?? []).flatMap((mount) => (mount.Type === 'volume' && mount.Name !== undefined ? [mount.Name] : []))
 
-/** The name of its volume, if it was made with volume and network of one box and its labels say the same. */
+/** The name of the container's volume, if it was created with one box's volume and network and its labels agree. */
 export const madeWith = (container: Pick<ListedContainer, 'Mounts' | 'HostConfig'> & { Labels: Labels | null }): PartName | null => {
   const network = container.Labels?.[note.network] ?? ''
   if (!isEngineId(network)) return null
@@ -61,7 +61,10 @@ interface Parts {
   containers: ListedContainer[]
 }
 
-/** Which network makes the box: what its volume says, which only one create can have made; else its container; else the only one that there is. */
+/**
+ * The network that identifies the box: the one on its volume, which only one create can have made, else on its container, else the only
+ * one.
+ */
 const anchorOf = ({ volume, guardVolume, containers, networks }: Parts): string | null => {
   const said = (volume ?? guardVolume)?.Labels?.[note.network] ?? containers[0]?.Labels?.[note.network]
   return said ?? networks.map((one) => one.Id).toSorted()[0] ?? null
@@ -97,7 +100,7 @@ export const assemble = (
       partsOf(name)[first === one.Name ? 'volume' : 'guardVolume'] = one
     else strays.push({ nativeId: `volume:${one.Name}`, what: `volume ${one.Name}`, labels: one.Labels ?? {} })
   }
-  // The oldest first: a copy of a container, made with its network and volume, came after it.
+  // Oldest first: a copy of a container, with the same network and volume, is always newer.
   for (const one of listed.containers.toSorted((a, b) => a.Created - b.Created || (a.Id < b.Id ? -1 : 1))) {
     const name = madeWith(one)
     if (name) partsOf(name).containers.push(one)
@@ -116,9 +119,8 @@ export const assemble = (
 }
 
 /**
- * @param ref null: every ref
- * @param known ids of containers that were recorded as a box's own
- * @throws where a call fails: a part is no answer
+ * @param ref null for every ref @param known ids of containers recorded for a box @throws if any call fails, since a partial result proves
+ * nothing
  */
 export const lookAt = async (api: Api, ref: string | null, signal: AbortSignal, known: readonly string[] = []): Promise<Look> => {
   const label = ref === null ? tag.ref : `${tag.ref}=${ref}`
@@ -134,7 +136,7 @@ export const lookAt = async (api: Api, ref: string | null, signal: AbortSignal, 
 export const labelsIn = (box: Box): Labels =>
   box.container?.Labels ?? box.volume?.Labels ?? box.networks[0]?.Labels ?? box.guardVolume?.Labels ?? {}
 
-/** @throws for a word that no table of ours has: a failed read */
+/** @throws for an unknown state, which counts as a failed read */
 export const stateOf = ({ container }: Box): BoxState => {
   if (container === null) return 'remains'
   if (!isBoxState(container.State))

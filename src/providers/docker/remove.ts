@@ -1,4 +1,7 @@
-/** Taking a box back: container, network, volume, each by its identity after a fresh read; what is not there is done. May be repeated anywhere (leases R80). */
+/**
+ * Deletes a box: container, network, then volume, each by its identity after a fresh read. Absent parts are skipped, so it can be repeated
+ * from any point.
+ */
 import { EngineError, isStatus } from '../../lib/docker/errors.ts'
 import type { RemoveOutcome } from '../contract.ts'
 import { type Api, orNull } from './api.ts'
@@ -8,7 +11,7 @@ import { errorText, note } from './words.ts'
 
 type Ended = RemoveOutcome | null
 
-/** Those of others that use its network or volume, before anything of it is ended. */
+/** Other containers that use the box's network or volume. Checked before anything is deleted. */
 const usersOf = async (api: Api, box: Box, signal: AbortSignal): Promise<string[]> => {
   const asked = await Promise.all([
     ...box.networks.map((one) => api.containers({ network: [one.Id] }, signal)),
@@ -29,10 +32,10 @@ const removeContainer = async (api: Api, box: Box, graceSeconds: number, signal:
   if (now.Id !== id || made?.token !== box.token || now.Config.Labels?.[note.network] !== box.network)
     return blocked(`container ${now.Name.replace(/^\//, '')}, which does not belong to ${box.nativeId}`)
   if (now.State.Running)
-    // Its clock passes the TERM on, and ends with whatever is left.
+    // The first process forwards the TERM, and its exit kills whatever is left.
     await orNull(api.post(`/containers/${id}/stop`, undefined, signal, { t: Math.ceil(graceSeconds) + 1 }))
   try {
-    // With the volumes that its image asks for: those without a name. Its own has one.
+    // Also deletes the image's anonymous volumes. The box's own volume is named.
     await api.delete(`/containers/${id}`, signal, { force: true, v: true })
   } catch (error) {
     if (!isStatus(error, 409)) throw error
@@ -74,7 +77,7 @@ const removeVolume = async (api: Api, box: Box, volume: string, signal: AbortSig
   }
 }
 
-/** `box`: as just located by its identity. */
+/** `box` must have just been located by its identity. */
 export const removeBox = async (api: Api, box: Box, graceSeconds: number, signal: AbortSignal): Promise<RemoveOutcome> => {
   try {
     const [user] = await usersOf(api, box, signal)

@@ -1,6 +1,6 @@
 /**
- * Shell scripts that run in a box: POSIX sh, as arguments and not as files, because an image has none of ours. They hold no value of any box, and pass
- * shellcheck. All that they need is `/bin/sh`, and `sleep` and the like in the image.
+ * Shell scripts that run in a box. They are POSIX sh and are passed as arguments, because an image contains no Leasehold files. They
+ * contain no box-specific values, and pass shellcheck. The image needs only `/bin/sh` and basic tools such as `sleep`.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { readProfile } from '../../lib/shell-profile.ts'
@@ -8,8 +8,8 @@ import { firstProcess } from '../cloud/first-process.ts'
 import { privateFolder } from './words.ts'
 
 /**
- * First process of a brokered box, and its dead-man clock. `$1`: how long it may live, in seconds. A file says when the deadline moved, in seconds since the
- * machine's boot, and HUP that it did.
+ * The first process of a brokered box, and its backstop. `$1`: the lifetime in seconds. A moved deadline is written to a file, in seconds
+ * since boot, and announced by HUP.
  */
 export const clockScript = firstProcess(`look
 deadline=$((now + $1))
@@ -38,8 +38,8 @@ done
 `)
 
 /**
- * Once, after the start, as root: what a command finds set, from the input, and a volume that its user may write. `$1`: the volume's folder, `$2`: the user,
- * `$3`: the line that the input ends with, so that nothing hangs on the end of a stream.
+ * Runs once as root after the start. Stores the commands' variables from stdin, and makes the volume writable for their user. `$1`: the
+ * volume's folder. `$2`: the user. `$3`: the input's last line, so that nothing waits for the stream to close.
  */
 export const furnishScript = `
 umask 022
@@ -53,7 +53,7 @@ mv ${privateFolder}/env.new ${privateFolder}/env || exit 1
 [ -z "$2" ] || chown "$2" "$1"
 `
 
-/** Moves the deadline: \`$1\` seconds from now, under the number \`$2\`: what was asked for under a smaller one than it was moved by last comes too late. */
+/** Moves the deadline to `$1` seconds from now. `$2` is a sequence number: a request with a lower one than the last is refused. */
 export const rearmScript = `
 last=
 read -r last < ${privateFolder}/deadline.order
@@ -67,8 +67,8 @@ echo $((\${up%.*} + $1)) > ${privateFolder}/deadline.new && mv ${privateFolder}/
 `
 
 /**
- * What a command goes through on its way into a box. `$1`: a name for it, so that a signal finds it: it leads a session of its own. The variables come from
- * a file and never from an argument list.
+ * The wrapper of every command in a box. `$1` names the command so that a signal can find it, since it leads its own session. Variables
+ * come from a file, never from arguments.
  */
 export const enterScript = `
 _lh_name=$1
@@ -100,14 +100,14 @@ done
 kill "-$2" "-$pid"
 `
 
-/** Empties the folders that are given: what is in them, and not they themselves. */
+/** Empties the given folders without deleting them. */
 export const emptyScript = `
 for folder in "$@"; do
   rm -rf -- "$folder"/..?* "$folder"/.[!.]* "$folder"/*
 done
 `
 
-/** What is in memory: names, of which the box's own are taken away. Then the text that commands are let in by. */
+/** Prints the names of in-memory files except the box's own, then the file that sets up commands. */
 export const memoryScript = `
 for folder in "$@"; do
   for file in "$folder"/..?* "$folder"/.[!.]* "$folder"/*; do

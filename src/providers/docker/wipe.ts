@@ -1,9 +1,9 @@
 /**
- * A box for its next holder: a restart ends all that runs in it and takes away what is in memory, then its volumes are emptied. What a holder changed of
- * the image itself can't be taken back: such a box is not wiped, and another is made in its place.
+ * Resets a box for its next holder. A restart kills all its processes and clears its memory, then its volumes are emptied. Changes to the
+ * image's files cannot be undone, so such a box is replaced instead.
  *
- * The proof is the Engine's own look from outside: its processes, what differs from the image, what its volumes hold. Where these show that the image is as
- * it was, its programs can be asked what is in memory, which the Engine does not see.
+ * The Engine verifies the wipe from outside: the processes, the differences from the image, and the volumes' contents. Only if the image is
+ * unchanged are its programs trusted to report the in-memory files, which the Engine cannot see.
  */
 import type { IncomingMessage } from 'node:http'
 import { runExec } from '../../lib/docker/exec.ts'
@@ -25,7 +25,9 @@ const runningOf = async (api: Api, box: Box, signal: AbortSignal): Promise<Conta
   return now.State.Status === 'running' ? now : `the box is ${now.State.Status}`
 }
 
-/** Where its volume is. An image that asks for volumes of its own puts something in them, which nobody can tell from what a holder put there. */
+/**
+ * The mount point of the box's volume. An image that declares volumes fills them with files that cannot be distinguished from a holder's.
+ */
 const volumeFolder = (box: Box, { Mounts: mounts }: Container): string => {
   const volumes = (mounts ?? []).filter((mount) => mount.Type !== 'tmpfs')
   const own = volumes.find((mount) => mount.Name === box.volumeName)
@@ -40,7 +42,7 @@ const inBox = async (api: Api, container: string, script: string, args: readonly
   return ran.stdout
 }
 
-/** `box`: as just located by its identity. */
+/** `box` must have just been located by its identity. */
 export const clearBox = async (api: Api, box: Box, graceSeconds: number, { signal, stands }: WipeContext): Promise<WipeOutcome> => {
   const before = await runningOf(api, box, signal)
   if (typeof before === 'string') return { kind: 'failed', why: before }
@@ -61,16 +63,16 @@ export const clearBox = async (api: Api, box: Box, graceSeconds: number, { signa
   return { kind: 'wiped' }
 }
 
-/** What differs from the image, but where something is mounted. */
+/** The differences from the image, except at mount points. */
 const changesOf = async (api: Api, container: Container, signal: AbortSignal): Promise<string[]> => {
   const { body } = await api.client.call<{ Path: string }[] | null>({ method: 'GET', path: `/containers/${container.Id}/changes`, signal })
   const mounted = [...Object.keys(container.HostConfig.Tmpfs ?? {}), ...(container.Mounts ?? []).map((mount) => mount.Destination)]
-  // A mount's folder, and those that it is in, may have been made for it.
+  // A mount point and its parents may have been created for the mount.
   const own = (path: string): boolean => mounted.some((one) => one === path || one.startsWith(`${path}/`))
   return (body ?? []).map((one) => one.Path).filter((path) => !own(path))
 }
 
-/** All but the clock, and the one sleep that it waits for. */
+/** All processes except the backstop and its `sleep`. */
 const processesOf = async (api: Api, container: Container, signal: AbortSignal): Promise<string[]> => {
   const { body } = await api.client.call<{ Titles: string[]; Processes: string[][] | null }>({
     method: 'GET',
@@ -111,7 +113,7 @@ export const leftoversOf = async (api: Api, box: Box, signal: AbortSignal): Prom
   const left = await changesOf(api, now, signal)
   left.push(...(await contentsOf(api, now, volumeFolder(box, now), signal)))
   left.push(...(await processesOf(api, now, signal)))
-  // Whoever could have changed the programs of the image could have them say anything.
+  // If the image's programs may have been changed, their output cannot be trusted.
   const tampered = left.length > 0
   if (!tampered)
     left.push(

@@ -1,12 +1,12 @@
-/** Names that a box's container, volume and network are written with. */
+/** The labels, paths and states of a box's container, volume and network. */
 import type { FoundResource } from '../contract.ts'
 
 export const providerName = 'docker'
 export const ownerKind = 'box'
-/** An Engine has no regions: one place for all. */
+/** An Engine has no regions, so there is one location. */
 export const engineLocation = 'engine'
 
-/** The tags, as labels. An Engine changes no label of what is made already. */
+/** The tags, as labels. An Engine cannot change labels after creation. */
 export const tag = {
   ref: 'leasehold.ref',
   installation: 'leasehold.installation',
@@ -14,32 +14,32 @@ export const tag = {
   mac: 'leasehold.mac',
 } as const
 
-/** What else of a box must be known without its backend's configuration, which may have changed since. */
+/** Facts about a box that must not depend on its backend's configuration, which may change. */
 export const note = {
-  /** The name for people. */
+  /** The readable name. */
   name: 'leasehold.name',
-  /** The id of the box's network, on its volume and container: what makes the box itself. */
+  /** The id of the box's network, on its volume and container. It identifies the box. */
   network: 'leasehold.network',
   /** Where the volume is mounted. */
   folder: 'leasehold.folder',
-  /** The user that commands run as; empty: the image says none, so root. */
+  /** The user that commands run as. Empty: the image names none, so root. */
   user: 'leasehold.user',
   /** Of a direct box only: where its current labels are. Those that the Engine shows are the ones it was created with. */
   guard: 'leasehold.guard',
 } as const
 
-/** In memory, and gone with the container: what a commit or an export of the container must not hold. */
+/** An in-memory folder for data that a commit or export of the container must not contain. */
 export const privateFolder = '/.leasehold'
 
 /** Where a direct box has the volume with its guard's files. */
 export const guardFolder = '/.leasehold-guard'
 
-/** The Engine's words for the state of a container, and one of ours for a box without one (orphans U10). */
+/** Maps the Engine's container states, plus `remains` for a box without a container. */
 export const states = {
   running: 'exists',
   paused: 'exists',
   restarting: 'exists',
-  /** Made and never started: half a box. */
+  /** Created but never started. */
   created: 'going',
   exited: 'going',
   removing: 'going',
@@ -50,5 +50,5 @@ export const states = {
 export type BoxState = keyof typeof states
 export const isBoxState = (text: string): text is BoxState => Object.hasOwn(states, text)
 
-/** One line of what went wrong. */
+/** A one-line error message. */
 export const errorText = (error: unknown): string => (error instanceof Error ? error.message : String(error))

@@ -52,7 +52,7 @@ const probe = async (): Promise<Namespaces> => {
 
 const retryAfterMs = 60_000
 
-/** Remembers success for good, and failure for a minute: a machine that was out of memory must not fall back for ever. */
+/** Caches success forever and failure for a minute, so a temporary lack of memory does not cause a permanent fallback. */
 export const createNamespaceProbe = (): (() => Promise<Namespaces>) => {
   let known: Promise<Namespaces> | null = null
   let failedAt = 0

@@ -1,4 +1,4 @@
-/** The dead-man clock of a box, as a file that its first process reads; and beside it under which number it was set last. */
+/** A box's backstop: a file that its first process reads, and a second file with the sequence number of the last update. */
 import { randomBytes } from 'node:crypto'
 import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,11 +6,11 @@ import type { RearmContext } from '../contract.ts'
 import { deadlineText } from './create.ts'
 import { type Box, readSmallFile } from './folder.ts'
 
-/** Missing on a box whose clock was not moved since it was made or wiped. */
+/** Missing if the backstop was not moved since the box was created or wiped. */
 export const orderFile = 'deadline.order'
 const longestOrder = 20
 
-/** 0 where it can't be read as one: what a command in the box put there bars nobody, and is never waited for. */
+/** 0 if the file is not a valid number. A command in the box can replace it, so it must never block a move or hang the read. */
 const orderOf = (folder: string): number => {
   const order = Number(readSmallFile(join(folder, orderFile), longestOrder))
   return Number.isSafeInteger(order) ? order : 0
@@ -23,8 +23,8 @@ const put = (folder: string, name: string, text: string): void => {
 }
 
 /**
- * In one turn of this process, so that nothing of it comes between: whether whoever asks still stands behind it, the compare, and the move.
- * @throws when it does not, or the clock was set under a greater number
+ * Synchronous, so nothing in this process can run between the lock check, the comparison and the move. @throws if the caller lost its lock,
+ * or a higher sequence number was already applied
  */
 export const moveClock = (box: Box, lifetimeSeconds: number, { signal, stands, order }: RearmContext): void => {
   const why = (text: string): Error => new Error(`the expiry of ${box.nativeId} was not extended: ${text}`)

@@ -4,7 +4,7 @@ import type { BoxMode } from './words.ts'
 export interface ProcessConfig {
   /** `auto`: namespaces where they can be made, else sessions. `namespace` refuses instead of falling back. */
   mode: 'auto' | BoxMode
-  /** How long a removal lets a box end by itself between TERM and KILL. */
+  /** The time between TERM and KILL in a removal. */
   graceSeconds: number
 }
 

@@ -1,4 +1,4 @@
-/** Making a box: its folder first, whole and durable, then its first process. */
+/** Creates a box: first its complete, durable folder, then its first process. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -95,7 +95,7 @@ const build = async (request: CreateRequest, nativeId: string, setting: CreateSe
   return false
 }
 
-/** Detached, in a session of its own: it outlives the coordinator. What it is started with goes to it and not to its supervisor. */
+/** Detached into its own session, so it outlives the coordinator. Its variables reach the first process, not its supervisor. */
 const startInit = (box: Box, request: CreateRequest): ChildProcess => {
   const tags = Object.entries(tagsOf(request)).map(([name, value]) => `${name}=${value}`)
   const init = ['env', ...tags, 'sh', join(box.folder, 'init.sh'), box.record.mode]
@@ -103,7 +103,7 @@ const startInit = (box: Box, request: CreateRequest): ChildProcess => {
     box.record.mode === 'namespace' ? ['unshare', ...unshareOptions(box.record.userNamespace), '--', ...init] : init
   const log = openSync(join(box.folder, 'init.log'), 'a')
   try {
-    // Only a search path: what the coordinator was started with is none of a box's business.
+    // Only a search path: a box must not inherit the coordinator's environment.
     const child = spawn(command as string, args, {
       cwd: '/',
       env: { PATH: searchPath() },
@@ -148,7 +148,7 @@ const startedUnseen = (box: Box, setting: CreateSetting): CreateOutcome => ({
   resource: resourceOf(box, setting.scope),
 })
 
-/** Nothing has reported: make sure that nothing ever will, or find out what did. */
+/** No process has reported. Either prevents any start, or finds the process that did start. */
 const settle = async (
   box: Box,
   child: ChildProcess,
@@ -159,7 +159,7 @@ const settle = async (
   if (await takeClaim(box.folder)) {
     child.ref()
     if (child.kill('SIGKILL')) await once(child, 'exit', { signal: own })
-    // One that found the claim taken may still be on its way out.
+    // A process that found the claim taken may still be exiting.
     const { inspections, table } = await inspectAll([box], own)
     if (table.incomplete !== null || inspections[0]?.state === 'starting') return startedUnseen(box, setting)
   } else {
@@ -189,8 +189,8 @@ const start = async (box: Box, request: CreateRequest, setting: CreateSetting, {
 }
 
 /**
- * Makes a box, or finds the one that this token has made: never a second one. Throws only what leaves the outcome
- * open, which the engine takes as `uncertain`.
+ * Creates a box, or finds the one that this token created. Never creates a second one. Throws only if the outcome is unknown, which the
+ * engine treats as `uncertain`.
  */
 export const createBox = async (request: CreateRequest, setting: CreateSetting, context: CallContext): Promise<CreateOutcome> => {
   if (context.signal.aborted) return rejected('aborted', 'the call was aborted before anything was created')

@@ -37,12 +37,12 @@ export const directSight = (box: Box, process: GuardSight['process']): Pick<Foun
 }
 
 /**
- * leases R98. @param runs whether the box's first process is alive at this moment
- * @throws where the file can't be written, and when the signal ends
+ * Writes a direct box's new labels for its guard. @param runs whether the box's first process is alive now @throws if the file cannot be
+ * written, and on abort
  */
 export const relabelBox = async (box: Box, request: RelabelRequest, runs: () => boolean, signal: AbortSignal): Promise<RelabelOutcome> => {
   const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} is no longer running` }
-  /** Waits while the guard is taking its last look. */
+  /** Waits while the guard makes its final check. */
   const stays = async (): Promise<boolean> => {
     while (runs() && existsSync(join(box.folder, guardFiles.ending))) await pause(pollMs, undefined, { signal })
     return runs()

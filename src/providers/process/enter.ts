@@ -27,13 +27,13 @@ export class BoxUnreachableError extends Error {
   readonly code = 'box_unreachable'
 }
 
-/** Tags are for what runs inside: the process that stands in the door must not look like a part of the box. */
+/** Only processes inside get the tags: the door process must not look like part of the box. */
 const tags = ['LEASEHOLD_REF', 'LEASEHOLD_INSTALLATION', 'LEASEHOLD_ATTEMPT', 'LEASEHOLD_LEASE_ID']
 
 const outside = ({ env = process.env, variables, lease }: EnterOptions): Record<string, string | undefined> => ({
   ...Object.fromEntries(Object.entries(env).filter(([name]) => !tags.includes(name))),
   ...variables,
-  // Under a name of the door's own; what enters gives it the right one.
+  // Under a private name, which the enter script renames.
   _lh_lease: lease,
 })
 
@@ -62,7 +62,7 @@ const check = (access: Access & { kind: 'namespace' | 'session' }): void => {
   if (boot !== access.bootID || !same) throw new BoxUnreachableError('the box no longer exists')
 }
 
-/** The verified door of a namespace: what is compared is the descriptor itself, so that no pid can change in between. */
+/** Opens a namespace and verifies the descriptor itself, so a reused pid cannot slip in between. */
 const openDoor = (access: Access & { kind: 'namespace' }): number[] => {
   const descriptors: number[] = []
   try {

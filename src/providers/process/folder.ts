@@ -1,6 +1,6 @@
 /**
- * The folder of a box: `<dataFolder>/boxes/<ref>-<attempt number>`. It is built under a name of its own (`.making-…`) and renamed, so it is
- * there whole or not at all; and before it is deleted it is renamed to `.removing-…`, which says that nothing in it lives any more.
+ * The folder of a box: `<dataFolder>/boxes/<ref>-<attempt number>`. It is built as `.making-…` and then renamed, so it appears atomically.
+ * Before deletion it is renamed to `.removing-…`, which means that the box has no live process.
  */
 import { execFile } from 'node:child_process'
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs'
@@ -11,14 +11,14 @@ import { processAlive, processStart } from '../../lib/host.ts'
 import { type InitFacts, parseInitFile } from './identity.ts'
 import { type BoxMode, errorCode } from './words.ts'
 
-/** What is fixed before a box's first process is started: `box.json`. No secrets. */
+/** `box.json`: the facts that are fixed before a box's first process starts. No secrets. */
 export interface BoxRecord {
   version: 1
   ref: string
   installation: string
   attemptNumber: number
   attemptToken: string
-  /** The keyed tag; missing: it was made without one. */
+  /** The signed tag. Missing if the box was created without one. */
   mac?: string
   leaseID: string | null
   name: string
@@ -37,7 +37,7 @@ export interface BoxRecord {
 export interface Box {
   nativeId: string
   folder: string
-  /** The folder has its removal name: what lived in it is proved gone, and it is being deleted. */
+  /** The folder has its removal name: its processes are verified dead, and it is being deleted. */
   removing: boolean
   record: BoxRecord
   /** Null until the first process has reported. */
@@ -118,7 +118,7 @@ const readFolder = async (folder: string, nativeId: string, removing: boolean): 
   if (!(await isOwnFolder(folder))) return { kind: 'damaged', why: foreign(folder) }
   const text = await readText(join(folder, 'box.json'))
   if (text === null) {
-    // The record goes last but for the folder itself, so an empty one is all that a removal can have left.
+    // The record is deleted last, so an interrupted removal can leave only an empty folder without it.
     if (removing) await rmdir(folder).catch(() => undefined)
     return (await exists(folder)) ? { kind: 'damaged', why: `${folder} has no box.json` } : { kind: 'none' }
   }
@@ -135,8 +135,8 @@ export const readBox = async (dataFolder: string, nativeId: string): Promise<Rea
 }
 
 /**
- * The native ids of all boxes of a ref, folders that are being deleted included. Half-made folders whose maker is dead are
- * deleted in passing: nothing is ever started in one, so they are litter and no resource.
+ * The native ids of all boxes of a ref, including those being deleted. Also deletes half-built folders of dead creators: nothing ever
+ * starts in one, so they are not resources.
  */
 export const listBoxes = async (dataFolder: string, ref: string): Promise<string[]> => {
   let names: string[]
@@ -158,7 +158,7 @@ export const listBoxes = async (dataFolder: string, ref: string): Promise<string
   return [...found].toSorted()
 }
 
-/** A folder to build a box in, named after its maker; 0700. */
+/** Creates a folder with mode 0700 to build a box in, named after the creating process. */
 export const makeScratch = async (dataFolder: string, ref: string, unique: string): Promise<string> => {
   await mkdir(boxesFolder(dataFolder), { recursive: true, mode: 0o700 })
   const scratch = join(boxesFolder(dataFolder), `.making-${ref}-${process.pid}-${processStart(process.pid)}-${unique}`)
@@ -207,7 +207,7 @@ export const takeClaim = async (folder: string): Promise<boolean> => {
   }
 }
 
-/** What a box has written may lie deeper than one path can say; `rm` of the system walks down by handles, and follows no link either. */
+/** A box's files may be deeper than the path limit. The system's `rm` descends by handles, and does not follow links. */
 export const deleteTree = async (path: string, signal: AbortSignal): Promise<void> => {
   try {
     await rm(path, { recursive: true, force: true, maxRetries: 2 })
@@ -218,8 +218,8 @@ export const deleteTree = async (path: string, signal: AbortSignal): Promise<voi
 }
 
 /**
- * Deletes the folder of a box in which nothing lives any more. What identifies it goes last, so that a deletion that was
- * interrupted is still known for what it is. Throws `signal.reason` between entries, and where a link stands in the folder's place.
+ * Deletes the folder of a box without live processes. The record is deleted last, so an interrupted deletion can still be identified.
+ * Throws `signal.reason` between entries, and throws if the folder was replaced by a link.
  */
 export const deleteFolder = async (dataFolder: string, box: Box, signal: AbortSignal): Promise<void> => {
   const removing = removingFolder(dataFolder, box.nativeId)
@@ -231,7 +231,7 @@ export const deleteFolder = async (dataFolder: string, box: Box, signal: AbortSi
     await refuseForeign(removing)
     names = await readdir(removing)
   } catch (error) {
-    // Other hands were faster, or two removals ran at once.
+    // Someone else deleted it first, or two removals ran at once.
     if (errorCode(error) === 'ENOENT') return
     throw error
   }

@@ -1,6 +1,6 @@
 /**
- * What makes a box itself and no other: boot, namespace, and its first process by pid and start time. A pid is used again
- * within days and a namespace's inode within moments, so neither counts without the rest.
+ * The identity of a box: boot id, namespace, and its first process's pid and start time. A pid is reused within days and a namespace's
+ * inode within moments, so neither counts alone.
  */
 import type { ResourceIdentity } from '../contract.ts'
 import { innermostPid, pidNamespaceInode, processEnvironment, processStat, bootId } from '../../lib/host.ts'
@@ -28,7 +28,7 @@ export const parseInitFile = (text: string): InitFacts | null => parse(text.trim
 export const immutableIdOf = (init: InitFacts): string => `${init.boot}:${init.inode ?? 'session'}:${init.pid}:${init.start}`
 
 const unstarted = 'unstarted:'
-/** A box whose folder was made and whose first process never reported: its token is all that it has, and it is unique. */
+/** The id of a box whose first process never reported. It has only its token, which is unique. */
 export const unstartedId = (token: string): string => `${unstarted}${token}`
 
 export type BoxIdentity = { kind: 'started'; init: InitFacts } | { kind: 'unstarted'; token: string }
@@ -47,9 +47,11 @@ export const parseNativeId = (text: string): { ref: string; attemptNumber: numbe
 }
 
 /**
- * `alive`: this very process runs. `ending`: the kernel is taking it down, with what is left in its namespace. `dead`: it is gone, and
- * so is all of its namespace, because a namespace's first process goes last. `foreign`: the numbers fit a process that is not the first
- * of a box with these tags: whoever recorded them was mistaken or lied, and nothing may be done to it.
+ * `alive`: this exact process runs.
+ * `ending`: the kernel is terminating it and the rest of its namespace.
+ * `dead`: it is gone, and so is its namespace, whose first process always ends last.
+ * `foreign`: the numbers match a process that is not the first of a box with these tags. The record is wrong, and the process must not be
+ * touched.
  */
 export type InitState = 'alive' | 'ending' | 'dead' | 'foreign'
 
@@ -74,7 +76,7 @@ export const initState = (init: InitFacts, expected: { ref: string; token: strin
   return inode === init.inode && !ownNamespace && innermostPid(init.pid) === 1 ? 'alive' : 'foreign'
 }
 
-/** Facts for evidence, and for those who enter the box; all of them fixed at creation. */
+/** Immutable facts, used as evidence and for entering the box. */
 export const factsOf = (
   identity: BoxIdentity,
   box: { folder: string; token: string; userNamespace: boolean; observer?: string },
@@ -88,14 +90,15 @@ export const factsOf = (
 }
 
 /**
- * Why nothing can be said of a box from here, or null: pids mean something only in the PID namespace of the coordinator that made it
- * (two may share a machine's id and a data folder). `observer` is that namespace's inode. What is of another boot is dead everywhere.
+ * Why the box cannot be inspected from here, or null. Pids are meaningful only in the PID namespace of the coordinator that created it, and
+ * two coordinators may share a machine id and a data folder. `observer` is that namespace's inode. A box from another boot is dead
+ * everywhere.
  */
 export const seenFromElsewhere = ({ observer, bootID }: { observer?: string | undefined; bootID: string }): string | null =>
   observer === undefined || observer === pidNamespaceInode('self') || bootID !== bootId()
     ? null
     : 'this coordinator sees a different process table than the one that created the box'
 
-/** Same scope, location and kind: what any identity of ours must say before its ids are looked at. */
+/** Checks scope, location and kind, which must match before an identity's ids are used. */
 export const isOurKind = (resource: ResourceIdentity, own: Pick<ResourceIdentity, 'scope' | 'location' | 'kind'>): boolean =>
   resource.scope === own.scope && resource.location === own.location && resource.kind === own.kind

@@ -1,15 +1,14 @@
 /**
- * Real boxes on this machine. A **box** is a PID namespace with a folder of its own: what runs inside can't leave it, whatever it does to
- * its session, its parent or its environment, and when its first process goes, the kernel kills all of it. That first process is a
- * shell script that is also the box's dead-man clock, so a box ends at its maximum lifetime when nobody is left to end it.
- * In a direct box it runs the guard instead (`direct.ts`).
+ * Real boxes on this machine. A **box** is a PID namespace with its own folder. A process cannot leave it by changing its session, parent
+ * or environment, and when the first process exits, the kernel kills the rest. That first process is a shell script that acts as the
+ * backstop, so a box ends at its maximum lifetime even without a coordinator. In a direct box it runs the guard instead (`direct.ts`).
  *
- * - The facts fixed at creation are the boot, the namespace's inode, and pid and start time of the first process, with the attempt's token
- *   in `box.json`. The environment variables are the tags: they nominate, and never decide.
- * - A process outside every box that carries a ref is reported and never signalled.
- * - Where no namespace can be made, a box is the sessions that were entered through it (`mode: session`): what leaves them is report-only.
+ * - The immutable attributes are the boot id, the namespace's inode, the first process's pid and start time, and the attempt's token in
+ * `box.json`. The environment variables are the tags, which only select candidates.
+ * - A process with a ref outside every box is reported and never signalled.
+ * - Without namespaces, a box is the sessions that were entered through it (`mode: session`). Processes that leave them are report-only.
  *
- * Not in here: limits on memory, files or network. A box is a way to take back, not a sandbox: what runs in it runs as the coordinator's user.
+ * A box is a unit of cleanup, not a sandbox: it has no limits on memory, files or network, and runs as the coordinator's user.
  */
 import type { InstallationId, ScopeId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
@@ -35,7 +34,7 @@ import { errorText, localLocation, ownerKind, providerName } from './words.ts'
 export interface ProcessProviderOptions {
   /** Boxes live in `<dataFolder>/boxes`. */
   dataFolder: string
-  /** When given, a request of another installation is refused. */
+  /** If set, requests of another installation are refused. */
   installation?: InstallationId
 }
 
@@ -79,7 +78,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
     kinds: [ownerKind],
     writesMac: true,
     writesLabels: true,
-    // A box goes whole in one call, which may be repeated: a crash in it needs nobody (leases R80).
+    // One idempotent call deletes the whole box, so a crash during it needs no review.
     topology: () => oneMember(ownerKind),
 
     async scope() {
@@ -139,7 +138,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
         throw new Error(`cannot extend the expiry of ${resource.nativeId}: the box is not running`)
       }
       moveClock(located.box, lifetimeSeconds, context)
-      // The clock looks again; without this it would do so within a minute.
+      // Wakes the backstop, which would otherwise reread its deadline within a minute.
       if (initStateOf(located.box) === 'alive') process.kill(located.box.init.pid, 'SIGHUP')
     },
     async relabel(resource, request, _config, { signal }) {

@@ -1,4 +1,4 @@
-/** What a box is now: its folder, its first process and what else lives in it, put together. */
+/** The current state of a box, from its folder, its first process and its other processes. */
 import { readFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -20,11 +20,11 @@ export interface Inspection {
   init: InitState | 'none'
   /** Pids of this box, its first process included; in a namespace also dead ones that wait to be collected. */
   members: Set<number>
-  /** Of a session box: who runs in a session of its record without its tags. Reported, never signalled. */
+  /** For a session box: untagged processes in its recorded sessions. Reported, never signalled. */
   strays: number[]
   /** Members that still run. */
   alive: number[]
-  /** Of these, all but the box's clock: its first process, and the sleep that it waits for. */
+  /** The live members except the backstop, which is the first process and its `sleep`. */
   tenants: number[]
 }
 
@@ -75,7 +75,7 @@ const starting = (box: Box, table: ProcessTable): number[] =>
     .map((entry) => entry.pid)
     .filter((pid) => box.record.mode === 'session' || innermostPid(pid) === 1)
 
-/** No tenant is in the clock's session: what enters a namespace brings its own, and a session box is entered by new ones. */
+/** No tenant shares the backstop's session: every command enters a box in another session. */
 const isClock = ({ init }: Box, table: ProcessTable, pid: number): boolean => {
   const entry = table.entries.get(pid)
   if (init === null || entry === undefined) return false
@@ -83,7 +83,7 @@ const isClock = ({ init }: Box, table: ProcessTable, pid: number): boolean => {
   return pid === init.pid || (entry.parent === init.pid && entry.session === table.entries.get(init.pid)?.session)
 }
 
-/** Takes the table as it was just read; where a box is `starting`, look again with `settled`. */
+/** Uses the given table. If a box is `starting`, inspect it again with `settled`. */
 export const inspect = async (box: Box, table: ProcessTable): Promise<Inspection> => {
   const init = initStateOf(box)
   const { members, strays } = await membersOf(box, init, table)
@@ -151,7 +151,7 @@ export const foundOf = (inspection: Inspection, scope: ResourceIdentity['scope']
   ...(inspection.box.record.guardFolder === undefined ? {} : directSight(inspection.box, guardProcess(inspection))),
 })
 
-/** Living processes that carry the ref and are in no box of it: copies of a tag, or what has left its session. */
+/** Live processes with the ref that are in none of its boxes: they copied a tag or left their session. */
 export const contradictionsOf = (ref: string, inspections: readonly Inspection[], table: ProcessTable): Contradiction[] => {
   const ours = new Set(inspections.flatMap((one) => [...one.members, ...(one.state === 'starting' ? starting(one.box, table) : [])]))
   const about = (pid: number, why: string): Contradiction => ({ nativeId: `pid:${pid}`, location: localLocation, ref, why })

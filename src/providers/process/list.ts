@@ -40,7 +40,7 @@ const readBoxes = async (dataFolder: string, signal: AbortSignal): Promise<Store
   return stored
 }
 
-/** Another installation's processes are its own affair: two may share a machine. Only a tag that says so clearly makes one foreign. */
+/** Two installations may share a machine. A process is ignored as foreign only if its tag clearly names another one. */
 const isForeign = (nativeId: string, ours: ReadonlySet<string>): boolean => {
   const environment = processEnvironment(Number(nativeId.replace('pid:', '')))
   const installation = environment.kind === 'read' ? environment.values.get(tag.installation) : undefined
@@ -81,7 +81,7 @@ const coverage = (state: Coverage['state'], pages: number): ListingItem => ({
   coverage: { location: localLocation, kind: ownerKind, state, pages },
 })
 
-/** A location or an installation that is not this provider's makes no difference. `installation` may be unknown: then the boxes tell. */
+/** Other locations and installations make no difference. If `installation` is unknown, it is taken from the boxes. */
 export async function* listBoxResources(
   dataFolder: string,
   scope: ScopeId,
@@ -110,13 +110,13 @@ export async function* listBoxResources(
   ]
   for (const contradiction of contradictions) yield { type: 'contradiction', contradiction }
 
-  // What is just starting has no identity yet, and one that changes meanwhile is no absence.
+  // A box that is starting has no identity yet, and one that changes meanwhile is not absent.
   const elsewhere = inspections.find(({ box }) => seenFromElsewhere(box.record) !== null)
   const settled = inspections.filter(
     (one) => one.init !== 'foreign' && one.state !== 'starting' && seenFromElsewhere(one.box.record) === null,
   )
   const resources = settled.map((one) => listedOf(one, foundOf(one, scope)))
-  // The pass over the folders and /proc, also where it shows nothing.
+  // The pass over the folders and /proc counts as a page even if it is empty.
   let pages = resources.length === 0 ? 1 : 0
   for (let at = 0; at < resources.length; at += pageSize) {
     pages += 1
@@ -129,7 +129,7 @@ export async function* listBoxResources(
   yield coverage(why ? { kind: 'partial', why } : { kind: 'complete' }, pages)
 }
 
-/** The state table: a box's state, and what it can mean (orphans U10). An ending box exists while more than its clock is in it. */
+/** Maps each box state to its possible meanings. An ending box exists while it has more processes than its backstop. */
 export const states: Record<BoxState, readonly FoundResource['existence'][]> = {
   unstarted: ['going'],
   starting: ['exists'],

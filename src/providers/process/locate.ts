@@ -1,4 +1,4 @@
-/** From a recorded identity to the box that it names, or the proof that there is none. */
+/** Resolves a recorded identity to its box, or to proof of its absence. */
 import type { ResourceIdentity } from '../contract.ts'
 import { type Box, type BoxRecord, type ReadBox, boxFolder, readBox } from './folder.ts'
 import { type InitFacts, immutableIdOf, initState, isOurKind, parseImmutableId, parseNativeId, seenFromElsewhere } from './identity.ts'
@@ -8,11 +8,11 @@ export type Located =
   /** `folder` is false when only the process is left. */
   | { kind: 'box'; box: Box; folder: boolean }
   | { kind: 'absent'; proof: string }
-  /** What is there is not what the identity names. */
+  /** The existing box does not match the identity. */
   | { kind: 'replaced'; why: string }
   | { kind: 'unknown'; error: string }
 
-/** A box whose folder was deleted or emptied by other hands: what the recorded identity says stands for it. */
+/** Reconstructs a box from its recorded identity, after someone else deleted or emptied its folder. */
 const withoutRecord = (dataFolder: string, resource: ResourceIdentity, init: InitFacts, ref: string, attemptNumber: number): Box => ({
   nativeId: resource.nativeId,
   folder: boxFolder(dataFolder, resource.nativeId),
@@ -71,7 +71,7 @@ export const locate = async (dataFolder: string, own: Pick<ResourceIdentity, 'sc
     const { init } = stored.box
     const same = init === null ? recordedToken === token : immutableIdOf(init) === resource.immutableId
     if (same || state !== 'dead') {
-      // What the coordinator recorded at creation stands above a file that the box can write.
+      // The coordinator's record from creation takes precedence over a file that the box can write.
       const userNamespace = resource.facts['userNamespace']
       const record: BoxRecord = {
         ...stored.box.record,

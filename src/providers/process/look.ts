@@ -14,7 +14,7 @@ interface Look {
   incomplete: string | null
 }
 
-/** All boxes of a ref, with one pass over `/proc`. `known` stands for the stored box of its name. */
+/** All boxes of a ref, with one pass over `/proc`. `known` replaces the stored box of its name. */
 const lookAt = async (dataFolder: string, ref: string, known: Box | null, signal: AbortSignal): Promise<Look> => {
   const boxes: Box[] = known === null ? [] : [known]
   const damaged: Contradiction[] = []
@@ -48,7 +48,7 @@ export const findBoxes = async (dataFolder: string, scope: ScopeId, ref: string,
   return { kind: 'complete', found, contradictions: look.contradictions }
 }
 
-/** Null: it is gone. What may not be looked at is not (I5). */
+/** Null if the folder is gone. An unreadable folder does not count as gone (I5). */
 const whatStands = (folder: string): string | null => {
   try {
     lstatSync(folder)
@@ -59,7 +59,10 @@ const whatStands = (folder: string): string | null => {
   }
 }
 
-/** A replica or a restored database may have another data folder than the box's maker. Nothing outside of our own is touched, so what stands there is reported. */
+/**
+ * A replica or a restored database may have another data folder than the box's creator. Files outside this data folder are reported, never
+ * touched.
+ */
 const absent = ({ nativeId, facts }: ResourceIdentity, proof: string, contradictions: Contradiction[]): ReadOutcome => {
   const folder = facts['folder']
   const stands = folder === undefined ? null : whatStands(folder)
@@ -94,6 +97,6 @@ export const readBoxOf = async (
     return absent(resource, 'its directory no longer exists, and its only remaining processes are zombies', contradictions)
   }
   const found = foundOf(inspection, scope)
-  // Under the identity that was asked for: a box whose start was never seen is known by its token.
+  // Returns the requested identity, because a box whose start was never seen is known by its token.
   return { kind: 'present', found: { ...found, resource: { ...found.resource, immutableId: resource.immutableId } }, contradictions }
 }

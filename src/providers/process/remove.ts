@@ -1,4 +1,4 @@
-/** Taking a box back: TERM, grace, KILL, verified absence, and only then the folder. */
+/** Deletes a box: TERM, grace period, KILL, verified absence, and only then the folder. */
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -59,7 +59,7 @@ const terminate = async (inspection: Inspection, table: ProcessTable, signal: Ab
     try {
       await signalNamespace(box, 'kill -TERM -1; kill -CONT -1', signal)
     } catch (error) {
-      // It may have ended by itself; the look that follows tells. If not, KILL does what TERM could not.
+      // The box may have ended by itself, which the next check shows. Otherwise KILL follows.
       if (signal.aborted || !(error instanceof BoxUnreachableError || errorCode(error) !== undefined)) throw error
     }
     return
@@ -70,7 +70,7 @@ const terminate = async (inspection: Inspection, table: ProcessTable, signal: Ab
   }
 }
 
-/** Returns when nobody but the clock is left, or the grace is over. */
+/** Returns when only the backstop is left, or the grace period is over. */
 export const grace = async (box: Box, graceMs: number, signal: AbortSignal): Promise<void> => {
   const end = performance.now() + graceMs
   for (let wait = pollMs; ; wait = Math.min(wait * 2, slowPollMs)) {
@@ -79,7 +79,7 @@ export const grace = async (box: Box, graceMs: number, signal: AbortSignal): Pro
     if (left.length === 0 || performance.now() >= end) return
     const [first] = left
     const start = first === undefined ? undefined : table.entries.get(first)?.start
-    // A whole pass only when the one that was waited for has ended.
+    // Rescans `/proc` only when the awaited process has ended.
     while (first !== undefined && start !== undefined && processAlive(first, start) && performance.now() < end)
       await pause(wait, undefined, { signal })
   }
@@ -102,12 +102,12 @@ const leftovers = (box: Box, table: ProcessTable): number[] => {
   return same.some((pid) => pid !== box.init?.pid && innermostPid(pid) === 1) ? [] : same
 }
 
-/** Kills what is left and proves that nothing lives any more; the reason why not, if it can't. */
+/** Kills the remaining processes and verifies that none is alive. Returns the reason if that fails. */
 const kill = async (box: Box, signal: AbortSignal): Promise<string | null> => {
   const end = performance.now() + killMs
   for (;;) {
     killInit(box)
-    // Who holds a dead process uncollected (a door that was stopped) holds up its first process too: that is not waited for long.
+    // A stopped door that does not reap a zombie also delays the first process's exit, so the wait for that is short.
     const collected = Math.min(end, performance.now() + collectMs)
     if (box.init?.inode !== null) while (initStateOf(box) !== 'dead' && performance.now() < collected) await pause(1, undefined, { signal })
     const table = await readWholeTable(signal)
@@ -120,7 +120,7 @@ const kill = async (box: Box, signal: AbortSignal): Promise<string | null> => {
   }
 }
 
-/** A box that never reported must never start: whoever has the claim decides. */
+/** A box that never reported must never start. Whoever takes the claim first decides. */
 const neverStart = async (box: Box, signal: AbortSignal): Promise<Box | null> => {
   await takeClaim(box.folder)
   const { inspections, table } = await inspectAll([box], signal)
@@ -141,7 +141,7 @@ const end = async (box: Box, graceSeconds: number, signal: AbortSignal): Promise
   if (initStateOf(box) === 'foreign')
     return { kind: 'blocked', by: `process ${box.init?.pid}, which is not the init process of ${box.nativeId}` }
   if (box.init?.inode === null) {
-    // Its sessions are told by the folder only.
+    // Only the folder records its sessions.
     if (!(await isOwnFolder(box.folder))) return { kind: 'unknown', error: `${box.folder} is a symlink or a file instead of a directory` }
     await close(box)
   }
@@ -155,7 +155,7 @@ const end = async (box: Box, graceSeconds: number, signal: AbortSignal): Promise
   return why === null ? null : { kind: 'retryLater', why, afterSeconds: null }
 }
 
-/** `box`: as just located by its identity. Ends it and deletes its folder; `gone` only when both are verified. */
+/** Stops a box that was just located by its identity, and deletes its folder. `gone` only when both are verified. */
 export const removeBox = async (dataFolder: string, box: Box, graceSeconds: number, signal: AbortSignal): Promise<RemoveOutcome> => {
   try {
     let known = box

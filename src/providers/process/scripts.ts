@@ -109,7 +109,7 @@ done
 exit 0
 `
 
-/** First process of a brokered box, and its dead-man clock. */
+/** The first process of a brokered box, and its backstop. */
 export const initScript = firstProcess(
   `deadline=0
 # Sets left to the hundredths of a second until the deadline. One that can't be read leaves the last one standing.
@@ -147,7 +147,7 @@ remaining`,
 done`,
 )
 
-/** First process of a direct box: the guard in place of the dead-man clock. It has taken its first look before anybody knows of the box. */
+/** The first process of a direct box, with the guard instead of the backstop. The guard's first check runs before the box is reported. */
 export const guardedScript = (guard: string): string =>
   firstProcess(
     `${guard}
@@ -168,12 +168,14 @@ done`,
   )
 
 /**
- * What a command goes through on its way into a box: it takes the tags and secrets from the folder (never from an argument
- * list), and becomes the command. In a session box it records its session first, and then looks whether the box is
- * closing: whoever closes it does the two in the other order, so no session is missed. It starts itself again before that, so that it
- * carries the tags when its session is recorded: a record that names a process without them counts for nothing. The program is looked up first, as the
- * shell would: what is missing is then said in a line for people, not with this script's path. 126 and 127 are a shell's numbers.
- * Its variables have names of their own: one of the same name in the caller's environment would be lost to the command.
+ * The wrapper of every command in a box. It reads the tags and secrets from the folder, never from arguments, and execs the command.
+ *
+ * In a session box it records its session and then checks whether the box is closing. Closing does the two in the opposite order, so no
+ * session is missed. It re-execs itself first so that it has the tags when its session is recorded, because a record of an untagged process
+ * is ignored.
+ *
+ * It looks the program up first, so a failure is a readable line with the shell's status 126 or 127, without this script's path. Its
+ * variables have private names, so they overwrite none of the caller's.
  */
 export const enterScript = `#!/bin/sh
 _lh_folder=\${0%/*}

@@ -1,4 +1,4 @@
-/** One pass over `/proc`: who lives in which box, and who carries a ref. */
+/** One pass over `/proc`: each process's box and ref. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { coalesce } from '../../lib/coalesce.ts'
 import { type ProcessStat, isDenial, kernelThreads, listPids, pidNamespaceInode, processEnvironment, processStat } from '../../lib/host.ts'
@@ -19,7 +19,7 @@ export interface ProcessTable {
    * that could go unseen in them is a copied tag.
    */
   denied: number
-  /** Why the pass shows not everything; null when it does. Absence is never concluded from such a table. */
+  /** Why the pass is incomplete, or null. Absence is never concluded from an incomplete table. */
   incomplete: string | null
 }
 
@@ -68,7 +68,7 @@ export const readTable = async (signal: AbortSignal): Promise<ProcessTable> => {
   return table
 }
 
-/** As `readTable`; throws when the pass is not whole, so that what is not in it is proved absent. */
+/** Like `readTable`, but throws if the pass is incomplete, so a process missing from the result is proven absent. */
 export const readWholeTable = async (signal: AbortSignal): Promise<ProcessTable> => {
   const table = await readTable(signal)
   if (table.incomplete !== null) throw new Error(table.incomplete)
@@ -82,7 +82,7 @@ export const readWholeTable = async (signal: AbortSignal): Promise<ProcessTable>
 export const namespaceMembers = (table: ProcessTable, inode: string): Set<number> => {
   const verdicts = new Map<number, boolean>()
   for (const pid of table.entries.keys()) {
-    // Upwards in a loop: what runs in a box decides how deep its tree is.
+    // Iterative, because a box controls the depth of its process tree.
     const path: number[] = []
     let verdict: boolean | undefined
     for (let at = pid; verdict === undefined; at = table.entries.get(at)?.parent ?? 0) {
@@ -103,14 +103,14 @@ export interface RecordedSession {
 
 export interface SessionLook {
   members: Set<number>
-  /** Living ones of a recorded session that nothing but the record calls ours: told to a person, never signalled. */
+  /** Live processes of a recorded session with no other evidence of ownership. Reported, never signalled. */
   strays: number[]
 }
 
 /**
- * Members of a session box: of each recorded session, all while its leader is the one recorded and carries the box's tags; else those
- * that carry them themselves, because the number can have been used again, and what runs in a box can write a record. A recorded leader
- * without the tags (`env -i` took them) is a stray, and so is who is with it.
+ * The members of a session box. A recorded session counts as a whole while its leader is the recorded process and has the box's tags.
+ * Otherwise only its tagged processes count, because session ids are reused and a box can forge a record. A recorded leader without the
+ * tags (after `env -i`) is a stray, as are the untagged processes in its session.
  */
 export const lookAtSessions = (
   table: ProcessTable,

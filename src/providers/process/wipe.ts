@@ -1,10 +1,9 @@
 /**
- * A box for its next holder: all that runs in it but its clock is ended, and its folder is as its create made it. The proof is a look at the kernel's table
- * and at the folder, each whole.
+ * Resets a box for its next holder: kills every process except the backstop, and restores the folder to its state at creation. A complete
+ * read of the process table and of the folder verifies that.
  *
- * What runs in a box runs as the coordinator's user and knows its folder, so nothing in there is taken for what it was: the files that a command is let in
- * by are written anew, and the script that runs already must still be the one that was started. A box of sessions is never wiped: what left its sessions
- * could not be seen.
+ * A box runs as the coordinator's user and knows its folder, so no file there is trusted. The entry files are rewritten, and the running
+ * script must be unchanged. A session box is never wiped, because processes that left its sessions cannot be seen.
  */
 import { randomBytes } from 'node:crypto'
 import { constants } from 'node:fs'
@@ -26,7 +25,7 @@ const killMs = 8000
 const pollMs = 20
 const largestFile = 1_000_000
 
-/** The tags that its first process was started with: the kernel keeps them, and no file that the box can write stands for them. */
+/** The tags that the first process was started with. They come from the kernel, not from a file that the box can write. */
 const tagsOf = (box: Box): Record<string, string> => {
   const environment = processEnvironment(box.init?.pid ?? 0)
   if (environment.kind !== 'read') throw new Error(`cannot read the tags of ${box.nativeId} from its init process`)
@@ -38,7 +37,7 @@ const tagsOf = (box: Box): Record<string, string> => {
   )
 }
 
-/** Files of a box that no holder has anything in, with the text that each must have; null: any, it moves or is compared elsewhere. */
+/** The box's own files, each with its required content. Null allows any content: the file changes, or is checked elsewhere. */
 const belongings = (box: Box): ReadonlyMap<string, string | null> =>
   new Map<string, string | null>([
     ['box.json', null],
@@ -83,7 +82,7 @@ const tenantsOf = async (box: Box, signal: AbortSignal): Promise<{ state: string
   return { state, tenants }
 }
 
-/** Why not, or null: nothing but its clock runs in it. */
+/** Kills every process except the backstop. Returns the reason for a failure, or null. */
 const endTenants = async (box: Box, graceSeconds: number, { signal, stands }: WipeContext): Promise<string | null> => {
   const lost = 'the caller may no longer own the box'
   if ((await tenantsOf(box, signal)).tenants.length > 0) {
@@ -115,7 +114,7 @@ const emptyFolder = async (box: Box, { signal, stands }: WipeContext): Promise<s
   return null
 }
 
-/** `box`: as just located by its identity. */
+/** `box` must have just been located by its identity. */
 export const clearBox = async (box: Box, graceSeconds: number, context: WipeContext): Promise<WipeOutcome> => {
   if (box.init?.inode == null)
     return { kind: 'failed', why: "without a PID namespace, processes that left the box's sessions cannot be detected" }
@@ -123,11 +122,11 @@ export const clearBox = async (box: Box, graceSeconds: number, context: WipeCont
   return why === null ? { kind: 'wiped' } : { kind: 'failed', why }
 }
 
-/** A clock that was moved since says under which number, and nothing else. */
+/** The file that a backstop update writes may contain only its sequence number. */
 const isOrder = async (box: Box, name: string): Promise<boolean> =>
   name === orderFile && /^\d{1,16}$/.test((await plainText(join(box.folder, name))) ?? '')
 
-/** All that is in the box and not of its create. */
+/** Everything in the box that its create did not put there. */
 export const leftoversOf = async (box: Box, signal: AbortSignal): Promise<LeftoverOutcome> => {
   if (box.init?.inode == null) return { kind: 'incomplete', why: 'a box without a PID namespace cannot be inspected completely' }
   const left: string[] = []
@@ -140,7 +139,7 @@ export const leftoversOf = async (box: Box, signal: AbortSignal): Promise<Leftov
   const home = join(box.folder, 'home')
   if (await isFolder(home)) for (const name of await readdir(home)) left.push(`home/${name}`)
   else left.push('home, which is not a directory')
-  // Last: what still runs could have written meanwhile.
+  // Checked last, because a running process could have written meanwhile.
   const { state, tenants } = await tenantsOf(box, signal)
   if (state !== 'running') return { kind: 'incomplete', why: `the box is ${state}` }
   for (const pid of tenants) left.push(`process ${pid}`)

@@ -1,4 +1,4 @@
-/** Names that a box's processes, files and identities are written in. */
+/** The names used in a box's processes, files and identities. */
 
 /** The tags, in a process's environment. */
 export const tag = {
@@ -19,5 +19,5 @@ export type BoxMode = 'namespace' | 'session'
 /** `Error.code` of a Node error. */
 export const errorCode = (error: unknown): string | undefined => (error as NodeJS.ErrnoException | null)?.code
 
-/** One line of what went wrong. */
+/** A one-line error message. */
 export const errorText = (error: unknown): string => (error instanceof Error ? error.message : String(error))

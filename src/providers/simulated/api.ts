@@ -1,4 +1,4 @@
-/** The cloud as a client meets it: calls that answer late, with an error before or after the deed, or with a lie. */
+/** The cloud as a client sees it: calls may respond late, fail before or after taking effect, or return a wrong result. */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Rated } from '../contract.ts'
 import type { Cloud } from './cloud.ts'
@@ -12,7 +12,7 @@ export const realSleep: Sleep = async (milliseconds, signal) => {
   await pause(milliseconds, undefined, { signal })
 }
 
-/** `interrupted`: the caller went away, or waited as long as it waits. */
+/** `interrupted`: the caller aborted or timed out. */
 export type Failure =
   | { kind: 'denied'; permission: string }
   | { kind: 'throttled'; retryAfterMs: number | null }
@@ -28,15 +28,15 @@ export class CloudError extends Error {
   }
 }
 
-/** What an error says of the account's rate; nothing: it is another error. */
+/** The throttling information in an error, if any. */
 export const ratedBy = (error: unknown): Rated =>
   error instanceof CloudError && error.failure.kind === 'throttled'
     ? { rate: { throttled: true, retryAfterMs: error.failure.retryAfterMs, limit: null, remaining: null, resetMs: null } }
     : {}
 
-/** What the deed itself must know of what strikes it. */
+/** The faults that the operation itself must apply. */
 export interface Deed {
-  /** The cloud does it so much later, also when its caller is gone by then. */
+  /** The operation takes effect after this delay, even if its caller has left. */
   delayMs: number
   lagMs: number
   lie: Effect | null
@@ -45,7 +45,7 @@ export interface Deed {
 export interface Client {
   cloud: Cloud
   sleep: Sleep
-  /** How long a client waits for an answer that does not come, ms. */
+  /** The client's timeout in ms. */
   patienceMs: number
 }
 
@@ -54,10 +54,7 @@ const place = ({ operation, kind, location, page }: Call): string =>
     .filter((one) => one !== null)
     .join(' ')
 
-/**
- * One request. `slow` is the time until the deed is done, and the answer comes then; `hang`: neither deed nor answer.
- * @throws CloudError
- */
+/** Sends one request. `slow` delays both effect and response, and `hang` gives neither. @throws CloudError */
 export const request = async <T>(client: Client, call: Call, signal: AbortSignal, work: (deed: Deed) => T): Promise<T> => {
   const { cloud, sleep, patienceMs } = client
   const wait = async (milliseconds: number): Promise<void> => {
@@ -73,7 +70,7 @@ export const request = async <T>(client: Client, call: Call, signal: AbortSignal
     await wait(hang.lengthMs ?? patienceMs)
     throw new CloudError({ kind: 'interrupted' }, `${place(call)}: no response`)
   }
-  // A read that is slow reads late; a change is taken at once and done late, whoever still waits for it.
+  // A slow read reads late. A slow change is accepted at once and applied late, even without a waiting caller.
   const reads = call.operation === 'list' || call.operation === 'get'
   if (slowMs > 0 && reads) await wait(slowMs)
   if (lie === 'denied') {
@@ -81,7 +78,7 @@ export const request = async <T>(client: Client, call: Call, signal: AbortSignal
     throw new CloudError({ kind: 'denied', permission }, `${place(call)}: permission ${permission} is missing`)
   }
   if (lie === 'throttle') throw new CloudError({ kind: 'throttled', retryAfterMs }, `${place(call)}: too many requests`)
-  // Of the place, and not of what was asked for: it proves nothing of that (leases R86).
+  // This not-found describes the location, so it proves nothing about the resource.
   if (lie === 'not-found')
     throw new CloudError({ kind: 'failed' }, `${place(call)}: location ${call.location ?? 'of the account'} was not found`)
   if (lie === 'error-before') throw new CloudError({ kind: 'failed' }, `${place(call)}: internal error`)

@@ -1,6 +1,6 @@
 /**
- * The account's own time. It goes on with this machine's clock since its start, from what the wall clock said when the account was made: so all who share the
- * account agree on its time, also where the wall clock of one of them is wrong, as all clients of a real cloud do. It stands still while the machine sleeps.
+ * The account's own time: the wall clock at its creation, advanced by this machine's monotonic clock. All clients therefore agree on it
+ * even if one's wall clock is wrong, as with a real cloud. It stops while the machine is suspended.
  */
 import { bootId } from '../../lib/host.ts'
 import type { Database } from './database.ts'
@@ -17,7 +17,7 @@ const steadyNow = (): number => Number(process.hrtime.bigint() / 1_000_000n)
 /** @returns ms since the epoch, by the account */
 export const accountClock = (database: Database): (() => number) => {
   const boot = bootId()
-  // Processes of such a host can't know that they count from the same moment.
+  // Without a boot id, processes cannot know that they share a monotonic origin.
   if (boot === null) return Date.now
   const { wall, steady } = database.transaction(() => {
     const known = database.one<Anchor>('select * from clock')

@@ -1,6 +1,6 @@
 /**
- * The simulated cloud itself: machines with disks, nics and addresses in an SQLite file, by the clock that it is given. Nothing here waits and nothing
- * here lies; `api.ts` does both. What has happened by itself meanwhile (a deletion that ran on, a machine's own end) is settled before each call.
+ * The simulated cloud: machines with disks, NICs and addresses in an SQLite file, on an injected clock. Delays and faults are in `api.ts`.
+ * Pending changes, such as a running deletion or a machine's deadline, are settled before each call.
  */
 import { accountClock } from './clock.ts'
 import { Database } from './database.ts'
@@ -19,7 +19,7 @@ export interface LaunchSpec {
   name: string
   /** null: they will not be readable. */
   tags: Record<string, string> | null
-  /** Fixed for ever; the token of a machine makes its launch idempotent. */
+  /** Immutable. A machine's token makes its launch idempotent. */
   token?: string | null
   /** ms from now until it exists, until a machine runs, until a listing shows it. */
   delayMs?: number
@@ -40,14 +40,14 @@ export interface Attach {
 
 export type Ending =
   | { kind: 'absent' }
-  /** It has another version than was asked for: nothing was done. */
+  /** The version differs from the requested one, so nothing was done. */
   | { kind: 'changed'; version: number }
   | { kind: 'blocked'; by: string }
-  /** The end of it is under way. */
+  /** The deletion is in progress. */
   | { kind: 'accepted'; requestId: string }
   | { kind: 'ended'; requestId: string }
 
-/** What stands beside a listed resource. */
+/** A resource that is attached to or from a listed one. */
 export interface Neighbour {
   onEnd: OnEnd
   /** `under`: the listed one is attached to it; `above`: it is attached to the listed one. */
@@ -61,7 +61,7 @@ export interface Neighbour {
 export interface ListQuery {
   location: string
   kind: Kind
-  /** Resources behind this one. */
+  /** Only resources after this sequence number. */
   after: number
   size: number
   /** Only those that came into being before now - this, ms. */
@@ -86,7 +86,7 @@ export interface Cloud {
     specs: readonly LaunchSpec[],
     attach?: readonly { member: number; target: number; onEnd: OnEnd }[],
   ): { resources: Resource[]; repeated: boolean }
-  /** What was made with this token, while it is there. `used`: something was, and is gone. */
+  /** The existing resource with this token. `used`: there was one, and it is gone. */
   byToken(token: string): Resource | 'used' | 'coming' | null
   get(id: string): Resource | null
   /** With what is attached to it, and what it is attached to. */
@@ -95,13 +95,13 @@ export interface Cloud {
   /** Everything, also without tags and also what listings don't show yet. */
   all(): Resource[]
   locations(): string[]
-  /** The same again under an id of its own: tags are copied, what was fixed at creation is not. @throws NotFoundError */
+  /** Creates a copy with a new id and the same tags, but without the immutable token. @throws NotFoundError */
   copy(id: string): Resource
   /** @param how.spot the cloud itself reclaims the resource, and reports that for an hour */
   end(id: string, how?: { delayMs?: number; durationMs?: number; version?: string; spot?: boolean }): Ending
   /** Why the cloud itself ended a machine; null if it did not. */
   endReason(id: string): string | null
-  /** A request id for what was accepted and will not happen. */
+  /** A request id for a deletion that is accepted and never happens. */
   requestId(): string
   attach(edge: Attach): void
   setTags(id: string, tags: Record<string, string> | null): void
@@ -114,7 +114,7 @@ export interface Cloud {
   leave(id: string, item: string): void
   /** What holders left on it. */
   contents(id: string): string[]
-  /** Takes all of it away; false when it does not run. */
+  /** Deletes those contents. False if the machine is not running. */
   wipe(id: string): boolean
   addFault(fault: FaultSpec): Fault
   faults(): Fault[]

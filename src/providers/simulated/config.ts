@@ -57,10 +57,7 @@ const pathOf = (value: unknown, dataFolder: string): string => {
   return isAbsolute(value) ? value : resolve(dataFolder, value)
 }
 
-/**
- * As it is kept: a file in the data folder by its name there, so that it goes along when the folder is moved or copied.
- * @throws ConfigError
- */
+/** The stored form. A file in the data folder gets a relative path, so it follows a moved or copied folder. @throws ConfigError */
 export const storedSimulatedConfig = (config: unknown, dataFolder: string): SimulatedConfig => {
   const parsed = parseSimulatedConfig(config, dataFolder)
   const { path } = (config ?? {}) as { path?: string | null }

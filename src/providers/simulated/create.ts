@@ -8,14 +8,14 @@ import { defaultLocations, ownerKind, tag } from './words.ts'
 
 const members = ['disk', 'nic', 'ip'] as const
 
-/** Member by number, target by number: disk and nic stand on the machine, the address on the nic. */
+/** Attachments by index: the disk and the NIC attach to the machine, and the address to the NIC. */
 const topology = [
   [1, 0],
   [2, 0],
   [3, 2],
 ] as const
 
-/** A backend with locations of its own gets what was meant for the provider's first one in its own first one. */
+/** A backend with custom locations maps the provider's first location to its own first one. */
 const locationFor = (request: CreateRequest, { locations }: SimulatedConfig): string | null => {
   if (locations.includes(request.location)) return request.location
   return defaultLocations.some((one) => one === request.location) ? (locations[0] ?? null) : null
@@ -91,7 +91,7 @@ export const createGroup = async (
     )
   } catch (error) {
     if (!(error instanceof CloudError)) throw error
-    // Refused before anything was done, and the answer says so; any other error proves nothing.
+    // Only an explicit refusal proves that nothing was created.
     if (error.failure.kind === 'denied') return { kind: 'rejected', code: 'permission_denied', message: error.message }
     if (error.failure.kind === 'throttled') return { kind: 'rejected', code: 'throttled', message: error.message, ...ratedBy(error) }
     return { kind: 'uncertain', message: error.message, resource: null }

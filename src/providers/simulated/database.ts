@@ -52,7 +52,7 @@ export class Database {
   readonly #handle: DatabaseSync
   readonly #statements = new Map<string, StatementSync>()
 
-  /** Makes the file where there is none. @throws when it can't be opened, or is none of ours */
+  /** Creates the file if necessary. @throws if it cannot be opened, or is not a simulated account */
   constructor(path: string) {
     this.path = path
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
@@ -87,7 +87,7 @@ export class Database {
     this.#handle.exec(`pragma user_version = ${formatVersion}`)
   }
 
-  /** What holders leave on machines, and where the account's time is counted from; an account from before there was any gets the table. */
+  /** Adds the tables for machine contents and the clock's origin to an older account. */
   #addContents(): void {
     this.#handle.exec('create table if not exists preempted (machine integer primary key)')
     this.#handle.exec('create table if not exists clock (boot text not null, wall integer not null, steady integer not null)')

@@ -1,11 +1,11 @@
-/** The labels of a direct machine: tags, which this cloud can change. Like every call here, that can fail before or after the deed. */
+/** The labels of a direct machine are tags, which this cloud can change. Like any call, that can fail before or after taking effect. */
 import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import { type Client, CloudError, ratedBy, request } from './api.ts'
 import { differs, named } from './read.ts'
 
-/** leases R98. Only the machine's tags move: it is what the decision table judges. */
+/** Updates only the machine's tags, because the decision table reads no others. */
 export const relabelMachine = async (
   client: Client,
   scope: ScopeId,

@@ -1,4 +1,4 @@
-/** How the cloud lies, for as long as somebody wants it to. Faults are rows of the account's file, so every process meets the same ones. */
+/** Injected faults. They are rows in the account's file, so every process sees the same ones. */
 import type { Database } from './database.ts'
 import type { Kind, Operation } from './words.ts'
 
@@ -21,9 +21,9 @@ export type Effect = (typeof effects)[number]
 export interface FaultSpec {
   operation: Operation
   effect: Effect
-  /** How often it strikes; null: until cleared. */
+  /** How many calls it affects. Null: all, until cleared. */
   count: number | null
-  /** How long one strike lasts, ms; of slow, lag, hang and throttle only. */
+  /** The duration in ms. Only for slow, lag, hang and throttle. */
   lengthMs: number | null
   /** null: every page, location, kind. */
   page: number | null
@@ -35,7 +35,7 @@ export interface Fault extends Omit<FaultSpec, 'count'> {
   id: number
   /** null: until cleared. */
   remaining: number | null
-  /** How often it has struck. */
+  /** How many calls it has affected. */
   struck: number
 }
 
@@ -47,10 +47,10 @@ const onlyFor: Partial<Record<Effect, readonly Operation[]>> = {
   'repeat-page': ['list'],
 }
 const needsLength: readonly Effect[] = ['slow', 'lag']
-/** Of `throttle` it is how long the cloud wants to be left alone. */
+/** For `throttle`, the length is the retry delay. */
 const takesLength: readonly Effect[] = [...needsLength, 'hang', 'throttle']
 
-/** Why this fault makes no sense, for people; null: it does. */
+/** Why the fault is invalid, or null. */
 export const faultProblem = (fault: FaultSpec): string | null => {
   const operations = onlyFor[fault.effect]
   if (operations && !operations.includes(fault.operation))
@@ -95,7 +95,7 @@ export const addFault = (database: Database, fault: FaultSpec): Fault => {
   })
 }
 
-/** Those that still strike, oldest first. */
+/** The active faults, oldest first. */
 export const listFaults = (database: Database): Fault[] =>
   database.all<FaultRow>('select * from faults where remaining is null or remaining > 0 order by id').map(faultOf)
 
@@ -116,7 +116,7 @@ export interface Call {
   shown?: readonly Effect[]
 }
 
-/** What strikes one call: any waits, and at most one lie. */
+/** The faults of one call: any number of delays, and at most one wrong result. */
 export interface Strike {
   hang: { lengthMs: number | null } | null
   slowMs: number
@@ -128,7 +128,7 @@ export interface Strike {
 
 const waits: readonly Effect[] = ['hang', 'slow', 'lag']
 
-/** Counts what it strikes, so call it once for each call. */
+/** Uses up the matching faults, so call it once per request. */
 export const strike = (database: Database, call: Call): Strike => {
   const none: Strike = { hang: null, slowMs: 0, lagMs: 0, lie: null, retryAfterMs: null }
   // Looked at first without the write lock: most accounts have no faults.

@@ -1,4 +1,4 @@
-/** From what the cloud says to what the engine reads. */
+/** Converts the cloud's resources to the provider contract's. */
 import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { FoundResource, ListedResource, OwnershipTags, ResourceIdentity } from '../contract.ts'
@@ -69,7 +69,7 @@ export const listedOf = ({ resource, neighbours }: Listed, scope: ScopeId): List
   takesAlong: neighbours.flatMap((peer) => (peer.side === 'above' && peer.onEnd === 'delete' ? [peer.id] : [])),
 })
 
-/** As a fresh read shows it: what may stand against its removal by now is looked at once more. */
+/** The result of a fresh read, including any current obstacle to deletion. */
 export const readOf = (listed: Listed, scope: ScopeId): FoundResource => {
   const { createdAt: _createdAt, ...found } = listedOf(listed, scope)
   return found

@@ -1,14 +1,15 @@
 /**
- * A cloud that lies. It behaves as real ones do at their worst, on demand and nowhere but in an SQLite file, so that anyone can see what Leasehold
- * does before trusting it with an account: late visibility, pages that fail or repeat, creates that succeed and answer an error, deletions that are
- * accepted and never happen, kinds that may not be listed, calls that hang, copied tags.
+ * A cloud in an SQLite file that shows the worst behaviour of real ones on demand, so users can see what Leasehold does before trusting it
+ * with an account: late visibility, failed or repeated pages, creates that succeed but return an error, deletions that are accepted and
+ * never happen, denied listings, hanging calls and copied tags.
  *
- * - A **machine** is an owner; a **disk**, a **nic** and an **ip** are made with it and stand on it. What stands on something can't be removed before it.
- * - The tags nominate. The request that made a resource is fixed on it as its client token, which no copy has: the second fact.
- * - An id is never used again; a name may be.
- * - The clock is given: nothing waits but a call that hangs or is slow, and how that waits is given too.
+ * - A **machine** is the owner. A **disk**, a **nic** and an **ip** are created with it and attached to it. An attached resource cannot be
+ * deleted before its target.
+ * - Tags only select candidates. The immutable client token, which no copy has, is the second proof of ownership.
+ * - An id is never reused, but a name may be.
+ * - The clock and the sleep function are injected. Only hanging and slow calls wait.
  *
- * Not in here: anything that runs. A simulated machine can't be entered.
+ * Nothing runs on a simulated machine, so it cannot be entered.
  */
 import type { ScopeId } from '../../model/ids.ts'
 import type { Provider } from '../contract.ts'
@@ -40,7 +41,7 @@ const errorText = (error: unknown): string => (error instanceof Error ? error.me
 
 export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: SimulatedProviderOptions): Provider => {
   const opener = createOpener(now)
-  // One provider stands for all of its backends, so it says what the slowest of those that it has met needs.
+  // One provider serves all its backends, so it reports the delays of the slowest one that it has seen.
   const slowest = { visibilitySeconds: 0, createDeadlineSeconds: 0 }
   const configOf = (given: unknown): SimulatedConfig => {
     const config = parseSimulatedConfig(given, dataFolder)
@@ -135,7 +136,7 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
     },
     async rearm(resource, lifetimeSeconds, given, { signal, stands }) {
       const { client, scope } = open(given)
-      // The cloud answers in this very turn: nothing comes between.
+      // The cloud responds synchronously, so nothing can intervene.
       signal.throwIfAborted()
       if (!stands()) throw new Error(`the expiry of ${resource.nativeId} was not extended: the caller may no longer own it`)
       if (resource.scope !== scope || !client.cloud.rearm(resource.immutableId, lifetimeSeconds * 1000))

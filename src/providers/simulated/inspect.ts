@@ -1,4 +1,4 @@
-/** One group, read afresh before its first deletion: from what is known along its attachments, each by an exact read. */
+/** Reads a group before its first deletion, by following attachments from the known members with exact reads. */
 import type { Topology } from '../../model/removal/topology.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { InspectOutcome, InspectRequest } from '../contract.ts'
@@ -9,7 +9,7 @@ import { readOf } from './found.ts'
 import { pagesOf, readCell } from './list.ts'
 import { type Kind, isKind, kinds, ownerKind, states } from './words.ts'
 
-/** machine, nic, ip, disk: what stands on something goes after it. Of machines alone whatever is there is whole. */
+/** The deletion order is machine, nic, ip, disk: an attached resource follows its target. A machine-only backend requires no companions. */
 export const topologyOf = ({ group }: SimulatedConfig): Topology => {
   const order = ['machine', 'nic', 'ip', 'disk'] satisfies Kind[]
   if (group === 'machine') return { order, companions: [], disks: ['disk'] }
@@ -32,8 +32,8 @@ interface Named {
 }
 
 /**
- * Where a kind is missing, or the owner, nothing leads to the others but their tags and what was fixed at their creation, so that listings are asked. What bears
- * the attempt's token is shown whatever its tags say: whose it is the engine judges, and "there is none" would be untrue. @throws CloudError
+ * If the owner or a kind is missing, only a listing by tags and token can find the other members. A resource with the attempt's token is
+ * returned whatever its tags, because the engine decides ownership and omitting it would claim absence. @throws CloudError
  */
 const listed = async (client: Client, group: InspectRequest, config: SimulatedConfig, signal: AbortSignal): Promise<Named[]> => {
   const found: Named[] = []
@@ -69,7 +69,7 @@ export const inspectGroup = async (
   const found = new Map<string, Listed>()
   const asked = new Set<string>()
   const { internal = [], companions } = topologyOf(config)
-  // A disk that the same request made with its machine is shown also without tags: whether it is the machine's own the engine judges.
+  // A disk created by the machine's request is returned even without tags. The engine decides whether it belongs to the machine.
   const isOurs = (peer: Neighbour): boolean =>
     peer.token === group.attemptToken && (peer.ref === group.ref || (peer.ref === null && internal.includes(peer.kind)))
   /** @throws CloudError */

@@ -1,4 +1,4 @@
-/** Listings: cell by cell, page by page, and what each cell was worth. */
+/** Lists cell by cell and page by page, with each cell's coverage. */
 import type { ScopeId } from '../../model/ids.ts'
 import type { Coverage, FindOutcome, ListingItem, Rated } from '../contract.ts'
 import { type Client, CloudError, ratedBy, request } from './api.ts'
@@ -31,7 +31,7 @@ const readToken = (token: string | null): Token =>
   token === null ? { page: 1, after: 0, shown: [] } : (JSON.parse(Buffer.from(token, 'base64url').toString()) as Token)
 const writeToken = (token: Token): string => Buffer.from(JSON.stringify(token)).toString('base64url')
 
-/** The pages of one cell, with whatever strikes them. */
+/** The pages of one cell, with faults applied. */
 export const pagesOf =
   (client: Client, cell: Cell, size: number, filter: ListQuery['filter'], signal: AbortSignal): Pages =>
   async (text) => {
@@ -53,8 +53,8 @@ const stateOf = (error: unknown): Coverage['state'] => {
 }
 
 /**
- * All pages of one cell, and last what it was worth. An empty page does not end it, a repeated one adds nothing (the cloud lists in the order of
- * its ids), and a token that comes again would go round for ever: the cell is partial.
+ * Yields all pages of one cell, then its coverage. An empty page does not end it, and a repeated page adds nothing, since the cloud lists
+ * in id order. A repeated token would loop forever, so it makes the cell partial.
  */
 export async function* readCell(cell: Cell, pages: Pages): AsyncGenerator<{ listed: Listed[] } | { coverage: Coverage }> {
   const asked = new Set<string>()
@@ -105,7 +105,7 @@ export async function* listResources(
   }
 }
 
-/** One resource is enough to know. @throws CloudError when there is no answer */
+/** Probes the list permission with one resource. @throws CloudError if there is no response */
 export const mayListCell = async (client: Client, cell: Cell, signal: AbortSignal): Promise<boolean> => {
   try {
     await pagesOf(client, cell, 1, 'tagged', signal)(null)
@@ -117,8 +117,8 @@ export const mayListCell = async (client: Client, cell: Cell, signal: AbortSigna
 }
 
 /**
- * The machines of a ref, in every location that was ever used. What else a group has is for listings. A machine whose tags can't be read may be one of them if it was
- * made with a token, as ours are: then nobody can say that these are all (I5).
+ * The machines of a ref in every location ever used, without their companions. A machine with a token and unreadable tags could be one of
+ * them, which makes the result incomplete (I5).
  */
 export const findMachines = async (
   client: Client,

@@ -13,7 +13,7 @@ interface Named {
   location: string
 }
 
-/** The identity as this cloud can have given it, or why it can't have. */
+/** Parses the identity, or says why this cloud cannot have issued it. */
 export const named = (resource: ResourceIdentity, scope: ScopeId): Named | string => {
   const { kind, location, nativeId, immutableId } = resource
   if (resource.scope !== scope) return `${nativeId} belongs to ${resource.scope}, but the current scope is ${scope}`
@@ -22,7 +22,7 @@ export const named = (resource: ResourceIdentity, scope: ScopeId): Named | strin
   return { id: immutableId, kind, location }
 }
 
-/** An id stands for one resource for ever, so a fact that differs is a mistake or a lie. */
+/** An id names one resource forever, so a differing fact means that the identity is wrong. */
 export const differs = (resource: ResourceIdentity, now: Resource): string | null => {
   if (now.location !== resource.location) return `${now.id} is in ${now.location}, not in ${resource.location}`
   const token = resource.facts['clientToken']
@@ -88,7 +88,7 @@ export const removeResource = async (
           if (current !== undefined && String(current) !== one.version)
             return { kind: 'changed', why: `${one.nativeId}, which would also be deleted, has changed to version ${current}` }
         }
-        // Only a machine takes its time.
+        // Only a machine's deletion takes time.
         const durationMs = target.kind === 'machine' ? config.deleteSeconds * 1000 : 0
         const ending = client.cloud.end(target.id, { delayMs, durationMs, ...(version === undefined ? {} : { version }) })
         switch (ending.kind) {

@@ -25,7 +25,7 @@ export interface Row {
   version: number
 }
 
-/** What the cloud tells of a resource. */
+/** A resource as the cloud reports it. */
 export interface Resource {
   id: string
   kind: Kind
@@ -42,7 +42,7 @@ export interface Resource {
 }
 
 export type OnEnd = 'keep' | 'delete'
-/** `member` stands on `target` and can't be removed before it; with `delete` it goes when the target does. */
+/** `member` is attached to `target` and cannot be deleted before it. With `delete` it is deleted together with the target. */
 export interface Edge {
   member: number
   target: number

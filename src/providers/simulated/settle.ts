@@ -1,4 +1,4 @@
-/** What happens in the cloud by itself: machines reach their deadline, deletions come to their end, what has ended is forgotten. */
+/** Applies the passage of time: machines reach their deadline, deletions finish, and ended resources are purged. */
 import type { Database } from './database.ts'
 import { type Edge, type Row, hasEnded } from './resource.ts'
 
@@ -9,7 +9,7 @@ const end = (database: Database, one: Row, endedAt: number): void => {
   database.run('update resources set ending_at = ?, ended_at = ?, due_at = ? where seq = ?', endedAt, endedAt, endedAt, one.seq)
 }
 
-/** Its members go with it or are let go, as each attachment says. */
+/** Deletes or detaches the resource's members, as each attachment specifies. */
 const detach = (database: Database, one: Row, endedAt: number): void => {
   for (const edge of database.all<Edge>('select * from attachments where target = ?', one.seq)) {
     if (edge.on_end === 'keep') continue
@@ -43,7 +43,7 @@ export const settle = (database: Database, now: number): void => {
     const due = database.all<{ seq: number }>('select seq from resources where due_at <= ? order by due_at, seq limit ?', now, step)
     if (due.length === 0) return
     for (const { seq } of due) {
-      // Read again: the end of one can have been the end of another.
+      // Read again, because ending one resource may have ended another.
       const one = database.one<Row>('select * from resources where seq = ?', seq)
       if (one !== undefined) settleOne(database, one, now)
     }

@@ -1,4 +1,7 @@
-/** A machine for its next holder. Nothing runs on it, so what a holder leaves is a list of words; taking it away can fail, and be a lie, like everything here. */
+/**
+ * Resets a machine for its next holder. Nothing runs on it, so a holder's leftovers are a list of strings. Like any call, a wipe can fail
+ * or falsely report success.
+ */
 import type { ScopeId } from '../../model/ids.ts'
 import type { LeftoverOutcome, ResourceIdentity, WipeContext, WipeOutcome } from '../contract.ts'
 import { type Client, CloudError, request } from './api.ts'

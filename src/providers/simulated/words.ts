@@ -12,7 +12,7 @@ export const idPrefix: Record<Kind, string> = { machine: 'i', disk: 'd', nic: 'n
 
 export const defaultLocations = ['sim-a', 'sim-b'] as const
 
-/** The tags (decisions, Names). */
+/** The ownership tags. */
 export const tag = {
   ref: 'leasehold_ref',
   installation: 'leasehold_installation',
@@ -21,8 +21,8 @@ export const tag = {
 } as const
 
 /**
- * The state table: the cloud's word for a state, and ours (orphans U10). What is `going` still takes room and may cost; what is `gone` never comes back,
- * and is listed for as long as `terminatedSeconds` says.
+ * Maps the cloud's states to the contract's. A `going` resource still takes capacity and may cost money. A `gone` one never returns, and
+ * stays listed for `terminatedSeconds`.
  */
 export const states = {
   pending: 'exists',
