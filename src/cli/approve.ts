@@ -11,7 +11,7 @@ import { examples, withConnection, withJson } from './support/options.ts'
 import { describePlan } from './output/plan-text.ts'
 import { noProject } from '../model/sweep/plans.ts'
 
-/** @throws CliError exit 2 without a reason: what it deletes is asked about afterwards */
+/** @throws CliError exit 2 without a reason, which later audits of the deletions need */
 export const approvalReason = (value: unknown): string => {
   if (typeof value !== 'string' || value.trim() === '') throw usageError('--reason TEXT is required')
   return value
@@ -26,8 +26,8 @@ export const approvedText = (plan: PlanView): string =>
     : `Approved ${counted(plan.removals.length, 'removal')} on backend ${plan.project}/${plan.backend} and requested a sweep. Resources that changed since planning are skipped.\nFollow progress: leasehold plans ${shortPlanId(plan.id)}\n`
 
 /**
- * Shows what waits, and has the hash typed: a "y" is given without reading.
- * @throws CliError exit 2 where there is no terminal, or nothing is typed; exit 4 where nothing waits
+ * Shows the pending plans, and requires typing the hash, because people answer "y" without reading. @throws CliError exit 2 without a
+ * terminal or input; exit 4 if no plan is pending
  */
 const askWhich = async (cli: Cli, client: Client, reason: unknown): Promise<{ hash: string; reason: unknown }> => {
   const { ask } = cli.io

@@ -1,4 +1,4 @@
-/** `leasehold admin audit list|verify`: what was deleted and by whom switches were moved, and whether anything of it was changed since. */
+/** `leasehold admin audit list|verify`: shows deletions and operator actions, and checks that their records are unchanged. */
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { parsePoint, pointText } from '../model/audit-chain.ts'
@@ -16,7 +16,7 @@ export const define = (command: Command, cli: Cli): void => {
 }
 
 const deadlineMs = 300_000
-/** A second or so each: between two the progress is shown. */
+/** About a second per call. Progress is shown between calls. */
 const recordsACall = 20_000
 const mostDangling = 100
 
@@ -26,7 +26,7 @@ const point = (name: string, flag: unknown): string | undefined => {
   return flag
 }
 
-/** Call after call until the end or the first thing that is wrong, as one answer. */
+/** Verifies in parts until the end or the first problem, and merges the results. */
 const verifyAll = async (
   client: Client,
   given: { from: string | undefined; expect: string | undefined },
@@ -126,7 +126,7 @@ const textIn = (body: Record<string, unknown>, ...names: string[]): string | nul
 const inner = (body: Record<string, unknown>, name: string): Record<string, unknown> =>
   typeof body[name] === 'object' && body[name] !== null ? (body[name] as Record<string, unknown>) : {}
 
-/** A plan by its short id, as everywhere; of a hold what it was on; of applications which one, and which controller. */
+/** A record's subject: a plan's short id, a hold's target, or an application and its controller. */
 const onWhat = (body: Record<string, unknown>): string => {
   const application = textIn(body, 'application')
   const hash = textIn(body, 'plan', 'approve')
@@ -140,7 +140,7 @@ const onWhat = (body: Record<string, unknown>): string => {
   return ''
 }
 
-/** One line on what a record says. */
+/** A one-line summary of a record. */
 const gist = ({ kind, body }: AuditRecordView): string => {
   switch (kind) {
     case 'intent':

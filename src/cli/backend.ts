@@ -66,7 +66,7 @@ export const define = (command: Command, cli: Cli): void => {
   })
 }
 
-/** Flags of `backend add` that stand for settings of the provider docker, because a path and an address need no quotes of JSON. */
+/** Flags of `backend add` for settings of the docker provider, so that paths and addresses need no JSON quoting. */
 const dockerFlags = [
   ['host', '--host <address>', 'docker: Engine address (unix:///PATH, tcp://HOST:PORT or ssh://USER@HOST)'],
   ['tlsCa', '--tls-ca <file>', 'docker over tcp://: CA certificate, a file on the coordinator host'],
@@ -77,7 +77,7 @@ const dockerFlags = [
 
 const isDockerFlag = (key: string): boolean => dockerFlags.some(([own]) => own === key)
 
-/** @throws usage error for one that is not of this provider, or is given twice */
+/** @throws a usage error for a flag that does not belong to this provider, or a setting that is given twice */
 const dockerSettings = (flags: Flags, set: readonly (readonly [string, unknown])[]): [string, unknown][] =>
   dockerFlags.flatMap(([key, usage]): [string, unknown][] => {
     const value = flags[key]

@@ -48,7 +48,7 @@ export const define = (command: Command, cli: Cli): void => {
   defineAdopt(command.command('adopt'), cli)
 }
 
-/** leases R116: an id is never looked for as a slug, and a slug must name one claim. */
+/** An id is never looked up as a slug, and a slug must match exactly one claim. */
 const findClaim = (store: ClaimStore, key: string): Claim | undefined => {
   if (isLeaseId(key)) {
     const read = store.read(key)

@@ -1,4 +1,4 @@
-/** `leasehold cleanup`: takes back direct boxes whose time is up (leases R93-R100). */
+/** `leasehold cleanup`: deletes expired direct boxes. */
 import type { Command } from 'commander'
 import type { Settings } from '../model/settings/config.ts'
 import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
@@ -58,7 +58,7 @@ export const define = (command: Command, cli: Cli): void => {
   })
 }
 
-/** leases R2, R93: reachable or not, and whatever `--direct` says. */
+/** Refuses if a coordinator is configured, even an unreachable one and even with `--direct`. */
 const refuseCoordinator = (settings: Settings): void => {
   const coordinator = findCoordinator(settings)
   if (coordinator === null) return

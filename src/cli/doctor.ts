@@ -103,7 +103,7 @@ const claimsCheck = (data: string): DoctorCheck => {
   }
 }
 
-/** One whose settings can't be read counts too: its own check says what is wrong with them. */
+/** A coordinator with invalid settings counts too: its own check reports them. */
 const hasCoordinator = (settings: Settings): boolean => {
   try {
     return findCoordinator(settings) !== null

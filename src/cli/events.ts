@@ -32,7 +32,7 @@ export const define = (command: Command, cli: Cli): void => {
   })
 }
 
-/** A target of which no event ever told is taken for a mistake; one that is only quiet after `--after` is not. */
+/** A target without any event is treated as a mistake, unlike one that only has none after `--after`. */
 const requireKnown = async (client: Client, flags: Flags): Promise<void> => {
   const target = flags['target']
   if (typeof target !== 'string') return
@@ -86,7 +86,7 @@ const readNewest = async (client: Client, flags: Flags, limit: number): Promise<
   return all
 }
 
-/** Goes on over a restart of the coordinator, from where it was. */
+/** Resumes from its cursor after a coordinator restart. */
 const follow = async (cli: Cli, client: Client, flags: Flags, limit: number): Promise<void> => {
   let after = (flags['after'] as number | undefined) ?? 0
   let left = limit
@@ -109,11 +109,11 @@ const follow = async (cli: Cli, client: Client, flags: Flags, limit: number): Pr
   }
 }
 
-/** As long as the longest code, and as a number that a feed reaches. */
+/** The widths of the longest code and of a realistic sequence number. */
 const codeWidth = 21
 const seqWidth = 6
 
-/** Columns of a fixed width, so that what `--follow` prints later stands below what it printed before. */
+/** Fixed-width columns, so later output of `--follow` stays aligned. */
 const line = (cli: Cli, event: EventView): string => {
   const style = event.level === 'info' ? null : stateStyle(event.level)
   const what = printable(`${event.level.padEnd('warning'.length)}  ${event.code.padEnd(codeWidth)}`)

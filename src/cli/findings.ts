@@ -12,7 +12,7 @@ import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } 
 import type { Column } from './output/table.ts'
 import { relative, stateStyle } from './output/text.ts'
 
-/** A resource by its key, as everywhere: its name is what somebody wrote on it, and a copy has that of its original. */
+/** Shows a resource by its key, because its name is user-controlled and a copy has the same one. */
 const targetText = ({ target }: FindingView): string =>
   target.type === 'resource' ? target.id : `${target.type}:${target.name || target.id}`
 

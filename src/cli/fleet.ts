@@ -1,4 +1,4 @@
-/** `leasehold fleet create|list|scale|delete`: boxes that are kept ready. */
+/** `leasehold fleet create|list|scale|delete`: warm pools of boxes. */
 import { InvalidArgumentError, type Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { formatDuration } from '../lib/duration.ts'

@@ -35,7 +35,7 @@ export const define = (command: Command, cli: Cli): void => {
     if (!flags['list']) {
       const body = { ...(flags['scope'] === undefined ? {} : { scope: flags['scope'] }), reason: flags['reason'] }
       const scope = typeof flags['scope'] === 'string' ? flags['scope'] : '*'
-      // Freezing twice replaces the reason, and is told apart for people only.
+      // A second freeze replaces the reason. Only the text output points that out.
       const before = flags.json ? undefined : (await listFreezes(client)).find((one) => one.scope === scope)
       const answer = (await client.call<{ freeze?: FreezeView }>('POST', '/v1/freezes', { body })).body
       if (direct) cli.warn(guardNotHeld)

@@ -1,4 +1,4 @@
-/** `leasehold hold add|list|remove`: a person's "not this", with a reason and an end. */
+/** `leasehold hold add|list|remove`: protects resources from deletion, with a reason and an end time. */
 import type { Command } from 'commander'
 import type { HoldView } from '../model/wire/index.ts'
 import { isLeaseId } from '../model/ids.ts'
@@ -46,7 +46,7 @@ export const define = (command: Command, cli: Cli): void => {
   examples(remove, 'hold remove hd_0190f3c2a1b47d4c8e5f60718293a4b5')
   act(remove, async (flags, id = '') => {
     const { client } = await cli.session(flags)
-    // Removing twice changes nothing, and is told apart for people only.
+    // A second removal changes nothing. Only the text output points that out.
     const before = flags.json ? undefined : await findHold(client, id)
     const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
     cli.show(flags, body.hold ?? body, () =>

@@ -1,4 +1,4 @@
-/** `leasehold admin instances [ID]`: what provisions, and each try to create it. */
+/** `leasehold admin instances [ID]`: instances and their create attempts. */
 import type { Command } from 'commander'
 import type { InstanceView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -61,7 +61,7 @@ export const define = (command: Command, cli: Cli): void => {
   })
 }
 
-/** It ended, nobody tries to take it back any more, and it is not proved gone. */
+/** The instance has ended and is no longer retried, but its deletion is not verified. */
 const hasGivenUp = (instance: InstanceView): boolean => instance.gaveUpAt !== null && instance.state === 'terminating'
 
 const describe = (cli: Cli, instance: InstanceView): string => {

@@ -1,4 +1,4 @@
-/** `leasehold machine cleanup`: another name for `cleanup` (leases R93). */
+/** `leasehold machine cleanup`: an alias of `cleanup`. */
 import type { Command } from 'commander'
 import { define as defineCleanup } from './cleanup.ts'
 import type { Cli } from './support/cli.ts'

@@ -81,7 +81,7 @@ export const runCli = async (words: readonly string[], io: Io = processIo()): Pr
     const expected = asCliError(error)
     if (expected === null) {
       const fromSystem = typeof (error as { code?: unknown }).code === 'string'
-      // A fault of ours needs its place; one of the system (no space, no permission) is told by its message.
+      // A bug gets a stack trace. A system error, such as no space or no permission, gets only its message.
       io.err(
         `leasehold: ${printable(messageOf(error))}\n${fromSystem || !(error instanceof Error) ? '' : `${error.stack?.split('\n').slice(1, 4).join('\n')}\n`}`,
       )

@@ -1,4 +1,4 @@
-/** `leasehold plans [ID]`: what waits for a person's word; one of them whole. */
+/** `leasehold plans [ID]`: lists the plans that need approval, or shows one. */
 import type { Command } from 'commander'
 import { shortPlanId } from '../model/sweep/limits.ts'
 import type { PlanView } from '../model/wire/index.ts'

@@ -1,4 +1,4 @@
-/** `leasehold admin removals show|acknowledge|close`: what a person says of a removal that stands still. */
+/** `leasehold admin removals show|acknowledge|close`: operator actions on a stopped removal. */
 import type { Command } from 'commander'
 import type { RemovalView } from '../model/wire/removals.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -18,7 +18,7 @@ export const removalText = (one: RemovalView): string =>
     .join('\n')
     .concat('\n')
 
-/** What nobody looks for any more, by name: it may cost for as long as it is there. */
+/** Names the resources that are no longer tracked, and may cost money while they exist. */
 const leftBehind = (one: RemovalView): string =>
   one.left.length === 0 && one.leftSeenAt !== null
     ? 'The provider reports no remaining resources.'

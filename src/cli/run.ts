@@ -171,7 +171,7 @@ const markReady = async (cli: Pick<Cli, 'warn'>, { direct }: Session, lease: Lea
   if (!hasEnded(lease)) return direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
 }
 
-/** 125 for what is not the command's fault nor bad input's, so that it can't be taken for the command's own status. */
+/** Maps errors other than bad input to 125, so they cannot be mistaken for the command's own status. */
 const ownFailure = (error: unknown): never => {
   if (error instanceof Interrupted) throw error
   if (asCliError(error)?.exitCode === exitCodes.usage) throw error

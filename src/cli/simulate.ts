@@ -1,5 +1,5 @@
 /**
- * `leasehold admin simulate`: by hand in the simulated cloud, as somebody with the account's console would be. It works on the account's file and needs no
+ * `leasehold admin simulate`: changes the simulated cloud directly, like a cloud console. It works on the account's file and needs no
  * coordinator.
  */
 import { existsSync } from 'node:fs'
@@ -111,7 +111,7 @@ const text = (flags: Flags, name: string): string => {
   return value
 }
 
-/** What is there, and the provider's own: a backend may have others, which are used once something is made in them. */
+/** Accepts the locations in use and the provider's own. A backend's other locations count once something is created in them. */
 const placeOf = (flags: Flags, cloud: Cloud, defaults: readonly string[]): string => {
   const location = text(flags, 'location')
   const known = [...new Set([...defaults, ...cloud.locations()])].toSorted()

@@ -107,7 +107,7 @@ const waitingText = ({ creates, removals, sweeps }: StatusView['waiting']): stri
     .filter((part) => part !== null)
     .join(', ') || null
 
-/** case H8: whose clock is wrong judges nothing by it, and is shown. */
+/** Describes a replica's clock skew. It is only displayed: no decision uses that clock. */
 const clockText = (skewMs: number): string =>
   Math.abs(skewMs) < 1000 ? 'in sync' : `${skewMs > 0 ? '+' : '-'}${briefDuration(Math.abs(skewMs))}`
 

@@ -1,4 +1,4 @@
-/** `leasehold stop ID`, also `release`: ends a lease, removes its box, also a kept one, and waits for the proof (leases R30, R39). */
+/** `leasehold stop ID`, also `release`: ends a lease, deletes its box even if it is kept, and waits until that is verified. */
 import { Option, type Command } from 'commander'
 import { cancelCreate, releaseLease } from '../client/leases.ts'
 import { closeShared } from '../lib/door/shared-ssh.ts'
@@ -74,7 +74,7 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   const failed = session.direct ? hasFailed(lease) : lease.cleanup.state === 'failed'
   if (flags['wait'] === false && !(session.direct && failed)) return
   const { removalID, retryAt, state } = lease.cleanup
-  // Without a next try nobody but a person makes it go on.
+  // Without a retry time, only an operator can resume the removal.
   const look =
     state === 'failed' && retryAt === null
       ? `It needs manual review and will not be retried: see "leasehold admin removals show ${removalID ?? ''}"`
@@ -93,7 +93,7 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   )
 }
 
-/** Nothing tries it any more, and no order changes that: who ended it, and what is left to a person. */
+/** A closed removal is never retried. Says who closed it, and what is left to delete manually. */
 const closedText = ({ id, cleanup }: LeaseView): string => {
   const { closedBy, mayBeLeft, removalID, leftTo } = cleanup
   if (leftTo !== null)

@@ -1,4 +1,4 @@
-/** `leasehold sweep`: lists what is there now and judges it; in delete mode takes back what its quarantine has let go. */
+/** `leasehold sweep`: lists and classifies resources now. In delete mode it deletes the orphans whose quarantine has ended. */
 import { Option, type Command } from 'commander'
 import type { PlanView, SweepView } from '../model/wire/index.ts'
 import { approvalReason, approve, approvedText } from './approve.ts'

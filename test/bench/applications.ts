@@ -1,6 +1,7 @@
 /**
- * What a pass of all applications costs in which nothing changes: calls to the Engine, which must not grow with what there is, and time. Each release has two
- * services, a network, a config and a secret; the Swarm is a fake one, so the time is that of fetching, verifying records, comparing and writing the status.
+ * The cost of reconciling all applications when nothing changes: time, and Engine calls, which must not grow with the number of objects.
+ * Each release has two services, a network, a config and a secret. The Swarm is fake, so the time is that of fetching, verifying records,
+ * comparing and writing the status.
  */
 import { openStore } from '../../src/store/open.ts'
 import { observe, recordsIn } from '../../src/prune/apply/observe.ts'
@@ -92,7 +93,7 @@ export const applications = async (database: BenchDatabase, open: () => Promise<
   return rows
 }
 
-/** The part of a pass that is one look: five listings, all records verified. */
+/** Times one inventory: five listings, with all records verified. */
 const lookMs = async (fake: FakeSwarm): Promise<number> => {
   const { signal } = new AbortController()
   const start = performance.now()

@@ -13,14 +13,14 @@ export interface Crowd {
   store: Store
   engine: Engine
   provider: Scripted
-  /** Instances that are not proved gone. */
+  /** Instances whose deletion is not verified yet. */
   left(): Promise<number>
   /** Starts the engine; how many seconds until nothing is left. */
   drain(deadlineMs: number): Promise<number>
   close(): Promise<void>
 }
 
-/** What its attempts recorded exists: each has to be removed. */
+/** Creates the boxes that the attempts recorded, so each needs a removal. */
 export const standUp = async ({ store, provider, engine }: Pick<Crowd, 'store' | 'provider' | 'engine'>): Promise<void> => {
   const attempts = await store.read(({ db }) => db.selectFrom('attempts').selectAll().where('outcome', '=', 'bound').execute())
   const installation = engine.context.installation.installation_id

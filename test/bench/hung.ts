@@ -1,4 +1,4 @@
-/** Leases that end all the time while one call to the provider hangs: how much later than without it does any other lease end? */
+/** Measures how much one hanging provider call delays the deletion of other expiring leases. */
 import { fill, openCrowd, slowProvider, type Crowd } from './crowd.ts'
 import { until } from '../support/until.ts'
 import type { BenchDatabase, Row } from './shared.ts'
@@ -7,7 +7,7 @@ const leases = 2_000
 const overMs = 10_000
 const hangsMs = 60_000
 
-/** Their ends come one after the other. */
+/** Spreads the expiry times. */
 const spread = async ({ store }: Crowd): Promise<void> =>
   store.write(async (tx) => {
     const rows = await tx.db.selectFrom('leases').select('id').where('state', '=', 'active').orderBy('id').execute()
@@ -17,7 +17,7 @@ const spread = async ({ store }: Crowd): Promise<void> =>
     }
   })
 
-/** How long after its end each was proved gone, in ms, but for the one that hangs. */
+/** The ms from each lease's expiry to its verified deletion, except for the hanging one. */
 const lags = async (database: BenchDatabase, hangs: boolean): Promise<number[]> => {
   const provider = slowProvider(0)
   const hung = new Set<string>()
@@ -42,7 +42,7 @@ const lags = async (database: BenchDatabase, hangs: boolean): Promise<number[]> 
       .where('removals.state', '=', 'gone')
       .execute(),
   )
-  // The one that hangs is of no matter for the next run on the same database.
+  // The hanging call must not affect the next run on this database.
   provider.onRemove = undefined
   provider.boxes.clear()
   await crowd.store.write((tx) => tx.db.deleteFrom('removals').execute())

@@ -1,4 +1,4 @@
-/** How long until a pipeline works on what was just written: by this process, which is told, and by somebody whom nobody heard, where only the tick finds it. */
+/** The delay until a pipeline picks up a new row: one written by this process, which wakes it, and one that only polling finds. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createLease } from '../../src/engine/leases/index.ts'
 import { openStore } from '../../src/store/open.ts'

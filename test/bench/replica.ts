@@ -1,4 +1,4 @@
-/** One replica of the bench of two: says when it is ready, drains when it is told, and ends when its parent ends it. */
+/** One replica of the two-replica benchmark. It reports readiness, drains on request, and runs until its parent stops it. */
 import { once } from 'node:events'
 import { openCrowd, slowProvider, standUp } from './crowd.ts'
 

@@ -16,7 +16,7 @@ const startReplica = async (target: string): Promise<ChildProcess> => {
   return child
 }
 
-/** On a database of its own: to one that was at work before, what ended meanwhile would be downtime, and forgiven. */
+/** Uses a fresh database: in one that had been running, leases that expired meanwhile would be extended for the downtime. */
 const seconds = async (open: () => Promise<BenchDatabase>, count: number): Promise<number> => {
   const database = await open()
   const crowd = await openCrowd(database.target, slowProvider(0))

@@ -15,7 +15,7 @@ export interface Scope {
   endsInMs: number
 }
 
-/** Ids as ours are made: those with a time in them grow, refs and leases begin at random, and end in a number that no other one has. */
+/** Ids like the real ones: time-based ids increase, and refs and lease ids have a random start and a unique numeric end. */
 const made: Record<DialectName, (from: number, to: number) => string> = {
   sqlite: (from, to) => `with recursive n(i) as (select ${from} union all select i + 1 from n where i + 1 < ${to})
     select printf('%012x', i) as stamp, lower(hex(randomblob(16))) as r from n`,

@@ -1,4 +1,4 @@
-/** A real coordinator started on 100,000 leases that are all past their end: how long until `/v1/ready` says yes (case G10). */
+/** The time until `/v1/ready` succeeds for a real coordinator that starts with 100,000 expired leases. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

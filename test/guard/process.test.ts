@@ -56,7 +56,7 @@ for (const mode of ['namespace', 'session'])
       expect(runs()).toBe(false)
     })
 
-    it('reports no touch as done while it takes its last look', async () => {
+    it('reports no heartbeat as done during its final check', async () => {
       const resource = await direct.make()
       writeFileSync(join(folderOf(resource), 'ending'), '')
       expect(await direct.move(resource, {}, bornMs, context(200))).toMatchObject({ kind: 'unknown' })

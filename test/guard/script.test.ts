@@ -1,4 +1,4 @@
-/** One look of the guard, in real shells and on real files. */
+/** One check of the guard, in real shells and on real files. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -49,7 +49,7 @@ describe.skipIf(process.platform !== 'linux').each(shells)('the guard in %s', (s
     return [status === 0 ? 'stays' : 'ends', said.trim()]
   }
 
-  it('ends an expired box and says why (leases R104)', () => {
+  it('stops an expired box and says why', () => {
     expect(look(file())).toEqual(['ends', 'ended it has expired'])
   })
 
@@ -60,7 +60,7 @@ describe.skipIf(process.platform !== 'linux').each(shells)('the guard in %s', (s
     [{ expires_at: '089' }, 'unarmed expires_at is missing or is not a Unix timestamp in seconds'],
     [{ leasehold: 'false' }, 'unarmed its labels lack leasehold=true'],
     [{ provider: 'docker' }, 'unarmed its labels name another provider'],
-  ])('leaves the same box with %o, and says "%s" (leases R103)', (changes, said) => {
+  ])('leaves the same box with %o, and says "%s"', (changes, said) => {
     expect(look(file(changes))).toEqual(['stays', said])
   })
 
@@ -80,7 +80,7 @@ describe.skipIf(process.platform !== 'linux').each(shells)('the guard in %s', (s
     expect(look(null)).toEqual(['stays', 'unarmed its labels cannot be read'])
   })
 
-  it('does not count on from a time of another boot, or from one that is no number', () => {
+  it('does not count from a time of another boot, or from one that is not a number', () => {
     for (const text of [file().replace(/^clock \S+/, 'clock other'), file().replace(/\S+\n/, '9999+1\n')])
       expect(look(text)).toEqual(['stays', expect.stringContaining('unarmed its guard has no time reference')])
   })

@@ -1,4 +1,4 @@
-/** What the guard does in a real box of any provider. Nothing but the box itself runs meanwhile: the operator is gone. */
+/** The guard in a real box of any provider, with no other Leasehold process running. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { decideDirect } from '../../src/model/direct/table.ts'
@@ -13,7 +13,7 @@ export interface GuardWorld {
   config: Record<string, unknown>
   /** Runs a script in the folder of the guard's files, and then wakes the guard. */
   tamper(resource: ResourceIdentity, script: string): Promise<void>
-  /** Makes the box stand still, and answers how to let it go on. */
+  /** Suspends the box, and returns a function that resumes it. */
   pause(resource: ResourceIdentity): Promise<() => Promise<unknown>>
 }
 
@@ -25,7 +25,7 @@ export const stopped = async (direct: DirectBoxes, resource: ResourceIdentity) =
 }
 
 export const guardSuite = (world: () => GuardWorld): void => {
-  it('ends what the table gives up and nothing else, whatever the dead-man clock would do (leases R95, R104)', async () => {
+  it('stops exactly the boxes that the table selects, regardless of the backstop', async () => {
     const { provider, config } = world()
     const direct = directBoxes(world())
     const spared = [
@@ -44,7 +44,7 @@ export const guardSuite = (world: () => GuardWorld): void => {
     const stopping = stopped(direct, idle)
     expect(await Promise.race([due, stopping])).toBe('due')
     const found = await stopping
-    // It has stopped, and shows the labels that it stopped by: by then the function says the same of them.
+    // The stopped box shows the labels that stopped it, and the decision function now agrees.
     expect(found).toMatchObject({
       labels: { expires_at: '1500000002' },
       guard: { kind: 'ended', why: 'its guard stopped it: it has expired' },
@@ -60,7 +60,7 @@ export const guardSuite = (world: () => GuardWorld): void => {
     expect(await provider.read(idle, config, context())).toMatchObject({ kind: 'absent', contradictions: [] })
   })
 
-  it('goes by the last touch, and ends a released box at once', async () => {
+  it('follows the last heartbeat, and stops a released box at once', async () => {
     const direct = directBoxes(world())
     const [touched, released] = [await direct.make(), await direct.make()]
     const later = expiryMs + 60_000
@@ -70,7 +70,7 @@ export const guardSuite = (world: () => GuardWorld): void => {
     expect(await direct.read(touched)).toMatchObject({ providerState: 'running', guard: { kind: 'armed' } })
   })
 
-  it('says when it is not armed, ends nothing then, and is armed again by a touch (case I2)', async () => {
+  it('reports when it is not armed, stops nothing then, and is armed again by a heartbeat', async () => {
     const direct = directBoxes(world())
     const resource = await direct.make()
     const guard = async () => (await direct.read(resource)).guard

@@ -23,7 +23,7 @@ while [ $# -gt 0 ]; do
 done
 `
 
-describe.each(shells)('the decision table in %s (leases R104)', (shell) => {
+describe.each(shells)('the decision table in %s', (shell) => {
   const decide = (all: Record<string, string>[], table = directTable) => {
     const ran = runIn(
       shell,
@@ -40,7 +40,7 @@ describe.each(shells)('the decision table in %s (leases R104)', (shell) => {
       })
   }
 
-  it('gives the verdict of the fixture for every row at its boundaries (leases R95)', () => {
+  it("gives the fixture's verdict for every row at its boundaries", () => {
     expect(decide(tableCases.map(({ labels }) => labels))).toMatchObject(
       tableCases.map(({ labels, action, reason }) => ({ labels, action, reason })),
     )
@@ -62,7 +62,7 @@ describe.each(shells)('the decision table in %s (leases R104)', (shell) => {
     expect(decide(all)).toEqual(all.map((labels) => ({ labels, ...decideDirect(labels, tableNowSeconds * 1000) })))
   })
 
-  it('is made from the data: without its row, a box in use would go at its expiry', () => {
+  it('is generated from the data: without its row, a box in use would be stopped at its expiry', () => {
     const inUse = { state: 'running', expires_at: String(tableNowSeconds - 1) }
     expect(decide([inUse])).toMatchObject([{ action: 'skip' }])
     expect(decide([inUse], { ...directTable, rows: [] })).toMatchObject([{ action: 'delete' }])

@@ -36,7 +36,7 @@ export const chainOf = async (store: Store, count: number): Promise<ChainPoint> 
   return { seq, hash }
 }
 
-/** What somebody with the whole database in hand does: a new chain over what is there now, its own row included. */
+/** Rebuilds the whole chain and its head row over the current records, as someone with full database access could. */
 export const resealAll = (store: Store): Promise<void> =>
   store.write(async (tx) => {
     const records = await sealedAfter(tx, 0, Number.MAX_SAFE_INTEGER, 1_000_000)

@@ -1,4 +1,4 @@
-/** What a person does who restores a backup or clones a machine: the same rows in another place. */
+/** Copies a database to another location, as restoring a backup or cloning a machine does. */
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'

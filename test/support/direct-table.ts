@@ -1,4 +1,4 @@
-/** Every row of the decision table at its boundaries (leases R95, case 17), written from the requirement and not from the table's data. Every rendering must agree with it. */
+/** Every row of the decision table at its boundaries, written independently of the table's data. Every rendering must agree with it. */
 import type { DirectReason } from '../../src/model/direct/table.ts'
 
 export interface TableCase {

@@ -1,4 +1,4 @@
-/** Stands between a client and an Engine and passes everything on, but what a test wants otherwise: answers that fail, and an Engine that says it is another. */
+/** A proxy between a client and an Engine that can inject failures and impersonate another Engine. */
 import { type IncomingMessage, type ServerResponse, createServer, request } from 'node:http'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -10,7 +10,7 @@ export interface Lie {
   when: RegExp
   status: number
   body: unknown
-  /** Do what is asked for, and answer this all the same? */
+  /** Carry out the request before sending this response. */
   afterwards?: boolean
 }
 

@@ -2,7 +2,7 @@ import type { Engine } from '../../src/engine/engine.ts'
 import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
 import type { Store } from '../../src/store/store.ts'
 
-/** Enrols for sweeps with nothing due: a tick that came before the suite has moved its clock would make a sweep that it did not ask for. */
+/** Enrols backends for sweeps with nothing due, so no tick starts an unrequested sweep before the suite moves its clock. */
 export const enrolAtRest = async ({ context }: Engine): Promise<void> => {
   await context.store.write(async (tx) => {
     const within: Pick<Store, 'read' | 'write'> = { read: (body) => body(tx), write: (body) => body(tx) }

@@ -1,4 +1,4 @@
-/** Git over https, by git's own http-backend behind a certificate of our own. */
+/** Git over HTTPS, served by git's http-backend with a throwaway certificate. */
 import { execFileSync, spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'

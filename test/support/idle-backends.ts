@@ -14,7 +14,7 @@ export const seedIdleBackends = async (store: Store, provider: string, count: nu
       const numbers = Array.from({ length: Math.min(part, count - from) }, (_, i) => from + i)
       const places = numbers.map((i) => ({ project: `idle-${Math.floor(i / idlePerProject)}`, name: `b${i % idlePerProject}`, i }))
       const projects = [...new Set(places.map((place) => place.project))]
-      // Activity long before the last clean sweep: what the gate reads is there, and opens nothing.
+      // Activity long before the last clean sweep: it is read, but triggers no listing.
       const hourAgo = tx.now - 3_600_000
       const longAgo = tx.now - 30 * 86_400_000
       await insertEach(

@@ -1,6 +1,6 @@
 /**
- * The coordinator is killed at random moments under load and started again. At the end nothing is lost, nothing is left over, and nobody's lease has ended
- * early (cases leases 5, D1). What stands at the provider is looked at without the coordinator, by the ground that the boxes stand on.
+ * Kills and restarts the coordinator at random moments under load. In the end nothing is lost or left over, and no lease has ended early.
+ * The boxes are checked directly, without the coordinator.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,7 +18,7 @@ const clients = 4
 export interface Ground {
   /** The backend that leases are made in; missing: the default one. */
   backend?: { name: string; provider: string; config: Record<string, unknown> }
-  /** Names of all boxes of this installation that stand, whole or in part. */
+  /** The names of this installation's existing boxes, complete or partial. */
   boxes(data: string, installation: string): string[] | Promise<string[]>
   /** What else must hold while exactly these leases are active. */
   check?(active: readonly LeaseView[], installation: string): void | Promise<void>
@@ -35,11 +35,11 @@ export interface Play {
 interface Held {
   id: string
   key: string
-  /** What the client was told last. */
+  /** The last state that the client saw. */
   told: 'asked' | 'active' | 'release-asked' | 'released' | 'cancelled'
 }
 
-/** One client of the coordinator: creates with a key that it repeats, beats, releases; a broken connection tells it nothing. */
+/** One client: creates with a repeated idempotency key, sends heartbeats and releases. A broken connection leaves the outcome unknown. */
 const client = async (
   target: () => Coordinator,
   token: string,
@@ -151,7 +151,7 @@ export const playKills = async ({ database, postgres, seed, rounds, ground }: Pl
   const active = settled.filter((view) => view.state === 'active')
   const { body } = await request(coordinator, token, 'GET', '/v1/status')
   const installation = (body as { status: { installation: string } }).status.installation
-  // What an interrupted create left goes by a removal of its own, for which no lease waits.
+  // An interrupted create's leftover has its own removal, which no lease waits for.
   await expect
     .poll(async () => (await ground.boxes(data, installation)).toSorted())
     .toEqual(active.map((view) => view.cloudID ?? '').toSorted())

@@ -1,11 +1,11 @@
-/** A network between one client and a database that can go dead without a word: connections stand, and nothing comes through. */
+/** A proxy to a database that can fail silently: connections stay open, and no data passes. */
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 
 export interface Proxy {
   /** The same URL, by way of this proxy. */
   through(url: string): string
-  /** What stands stays, what is new is accepted, and every byte of both is swallowed. */
+  /** Keeps existing connections and accepts new ones, but discards all data. */
   halfOpen(): void
   /** Ends every connection by a reset, and lets new ones through. */
   reset(): void

@@ -37,7 +37,7 @@ export const realWorld = async (swarm: Swarm, image: string, name: string, optio
   await setClock(store, Date.now() + 3_600_000)
   const { context } = await createEngine({ store, providers: [], log: silentLog, version: 'test', watchClocks: false })
   const client = createEngineClient({ kind: 'unix', path: swarm.socket })
-  /** `before` may throw in the Swarm's stead. A controller that is `dead` calls nobody and writes nothing. */
+  /** `before` may throw instead of the Swarm. A `dead` controller makes no calls and no writes. */
   const wire = { dead: false, before: (_call: EngineRequest): unknown => null, after: (_call: EngineRequest): unknown => null }
   const alive = async <T>(work: () => T | Promise<T>): Promise<T> => (wire.dead ? Promise.reject(new Error('dead')) : work())
   const write = store.write.bind(store)
@@ -139,7 +139,7 @@ export const realWorld = async (swarm: Swarm, image: string, name: string, optio
     reaches: (stage: string) => passUntil(async () => (await stages())?.includes(`${name} ${stage}`) === true, `${name} is ${stage}`),
     ends: () => passUntil(async () => (await records()).length === 0 && (await stages())?.length === 0, `the removal of ${name} ends`),
     async restart(more?: Partial<ControllerOptions>) {
-      // A dead one gives no lock back.
+      // A dead controller releases no lock.
       await controller.prune.stop(0).catch(() => undefined)
       wire.dead = false
       controller = await start(more)

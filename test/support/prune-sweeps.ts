@@ -1,4 +1,4 @@
-/** A controller that prunes, on a played Swarm whose answers a test can bend. Everything ends with the test. */
+/** A pruning controller on a fake Swarm whose responses a test can change. Everything ends with the test. */
 import { onTestFinished } from 'vitest'
 import { approvePlan } from '../../src/engine/admin/sweeps/plans.ts'
 import { silentLog } from '../../src/engine/context.ts'
@@ -110,7 +110,7 @@ export const pruneWorld = async (options: WorldOptions = {}) => {
     sweep,
     service,
     prune: () => controller.prune,
-    /** A grace goes by, so many times. */
+    /** Advances by a grace period, `times` times. */
     async pass(times = 1, ms = graceMs) {
       for (let time = 0; time < times; time++) {
         await controller.later(ms)

@@ -1,4 +1,4 @@
-/** A played Swarm of three nodes, each with an Engine of its own, and an application `db` whose volume is on all of them. No job runs here. */
+/** A fake Swarm of three nodes, each with its own Engine, and an application `db` whose volume is on all of them. No job runs here. */
 import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
 import { pruneWorld, type WorldOptions } from './prune-sweeps.ts'
 import { releaseFile } from './prune-world.ts'

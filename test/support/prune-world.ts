@@ -1,4 +1,7 @@
-/** Installations that follow app sets onto fake Swarms: repositories in a folder, a monotonic clock that tests move, and rounds instead of a timer. */
+/**
+ * Installations that sync app sets to fake Swarms, with repositories in a folder, a monotonic clock that tests move, and rounds instead of
+ * a timer.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { silentLog } from '../../src/engine/context.ts'

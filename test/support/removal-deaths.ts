@@ -1,4 +1,4 @@
-/** A controller that dies after one call of a release's removal on a real Swarm. The suite plays six calls, the soak all (prune R26, R31). */
+/** A controller that dies after one call of a release's removal on a real Swarm. The suite covers six calls, the soak all. */
 import { deepStrictEqual } from 'node:assert'
 import { readReceipt } from '../../src/engine/receipt/index.ts'
 import { root } from './engine.ts'
@@ -8,7 +8,7 @@ import type { Swarm } from './services/swarm.ts'
 /** A removal makes at least so many calls, from the sweep that scales it to the proof for its head. */
 export const removalCalls = 95
 
-/** @param at from 1 @returns the call that it died after; null: there is no such call @throws what does not hold */
+/** @param at from 1 @returns the call after which it died, or null if there is no such call @throws on a violation */
 export const playRemovalDeath = async (swarm: Swarm, image: string, at: number): Promise<string | null> => {
   const name = `death${at}`
   const w = await realWorld(swarm, image, name)
@@ -20,7 +20,7 @@ export const playRemovalDeath = async (swarm: Swarm, image: string, at: number):
       { services: { app }, volumes: { data: {} }, configs: { conf: { file: 'file.txt' } }, secrets: { key: { file: 'file.txt' } } },
       1,
     )
-    // The strangers carry every label of the release.
+    // The unmanaged objects have every label of the release.
     const { Labels } = ((await swarm.get(`/services/${name}_app`)) as { Spec: { Labels: object } }).Spec
     const stranger = await swarm.create('/services/create', {
       Name: `${name}_stranger`,

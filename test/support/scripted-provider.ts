@@ -1,6 +1,6 @@
 /**
- * A provider in memory whose answers a test scripts: what a cloud does when it lies, hangs or loses an answer. Beside it every engine suite
- * that can runs on real boxes.
+ * An in-memory provider whose responses a test scripts, to simulate wrong results, hangs and lost responses. Engine suites that can also
+ * run on real boxes.
  */
 import type {
   CallContext,
@@ -31,9 +31,9 @@ export interface Scripted extends Provider {
   /** Answers a whole listing instead of the default: every box, one page, complete. May throw. */
   onList?: ((locations: readonly string[]) => readonly ListingItem[] | Promise<readonly ListingItem[]>) | undefined
   calls: { op: 'create' | 'find' | 'read' | 'remove' | 'rearm' | 'list' | 'clear' | 'leftovers'; id: string }[]
-  /** Seconds from then on, as each clock was moved. */
+  /** The lifetime in seconds of each backstop update. */
   rearmed: { id: string; seconds: number }[]
-  /** What holders left, by native id; only `wiping` providers take it away. */
+  /** The holders' leftovers by native id. Only `wiping` providers delete them. */
   contents: Map<string, string[]>
   /** What each create was asked for. */
   requests: CreateRequest[]

@@ -43,7 +43,7 @@ const dyingAt = (engine: EngineCalls, death: Death): { engine: EngineCalls; reac
   }
 }
 
-/** @returns null: there is no such call any more; otherwise what does not hold, as a sentence, or '' */
+/** @returns null if there is no such call, otherwise the violation or '' */
 export const playDeath = async (engine: EngineCalls, name: string, death: Death): Promise<string | null> => {
   const key = freshSigningKey()
   const controllerId = `c-${name}`

@@ -1,7 +1,7 @@
 /**
- * A Docker Engine that manages a Swarm, as far as its API was measured (20.10.24, API 1.41): names unique without case, 64 characters, versions and their
- * compare-and-swap, prefix filters, objects in use, and each refusal in the Engine's own words. Records every call, and can fail, lose an answer, or end
- * the world at any of them. What it answers is held against a real Engine by `test/providers/swarm/engine.test.ts`.
+ * A fake Swarm manager with the behaviour observed on Engine 20.10.24 (API 1.41): case-insensitive unique names of up to 64 characters,
+ * versions with compare-and-swap, prefix filters, objects in use, and the Engine's own error messages. It records every call, and can fail,
+ * lose a response or kill the caller at any of them. `test/providers/swarm/engine.test.ts` compares it with a real Engine.
  */
 import { randomUUID } from 'node:crypto'
 import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
@@ -30,7 +30,7 @@ interface Stored {
   previous?: Stored['spec']
   update?: { State: string; Message: string }
 }
-/** A task as it shall be, of one replica of a service; what is not said is that it runs as it should. */
+/** One replica's task. Omitted fields mean that it runs normally. */
 export interface FakeTask {
   state?: string
   desiredState?: string
@@ -87,7 +87,7 @@ export class FakeSwarm {
     Object.assign(found, { spec: found.previous, index: this.#index, update: { State: state, Message: 'rollback completed' } })
     delete found.previous
   }
-  /** By other hands than the controller's. */
+  /** Changes an object without the controller. */
   change(kind: Kind, name: string, change: (spec: Stored['spec']) => void): void {
     const found = this.#find(kind, name)
     if (found === undefined) throw new Error(`there is no ${kind} ${name}`)
@@ -95,7 +95,7 @@ export class FakeSwarm {
     found.index = this.#index
     change(found.spec)
   }
-  /** By other hands, whatever uses it. */
+  /** Deletes an object without the controller, even if it is in use. */
   take(kind: Kind, name: string): void {
     const found = this.#find(kind, name)
     if (found !== undefined) this.#objects.delete(`${kind}/${found.id}`)
@@ -187,7 +187,7 @@ export class FakeSwarm {
     }
   }
 
-  /** An empty value matches every object that has the key; the same key twice, and the last counts (docker facts 3.2). */
+  /** An empty value matches every object with the key. If a key is repeated, the last one counts. */
   #passes(one: Stored, { label = [], name = [] }: { label?: string[]; name?: string[] }): boolean {
     const labels = one.spec.Labels ?? {}
     const wanted = new Map(label.map((text): [string, string | undefined] => [text.split('=', 1)[0] ?? '', /=(.*)/s.exec(text)?.[1]]))
@@ -231,7 +231,7 @@ export class FakeSwarm {
     const name = spec.Name
     if (kind === 'volume') {
       const there = this.#find(kind, name)
-      // Made already is no error, and its labels stay as they are (docker facts 3.1).
+      // Creating an existing volume is not an error, and leaves its labels unchanged.
       return { Name: (there ?? this.#store(kind, name, spec)).spec.Name }
     }
     if (kind === 'config' || kind === 'secret') this.#checkFile(kind, spec)

@@ -1,4 +1,4 @@
-/** Sweeps as their schedule makes them, on a clock that stands still until it is moved: for suites about the gate and what it leaves on its rows. */
+/** Scheduled sweeps on a frozen clock, for suites about when a sweep lists and what it records. */
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import type { SweepReport } from '../../src/engine/sweep/report.ts'
 import type { Engine } from '../../src/engine/engine.ts'
@@ -26,7 +26,7 @@ export interface Rounds {
   provider: Scripted
   engine: Engine
   settings: { mode: SweepMode; graceMs: number }
-  /** Moves the clock, makes one backend's row due, and waits until it was processed. @returns its newest certificate */
+  /** Advances the clock, makes one backend's row due, and waits until it is processed. @returns its newest sweep report */
   round(afterMs?: number, backend?: string): Promise<SweepReport | null>
   cleanup(backend?: string): Promise<CleanupRow>
   certificates(): Promise<SweepReport[]>

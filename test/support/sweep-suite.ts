@@ -37,7 +37,7 @@ export const sweepSuite = (open: OpenStore) => {
   const findings = (store: Store) => store.read(({ db }) => db.selectFrom('findings').selectAll().orderBy('id').execute())
   const openFindings = async (store: Store) => (await findings(store)).filter((row) => row.state === 'open')
 
-  /** Moves the clock and runs the next scheduled sweep. @returns the newest certificate */
+  /** Advances the clock and runs the next scheduled sweep. @returns the newest sweep report */
   const nextSweep = async ({ store, engine }: Pick<World, 'store' | 'engine'>, afterMs = 2 * intervalMs) => {
     await enrolAtRest(engine)
     // A sweep already in progress would finish without raising the fence again.

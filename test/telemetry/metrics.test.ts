@@ -50,7 +50,7 @@ const status: StatusView = {
 const linesOf = async (whole: boolean, made = createMetrics({ ofProcess: false })) =>
   (await made.render({ status, ...quietCleanup }, whole)).split('\n').filter((line) => !line.startsWith('#') && line !== '')
 
-it("shows each account's budget, what waits for it, and the skew of each replica's clock (case H8)", async () => {
+it("shows each account's budget, the work that waits for it, and each replica's clock skew", async () => {
   const of = '{provider="simulated",scope="simulated:a",operation="delete"}'
   expect(await linesOf(false)).toEqual(
     expect.arrayContaining([
@@ -69,7 +69,7 @@ it("shows each account's budget, what waits for it, and the skew of each replica
   )
 })
 
-it('forgets what is not there any more, and counts on what happened', async () => {
+it('drops series whose subject is gone, and keeps counting events', async () => {
   const made = createMetrics({ ofProcess: false })
   made.reclaimed('simulated', 'expired', 12)
   expect(await linesOf(true, made)).toContain('leasehold_leases{state="active"} 5')

@@ -11,21 +11,23 @@ import type { Session } from '../support/session.ts'
 
 export interface ClaimKeeper {
   store: ClaimStore
-  /** Before the create is sent: recovery authority only, until `ready` (leases R112). Exit 2 if the lease is claimed from elsewhere. */
+  /**
+   * Writes the claim before the create is sent. Until `ready` it serves only for recovery. Exit 2 if the lease is claimed from elsewhere.
+   */
   begin(
     leaseID: string,
     createAttemptID: string | null,
     request: { slug?: string; provider?: string; idleTimeoutSeconds?: number },
   ): Promise<Begun>
-  /** What the lease turned out to be; moves the claim where the coordinator chose another id. */
+  /** Records the created lease, and moves the claim if the coordinator chose another id. */
   ready(claim: Claim, lease: LeaseView): Promise<Claim>
-  /** Takes an existing lease into use from here; another repository's is refused with exit 2, or moved (leases R110). */
+  /** Claims an existing lease for this repository. Another repository's claim is refused with exit 2, or moved by `reclaim`. */
   use(lease: LeaseView, intent: 'use' | 'reclaim'): Promise<Claim>
-  /** Nothing came of it. A claim that changed meanwhile stays. */
+  /** Drops the claim of a create that produced nothing, unless the claim has changed meanwhile. */
   drop(claim: Claim): Promise<void>
   /** Drops the claim of an ended lease whose deletion the coordinator completes. */
   forget(lease: LeaseView): Promise<void>
-  /** Drops the claim of a lease whose removal is proved final; answers whether it is (leases R39, R111). */
+  /** Drops the claim if the lease's deletion is verified, and returns whether it is. */
   settle(lease: LeaseView): Promise<boolean>
 }
 export interface Begun {

@@ -25,7 +25,7 @@ export interface CreateOptions {
   direct?: Direct
   keeper: ClaimKeeper
   request: LeaseRequest
-  /** The caller's own lease id: the create is then repeatable by that id (leases R11). */
+  /** A lease id chosen by the caller, which makes the create idempotent. */
   fixedID: string | null
   /** Ends the create; it is cancelled at the coordinator and `Interrupted` is thrown. */
   signal: AbortSignal
@@ -134,7 +134,7 @@ export const asTyped = (warning: string): string => {
   return `--${field === 'ttlSeconds' ? 'ttl' : 'idle'} ${inOneUnit(Number(asked))} is above the cap of ${most} and was set to ${most}`
 }
 
-/** `30h` and not `1d 6h`: what is compared stands in one unit. */
+/** `30h` rather than `1d 6h`, so compared values have the same unit. */
 const inOneUnit = (seconds: number): string => {
   if (seconds % 3600 === 0) return `${seconds / 3600}h`
   return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`

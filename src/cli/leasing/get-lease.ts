@@ -12,8 +12,8 @@ export { hasFailed, removalIsFinal, waitForRemoval } from '../../client/removal.
 const slugAdvice = '(slugs only match live leases; for ended ones, use "leasehold list --all" or "leasehold explain")'
 
 /**
- * By id or slug. The API resolves a slug only while its lease lives; for one that has ended the local claim may still know the
- * id. An id is never looked for as a slug (leases R116).
+ * By id or slug. The API resolves only the slugs of live leases, but a local claim may still know an ended one's id. An id is never looked
+ * up as a slug.
  */
 export const getLease = async (client: Client, identifier: string, claims?: ClaimStore, signal?: AbortSignal): Promise<LeaseView> => {
   const options = { ...patiently, signal }

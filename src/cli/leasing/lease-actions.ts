@@ -17,7 +17,7 @@ import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
 import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
 
-/** `lease create`, `warmup`: prints the lease, and the token that may beat and release it. */
+/** `lease create`, `warmup`: prints the lease, and the token that can renew and release it. */
 export const defineCreate = (command: Command, cli: Cli): void => {
   command
     .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')

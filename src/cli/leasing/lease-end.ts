@@ -5,7 +5,7 @@ import { getLease } from './get-lease.ts'
 
 /** Short: the command has ended, and its user waits for the prompt. */
 const budgetMs = 5_000
-/** A box's own clock may end it this long before the coordinator has looked at its lease. */
+/** A box's backstop may stop it this long before the coordinator expires its lease. */
 const ahead = 2_000
 
 /** `lease lh_… (slug) ended at its maximum lifetime`, and what becomes of its command; null when nothing says that it ended. */
@@ -20,7 +20,7 @@ export const explainEnd = async (
     const how = await howItEnded(client, lease, command === 'ended', nowMs)
     return how === null ? null : `lease ${id} (${lease.slug}) ${how}; ${fate(lease, command)}`
   } catch {
-    // No answer explains nothing; the release that follows says what is wrong with the coordinator.
+    // The release that follows reports an unreachable coordinator.
     return null
   }
 }

@@ -33,8 +33,8 @@ export interface ReleaseAfterRun {
 }
 
 /**
- * The first signal of a run never ends the wait for the proof: a terminal's Ctrl-C ends the command too, and may be told to us only
- * after that. The second does.
+ * Only a run's second signal ends the wait for verification. A terminal's first Ctrl-C also ends the command, and may reach this process
+ * only afterwards.
  */
 const secondSignal = (interrupts: Interrupts, say: (text: string) => void): AbortSignal => {
   const controller = new AbortController()

@@ -8,7 +8,7 @@ import { labelsText, relative, stateStyle } from './text.ts'
 
 export { hasEnded }
 
-/** What is still owed of an ended lease's resource, or what goes on with it. */
+/** The cleanup status of an ended lease's resource. */
 const cleanupText = (lease: LeaseView): string => {
   const { foundAgain } = lease.cleanup
   const text = ownCleanupText(lease)
@@ -27,10 +27,10 @@ const ownCleanupText = (lease: LeaseView): string => {
   return `${state}${stuck ? ' (stuck)' : ''}${heldBy === null ? '' : `, blocked by ${heldBy}`}`
 }
 
-/** A fork gave it to another installation: it is none of this one's, and it is not gone. */
+/** After a fork the resource belongs to another installation, so it is neither managed here nor gone. */
 export const isLeftToOther = (lease: LeaseView): boolean => lease.cleanup.leftTo !== null
 
-/** Nothing of it is left to look after here: ended, and its resource is gone, there never was one, or it is another installation's. */
+/** The lease has ended, and its resource is gone, never existed or belongs to another installation. */
 export const isHistory = (lease: LeaseView): boolean =>
   hasEnded(lease) &&
   lease.cleanup.foundAgain.length === 0 &&

@@ -1,4 +1,4 @@
-/** Plans for people: what would go, each with its proof. */
+/** Plans as text: each planned deletion with its proof. */
 import { counted } from '../../lib/counted.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import type { PlanView } from '../../model/wire/index.ts'

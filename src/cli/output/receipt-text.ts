@@ -20,7 +20,7 @@ const sealText = (record: ReceiptRecordView): string => {
   }
 }
 
-/** As the sweep was recorded: a removal that it began is itself something that must be looked at again. */
+/** The sweep's outcome as recorded. Starting a removal by itself makes a sweep unsettled. */
 const sweepText = (outcome: string | null): string =>
   outcome === null ? 'no outcome' : outcome === 'unsettled' ? 'unsettled (a follow-up sweep was needed, as after any removal)' : outcome
 
@@ -111,7 +111,7 @@ const removalLines = (one: ReceiptRemovalView): string[] => [
 
 /** The full audit trail. */
 export const receiptText = (receipt: ReceiptView): string[] => [
-  // Of one removal alone its own line says it.
+  // A single removal's own line already says this.
   receipt.removals.length === 1 ? receipt.subject : `${receipt.subject}: ${receipt.summary}`,
   ...receipt.removals.flatMap((one) => ['', ...removalLines(one)]),
 ]

@@ -1,4 +1,4 @@
-/** The findings that only a person makes better, under a sweep: whatever its outcome says, they stand. */
+/** The findings that need manual review, shown after a sweep whatever its outcome. */
 import { counted } from '../../lib/counted.ts'
 import { needsPerson } from '../../model/codes.ts'
 import type { FindingView, SweepView } from '../../model/wire/index.ts'
@@ -9,7 +9,9 @@ import { relative } from './text.ts'
 
 const most = 500
 
-/** Of the backends that were swept, and those of no backend in particular: a removal that stopped, a database that was copied. Last seen first. */
+/**
+ * The findings of the swept backends and those without a backend, such as a stopped removal or a copied database. Most recently seen first.
+ */
 export const findingsForPerson = async (client: Client, sweeps: readonly SweepView[]): Promise<FindingView[]> => {
   const query = { state: 'open', code: [...needsPerson].join(','), limit: most }
   const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query })

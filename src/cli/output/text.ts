@@ -3,7 +3,7 @@ import { briefDuration } from '../../lib/duration.ts'
 
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow'
 
-/** Text of others for a terminal: control characters could move its cursor or rewrite what stands there (shown as `\x1b`). */
+/** Escapes control characters (as `\x1b`) in untrusted text, so it cannot move the cursor or overwrite the terminal. */
 export const printable = (text: string): string =>
   // eslint-disable-next-line no-control-regex
   text.replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g, (character) => {

@@ -17,7 +17,7 @@ const pollMs = 500
 
 type End = { kind: 'ended'; application: ApplicationView } | { kind: 'overtaken'; application: ApplicationView } | { kind: 'timeout' }
 
-/** A coordinator that is away for a moment loses no request: it is asked again. */
+/** Retries while the coordinator is briefly unavailable, since the request is not lost. */
 const waitForEnd = async (client: Client, name: string, id: string, waitMs: number): Promise<End> => {
   const until = performance.now() + waitMs
   for (;;) {

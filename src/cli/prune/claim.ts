@@ -1,4 +1,4 @@
-/** `leasehold prune claim`: a person's word that a declared release without a stamp is its application's. */
+/** `leasehold prune claim`: assigns a declared release without ownership labels to its application. */
 import type { Command } from 'commander'
 import { approvalReason } from '../approve.ts'
 import { act, type Cli } from '../support/cli.ts'

@@ -1,4 +1,7 @@
-/** The settings of applications as `serve` and `prune controller` take them, looked at together: what is only half of something is refused, never half-obeyed. */
+/**
+ * The application settings of `serve` and `prune controller`, validated together. An incomplete combination is refused, never partly
+ * applied.
+ */
 import { AddressError, defaultHost, parseAddress } from '../../lib/docker/address.ts'
 import type { Setting, SettingName, Settings } from '../../model/settings/config.ts'
 import { joinPath } from '../../model/prune/repository-path.ts'
@@ -14,7 +17,7 @@ const defaultPath = 'applications.yaml'
 
 const places = ['appsetFile', 'appsetDir', 'appsetRepo'] as const
 const beside = ['appsetRevision', 'appsetPath', 'appsetIntervalSeconds'] as const
-/** Set without an app set they do nothing, and nobody would know. */
+/** Settings that would silently have no effect without an app set. */
 const useless = [
   'controllerId',
   'gitCredentials',
@@ -75,7 +78,7 @@ const locationOf = (settings: Settings): AppSetLocation | null => {
   return { mode: 'git', url, revision, path }
 }
 
-/** The Engine that boxes of the same process are made on, where their backend names none. */
+/** The default Swarm: the Engine that this process uses for boxes whose backend names none. */
 const theOne = (environment: Environment): SwarmSetting => {
   try {
     return { name: '', address: parseAddress(defaultHost(environment), null) }
@@ -95,9 +98,9 @@ const swarmsOf = (text: string): readonly SwarmSetting[] => {
 }
 
 export interface GivenPruneSettings {
-  /** Null: no app set is named, so no applications are followed. */
+  /** Null: no app set is configured, so no applications are synced. */
   prune: PruneSettings | null
-  /** What was set and does nothing. */
+  /** Settings that have no effect. */
   warnings: string[]
 }
 

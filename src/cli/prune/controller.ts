@@ -1,4 +1,7 @@
-/** `leasehold prune controller`, alone in the foreground; and a person's word on controller ids: `prune controller reclaim`, `prune adopt`. */
+/**
+ * `leasehold prune controller` runs the controller alone in the foreground. `prune controller reclaim` and `prune adopt` take over
+ * controller ids.
+ */
 import type { Command } from 'commander'
 import { counted } from '../../lib/counted.ts'
 import { approvalReason } from '../approve.ts'

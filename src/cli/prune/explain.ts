@@ -1,4 +1,7 @@
-/** `leasehold prune explain` and `prune override`: why something goes or stays, and the way past an application that holds every sweep. */
+/**
+ * `leasehold prune explain` and `prune override`: why an object is deleted or kept, and how to override an application that blocks every
+ * sweep.
+ */
 import type { Command } from 'commander'
 import type { PruneItemView } from '../../prune/wire.ts'
 import { approvalReason } from '../approve.ts'

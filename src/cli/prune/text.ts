@@ -9,7 +9,7 @@ import type { Column } from '../output/table.ts'
 import { printable, relative, type Style } from '../output/text.ts'
 import { pruneSweepText } from './sweep-text.ts'
 
-/** Each line for itself: they are made of texts of others. */
+/** Escapes each line separately, because the lines contain untrusted text. */
 export const printableLines = (text: string): string => text.split('\n').map(printable).join('\n')
 
 export const faultsText = (faults: readonly Fault[]): string => faults.map((one) => `  ${printable(faultLine(one))}\n`).join('')
@@ -71,13 +71,13 @@ const mayWrite = ({ error, standing }: SwarmView): string => {
   return standing.mode === 'act' ? 'yes' : `no: ${standing.why}`
 }
 
-/** The same id, and none of our records: another installation has it. */
+/** The same controller id without this installation's records belongs to another installation. */
 const whoseText = (controller: string | null, own: string): string => {
   if (controller === null) return 'an unknown owner'
   return controller === own ? `another installation with the controller id ${own}` : `controller ${controller}`
 }
 
-/** What stands in the way, and the word that settles it (prune R11, R75). */
+/** Why a release is unclaimed, and the command that resolves it. */
 const unclaimedText = (
   { release, application, controller, unstamped, fingerprint }: LeftoversView['unclaimed'][number],
   own: string,
@@ -108,7 +108,7 @@ export const notWell = (status: PruneStatusView): string[] => [
   ...(status.appSet.empty ? ['the app set is empty'] : []),
   ...(status.holder === null ? ['no controller is active'] : []),
   ...status.swarms.flatMap((one) => {
-    // Another process of one's own is at work: that is no fault.
+    // Standing by for another process of the same installation is not a problem.
     const well = one.error === null && (one.standing?.mode === 'act' || one.standing?.code === 'standing-by')
     return well
       ? []

@@ -61,7 +61,7 @@ const openDatabase = async (settings: ServeOptions['settings'], data: string): P
   }
 }
 
-/** Another replica on this folder may have written its own address since: that one stays. */
+/** Leaves the file alone if another replica on this folder has written its own address since. */
 const withdrawUrl = (file: string, url: string): void => {
   try {
     if (readFileSync(file, 'utf8').trim() === url) rmSync(file, { force: true })
@@ -72,16 +72,16 @@ const withdrawUrl = (file: string, url: string): void => {
 
 const offerEveryMs = 2_000
 
-/** When the replica whose address stood there has stopped, this user's commands come to this one. */
+/** Publishes this replica's address if the one in the file has been withdrawn. */
 const offerUrl = (file: string, url: string): void => {
   try {
     writeFileSync(file, `${url}\n`, { mode: 0o600, flag: 'wx' })
   } catch {
-    // One stands there.
+    // Another replica's address is there.
   }
 }
 
-/** Its admin token turns this user's commands to the coordinator, which knows nothing of direct leases. */
+/** The new admin token directs this user's commands to the coordinator, which knows nothing of direct leases. */
 const warnOfDirect = (data: string, log: Logger): void => {
   const leases = openClaims(data)
     .list()

@@ -29,7 +29,7 @@ const pause = (ms: number, signal: AbortSignal): Promise<void> =>
 
 const mostCaches = 64
 
-/** A folder of git caches that no other process on the data folder uses: each takes the first that is free, and finds there what the one before it fetched. */
+/** Locks the first free git cache folder in the data folder, and reuses its contents. */
 const lockCache = async (data: string): Promise<{ cache: string; unlock: () => void }> => {
   const folder = join(data, 'git')
   mkdirSync(folder, { recursive: true, mode: 0o700 })

@@ -10,7 +10,7 @@ export interface ServeOptions {
   sweeps: ReadonlyMap<string, SweepSettings>
   /** Calls a second in one account of each provider. */
   rates: ReadonlyMap<string, Setting<number | null>>
-  /** The applications that it follows; null: no app set is named. */
+  /** The applications to sync. Null: no app set is configured. */
   prune: PruneSettings | null
   /** Leases and applications, or (`prune controller`) applications alone. */
   work: 'all' | 'applications'

@@ -20,7 +20,7 @@ export const withServe = (command: Command): Command =>
     ),
   )
 
-/** @throws CliError exit 2: a wrong setting stops the start (orphans R74) */
+/** @throws CliError exit 2 for an invalid setting, which stops the start */
 export const serveOptions = async (cli: Cli, flags: Flags, work: ServeOptions['work']): Promise<ServeOptions> => {
   const settings = await cli.settings(flags)
   const unknown = unknownVariables(cli.io.environment, providerNames)

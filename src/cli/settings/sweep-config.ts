@@ -3,7 +3,10 @@ import { sweepSettings, type Environment, type SweepSettings } from '../../model
 import { providerRegistry } from '../../providers/registry.ts'
 import { usageError } from '../support/errors.ts'
 
-/** @throws CliError exit 2 with the variable, its value and what would be right (orphans R74); a grace of 0 in delete mode without `allowZeroGrace` */
+/**
+ * @throws CliError exit 2 naming the variable, its value and the valid values; also for a grace period of 0 in delete mode without
+ * `allowZeroGrace`
+ */
 export const readSweepSettings = (environment: Environment, allowZeroGrace: boolean): Map<string, SweepSettings> =>
   new Map(
     providerRegistry.map((provider) => {
@@ -22,7 +25,7 @@ export interface SweepRow {
   environment: string
 }
 
-/** orphans R75a: what is in force, for each provider, with where it comes from. */
+/** Each provider's effective settings, with their sources. */
 export const sweepRows = (settings: ReadonlyMap<string, SweepSettings>): SweepRow[] =>
   [...settings].flatMap(([provider, { mode, intervalMs, graceMs, reportEveryMs }]) =>
     (

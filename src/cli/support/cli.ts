@@ -15,7 +15,7 @@ export type Flags = Record<string, unknown> & { json?: boolean; url?: string; da
 export interface Cli {
   io: Io
   settings(flags: Flags): Promise<Settings>
-  /** Settings, and the coordinator that they name; or the direct door, if the command can work without one (leases R2). */
+  /** The settings and their coordinator, or direct mode if none is configured and the command supports that. */
   session(flags: Flags): Promise<Session>
   /** The direct door, whatever is configured. */
   direct(settings: Settings): Promise<DirectSession>

@@ -34,14 +34,14 @@ export interface Interrupts {
   close(): void
 }
 
-/** A terminal and a process manager may both deliver one and the same wish within this time. */
+/** A terminal and a process manager may both deliver the same interrupt within this time. */
 const sameWishMs = 200
 
-/** What somebody has to do who sent `signal` and does not want to wait any longer. */
+/** How to stop waiting after `signal` was sent once. */
 export const onceMore = (signal: NodeJS.Signals): string =>
   signal === 'SIGINT' || signal === 'SIGQUIT' ? 'a second Ctrl-C' : 'a second signal'
 
-/** Long enough for what ends at once to have ended: then there is nothing to say. */
+/** Long enough for a command that exits at once, which then needs no message. */
 const momentMs = 300
 
 /** Calls `say` in a moment, unless the answered function was called before. */

@@ -39,13 +39,13 @@ export const reportQuery = (flags: Flags): Record<string, string | number | unde
   }
 }
 
-/** A column of what could not be answered, where there is anything. */
+/** A column of the filters that could not be evaluated, if there are any. */
 export const unknownColumn = <R extends Row>(rows: readonly R[]): Column<R>[] =>
   rows.some((row) => row.unknown !== undefined)
     ? [{ title: 'UNKNOWN', cell: (row) => row.unknown?.join(', ') ?? '', style: () => 'yellow' }]
     : []
 
-/** Unknown is not no: how many are shown because nobody can say. */
+/** Reports how many rows are shown only because a filter could not be evaluated. */
 export const sayUnknown = (cli: Cli, rows: readonly Row[]): void => {
   const unknown = rows.filter((row) => row.unknown !== undefined)
   if (unknown.length === 0) return
@@ -59,10 +59,8 @@ export const sayUnknown = (cli: Cli, rows: readonly Row[]): void => {
 const mostCounted = 500
 
 /**
- * What an empty list says. Nothing that fits a filter is not nothing at all: where one was given, what there is without it is counted, and an empty list never
- * sounds as if all were well.
- * @param filter what narrowed the list; undefined values are none
- * @param all the list without it, `limit` at most
+ * The message for an empty list. With a filter it counts the unfiltered rows, so an empty result never sounds as if all were well. @param
+ * filter the active filters; undefined values are ignored @param all reads the unfiltered list, up to `limit`
  */
 export const emptyText = async (
   flags: Flags,

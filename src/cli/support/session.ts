@@ -92,7 +92,7 @@ const servedUrl = (data: string): Coordinator | null => {
   }
 }
 
-/** `--url`, LEASEHOLD_URL, `url:`, else an `admin.token` in the data folder; null: none is configured (leases R2). */
+/** `--url`, LEASEHOLD_URL, `url:`, else an `admin.token` in the data folder. Null: none is configured. */
 export const findCoordinator = (settings: Settings): Coordinator | null => {
   const { value, origin } = settings.url
   if (value === 'none') return null

@@ -1,4 +1,4 @@
-/** The one thing that is needed of an Engine's client, and how its failures are told apart. */
+/** The Engine client interface that this provider needs, and the classification of its failures. */
 import { redact } from '../../lib/redact.ts'
 import type { CallContext } from '../contract.ts'
 
@@ -16,7 +16,7 @@ export interface EngineRequest {
 /** For calls that may need registry credentials. */
 export type RegistryContext = CallContext & Pick<EngineRequest, 'registryAuth'>
 
-/** Throws what has a `status` and an `answer` where the Engine said no, and anything else where it said nothing. */
+/** Throws an error with `status` and `answer` if the Engine refused, and any other error if it did not respond. */
 export interface EngineCalls {
   call<T>(request: EngineRequest): Promise<{ status: number; body: T }>
 }
@@ -32,10 +32,10 @@ export const failureOf = (error: unknown): Failure => {
 
 const notFound = /\b(config|secret|service|network|node|task) .* ?not found|no such (volume|network|service|config|secret|node|task)/i
 
-/** A 404 of a proxy or of a path says nothing of the object (leases R86). */
+/** A 404 from a proxy, or for a path, proves nothing about the object. */
 export const saysAbsent = (failure: Failure): boolean => failure.kind === 'answer' && failure.status === 404 && notFound.test(failure.text)
 
-/** Measured (docker facts 3.5): a 500 with these words; other Engines answer 400 or 409. */
+/** As observed on API 1.41: a 500 with this message. Other Engines return 400 or 409. */
 export const saysStale = (failure: Failure): boolean =>
   failure.kind === 'answer' && [400, 409, 500].includes(failure.status) && /update out of sequence/i.test(failure.text)
 
@@ -46,6 +46,6 @@ export const saysTaken = (failure: Failure): boolean =>
 export const saysInUse = (failure: Failure): boolean =>
   failure.kind === 'answer' && [400, 409].includes(failure.status) && /\bin use\b/i.test(failure.text)
 
-/** Measured (docker facts 3.4): the second deletion of a network that still drains on this node. */
+/** As observed on API 1.41: the second deletion of a network that is still draining on this node. */
 export const saysDraining = (failure: Failure): boolean =>
   failure.kind === 'answer' && failure.status === 500 && /network .* not found/i.test(failure.text)

@@ -20,7 +20,7 @@ export interface FileSpec {
   Driver?: unknown
   Templating?: unknown
 }
-/** As it was read or is to be written: whoever gives it knows what is in it. */
+/** A spec as it was read or will be written. The caller knows its other fields. */
 export interface NamedSpec {
   Name: string
   Labels: Labels
@@ -90,7 +90,7 @@ const rawOf = (value: unknown): Raw => (typeof value === 'object' && value !== n
 const text = (value: unknown): string => (typeof value === 'string' ? value : '')
 const labelsOf = (value: unknown): Labels => rawOf(value) as Labels
 
-/** What has an id: without one, or a name, the answer is no object at all. */
+/** Rejects a response without an id or a name. */
 const named = <Spec>(object: SwarmObject<Spec>): SwarmObject<Spec> => {
   if (object.id === '') throw new Error('the Docker Engine returned an object without an id')
   return object
@@ -188,7 +188,7 @@ export const createSwarm = (engine: EngineCalls): Swarm => {
             why: `the Docker Engine is not a Swarm manager (node state: ${text(swarm['LocalNodeState']) || 'not in a Swarm'})`,
           }
         const { Nodes: nodes, Managers: managers } = swarm
-        // A count that can't be read is not "one node" (prune R46).
+        // An unreadable count must not be treated as one node.
         if (typeof nodes !== 'number' || typeof managers !== 'number')
           return { kind: 'unknown', error: 'the Swarm did not report its node count' }
         return { kind: 'manager', clusterId, nodeId: text(swarm['NodeID']), nodes, managers }

@@ -22,7 +22,7 @@ export interface SwarmObject<Spec> {
 export interface Wanted {
   /** A key alone, or a key and a value. */
   label?: { key: string; value?: string }
-  /** What the name begins with (of a volume: has in it). A network is found by its whole name only (docker facts 3.2). */
+  /** A name prefix, or a substring for volumes. A network matches only by its full name. */
   name?: string
 }
 
@@ -34,7 +34,7 @@ export interface Objects<Spec, Shown = SwarmObject<Spec>> {
   remove(id: string, context: CallContext): Promise<RemoveOutcome>
 }
 
-/** Kinds that can be changed: only as the version that was read (docker facts 3.5). */
+/** Kinds that can be updated, and only at the version that was read. */
 export interface ChangingObjects<Spec, Shown = SwarmObject<Spec>> extends Objects<Spec, Shown> {
   update(id: string, version: number, spec: Spec, context: RegistryContext): Promise<UpdateOutcome>
 }
@@ -51,7 +51,7 @@ export interface KindOptions<Shown> {
 
 export const segment = (text: string): string => encodeURIComponent(text)
 
-/** @throws for an empty value: to an Engine that means "any" (prune R34, docker facts 3.2) */
+/** @throws for an empty value, which an Engine treats as "any" */
 export const filtersOf = ({ label, name }: Wanted): string | undefined => {
   if (label?.value === '' || label?.key === '' || name === '') throw new Error('an empty filter would select everything')
   if (label === undefined && name === undefined) return undefined

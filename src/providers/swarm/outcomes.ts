@@ -12,19 +12,19 @@ export type CreateOutcome =
   | { kind: 'created'; id: string; warnings: string[] }
   /** Something has the name already, perhaps in another case. */
   | { kind: 'taken'; why: string }
-  /** Nothing was made, by the Engine's word. */
+  /** The Engine confirmed that nothing was created. */
   | { kind: 'rejected'; why: string }
   /** It may or may not be there. */
   | { kind: 'uncertain'; error: string }
 export type UpdateOutcome =
   | { kind: 'updated'; warnings: string[] }
-  /** It is not any more as it was read: nothing was done. */
+  /** The object changed since it was read, so nothing was done. */
   | { kind: 'stale' }
   | { kind: 'absent' }
   | { kind: 'rejected'; why: string }
   | { kind: 'uncertain'; error: string }
 export type InfoOutcome =
-  /** @param clusterId what the Swarm itself is called for ever; `nodes` as it counts them */
+  /** @param clusterId the Swarm's permanent id; `nodes` is its own count */
   | { kind: 'manager'; clusterId: string; nodeId: string; nodes: number; managers: number }
   | { kind: 'no-manager'; why: string }
   | { kind: 'unknown'; error: string }

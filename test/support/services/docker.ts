@@ -1,6 +1,6 @@
 /**
- * A real Docker Engine of our own: in a temporary folder, on sockets of its own, without a bridge or a rule of the machine's firewall. It has one image, made
- * of programs of this machine: nothing is pulled. Needs root, and Debian's docker.io.
+ * A private Docker Engine in a temporary folder, on its own sockets, without a bridge or firewall rules. Its one image is built from this
+ * machine's programs, so nothing is pulled. Needs root, and Debian's docker.io.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { accessSync, constants, copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -57,7 +57,7 @@ const freePort = async (): Promise<number> => {
   return port
 }
 
-/** One authority, and what it vouches for: the Engine at 127.0.0.1, and a client. */
+/** A certificate authority, and its certificates for the Engine at 127.0.0.1 and for a client. */
 const makeCertificates = async (folder: string): Promise<{ ca: string; server: string; client: string }> => {
   mkdirSync(folder)
   const openssl = (...args: string[]) => run('openssl', args, { cwd: folder })
