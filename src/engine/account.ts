@@ -2,6 +2,9 @@
  * Which account a backend reaches, told where it is another one than that of its boxes (orphans R100, U16). Whoever asks for the account tells of it, in every
  * mode: where nothing is swept, a removal, a create or a look is the first to see it.
  */
+import { withDeadline } from '../lib/deadline.ts'
+import { errorText } from '../lib/redact.ts'
+import type { Provider, ScopeOutcome } from '../providers/contract.ts'
 import type { Session, Tx } from '../store/store.ts'
 import { findBackend } from '../store/backends.ts'
 import { openAmong } from '../store/findings.ts'
@@ -74,3 +77,15 @@ export const reportAccount = async (
   if (reached === scope && !(await store.read((session) => isReported(session, of)))) return
   await store.write((tx) => recordAccount(tx, of, reached))
 }
+
+export const scopeOf = (
+  provider: Provider,
+  config: Record<string, unknown>,
+  options: { isNewBackend?: true } = {},
+): Promise<ScopeOutcome> =>
+  withDeadline(
+    `reading the account through ${provider.name}`,
+    provider.callDeadlineSeconds * 1000,
+    new AbortController().signal,
+    (signal) => provider.scope(config, { ...options, signal }),
+  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }))

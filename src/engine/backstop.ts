@@ -1,5 +1,6 @@
 /** Postpones the backstops that would destroy held or retained machines, before the request that protects them returns. */
 import { counted } from '../lib/counted.ts'
+import { iso } from '../lib/iso-time.ts'
 import { hardEnd, retainSeconds } from '../model/clocks.ts'
 import { holdAmong, type HoldFacts } from '../model/removal/holds-index.ts'
 import { resourceKey } from '../model/removal/index.ts'
@@ -14,7 +15,6 @@ import type { Session } from '../store/store.ts'
 import { providerOf, type EngineContext } from './context.ts'
 import { leaseFacts } from './facts.ts'
 import { backstopSeconds, rearm } from './rearm.ts'
-import { iso } from './leases/views.ts'
 
 const atOnce = 16
 const timeoutMs = 20_000

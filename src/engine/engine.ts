@@ -7,6 +7,9 @@ import { metered } from './budget/metered.ts'
 import { createLiveness, type Liveness } from './background/liveness.ts'
 import type { EngineContext, Log } from './context.ts'
 import { createPricer } from './cost/pricer.ts'
+import { tendFleetBox } from './fleet/upkeep.ts'
+import { wakeFleet } from './fleet/wake.ts'
+import { tendHost } from './hosts/upkeep.ts'
 import { noMeter, type Meter } from './meter.ts'
 import { expirePipeline } from './leases/expire.ts'
 import { createLeaseChecks } from './leases/check.ts'
@@ -17,7 +20,7 @@ import { createSignalRelay } from './background/replica-signals.ts'
 import { createPipeline } from './pipeline.ts'
 import { fleetPipeline } from './fleet/index.ts'
 import { recheckIdle } from '../store/fleets.ts'
-import { provisionPipeline } from './provision/index.ts'
+import { provisionPipeline, type Upkeep } from './provision/index.ts'
 import { removePipeline } from './remove/index.ts'
 import { describeSelf, sharedSettings, type Self } from './background/replica.ts'
 import { createRetention, defaultRetain, type RetainPolicy } from './background/retention.ts'
@@ -33,6 +36,8 @@ import { sweepSettings, type SweepSettings } from '../model/settings/sweep.ts'
 import { createEnrolment } from './sweep/enrol.ts'
 import { sweepPipeline } from './sweep/index.ts'
 import { createLocationCheck } from './installation/location-check.ts'
+
+export const upkeep: Upkeep = { tendHost, tendFleetBox, wakeFleet }
 
 const defaultSweepSettings = (provider: string): SweepSettings => {
   const result = sweepSettings({}, { name: provider }, false)
@@ -133,7 +138,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const served = createServedBackends(context, settings)
   const liveness = createLiveness(store, self, log, options.watchClocks ?? true)
   const pipelines = [
-    createPipeline(context, provisionPipeline(context)),
+    createPipeline(context, provisionPipeline(context, upkeep)),
     createPipeline(context, expirePipeline(context), (now) => {
       void liveness.catchUp()?.catch(() => {})
       return liveness.paused(now) !== null

@@ -17,3 +17,5 @@ export const iso = (ms: number): string => {
   const seconds = Math.floor(rest / 1000)
   return `${date}${pairs[Math.floor(seconds / 3600)]}:${pairs[Math.floor(seconds / 60) % 60]}:${pairs[seconds % 60]}.${digits[rest % 1000]}Z`
 }
+
+export const isoOrNull = (ms: number | null): string | null => (ms === null ? null : iso(ms))

@@ -109,3 +109,13 @@ export const listAudit = (session: Session, filter: AuditFilter): Promise<AuditR
     .orderBy('id', 'desc')
     .limit(filter.limit)
     .execute()
+
+/** Parses a record's body. A tampered body that is no longer a JSON object is returned as `text`. */
+export const bodyOf = (record: Pick<AuditRecord, 'body'>): Record<string, unknown> => {
+  try {
+    const value: unknown = JSON.parse(record.body)
+    return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Record<string, unknown>) : { text: record.body }
+  } catch {
+    return { text: record.body }
+  }
+}

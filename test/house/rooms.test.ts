@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { importsOf, readsClock } from './imports.ts'
-import { rooms, whyForbidden } from './rooms.ts'
+import { rooms, whyForbidden, whyUpward } from './rooms.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 
@@ -16,10 +16,22 @@ describe('the rooms', () => {
     const imports = files.flatMap((file) => importsOf(file, read(file)).map((specifier) => ({ file, specifier })))
     expect(imports.length).toBeGreaterThan(10)
     const wrong = imports.flatMap(({ file, specifier }) => {
-      const why = whyForbidden(file, specifier)
+      const why = whyForbidden(file, specifier) ?? whyUpward(file, specifier)
       return why === null ? [] : [`${file} imports ${specifier}: ${why}`]
     })
     expect(wrong).toEqual([])
+  })
+
+  it.each([
+    ['fleet/a.ts', '../provision/b.ts', false],
+    ['provision/a.ts', '../fleet/b.ts', true],
+    ['admin/audit/a.ts', '../../record.ts', false],
+    ['record.ts', './admin/audit/a.ts', true],
+    ['engine.ts', './sweep/a.ts', false],
+    ['sweep/a.ts', '../engine.ts', true],
+    ['new/a.ts', '../record.ts', true],
+  ])('keep the layers of the engine in order: %s importing %s is refused: %s', (file, specifier, refused) => {
+    expect(whyUpward(`src/engine/${file}`, specifier) !== null).toBe(refused)
   })
 
   it('leave the time to the caller inside the model (I4)', () => {

@@ -37,6 +37,40 @@ const providerOf = (file: string): string | null => /^src\/providers\/([^/]+)\//
 
 const isServe = (file: string): boolean => file.startsWith('src/cli/serve/')
 
+/** The folders of `src/engine`, lowest first. `.` stands for its top-level files, other than `engine.ts`. */
+const engineLayers = [
+  ['.', 'budget'],
+  ['remove'],
+  ['provision'],
+  ['fleet'],
+  ['hosts'],
+  ['leases'],
+  ['sweep'],
+  ['installation'],
+  ['background'],
+  ['cost'],
+  ['explain'],
+  ['receipt'],
+  ['admin'],
+  ['notify'],
+  ['engine.ts'],
+  ['direct'],
+]
+
+const layerName = (file: string): string | undefined => {
+  const [, folder, name] = /^src\/engine\/(?:([^/]+)\/|(.+))/.exec(file) ?? []
+  return folder ?? (name === undefined || name === 'engine.ts' ? name : '.')
+}
+
+/** Why an import within `src/engine` breaks the order of its layers, or null. The linter does not check this rule. */
+export const whyUpward = (from: string, specifier: string): string | null => {
+  const names = [from, posix.join(posix.dirname(from), specifier)].map(layerName)
+  if (!specifier.startsWith('.') || names.includes(undefined)) return null
+  const [own, target] = names.map((name) => engineLayers.findIndex((layer) => layer.includes(name as string))) as [number, number]
+  if (own < 0 || target < 0) return 'add the new folder to engineLayers'
+  return target > own ? `${names[1]} is in a higher layer than ${names[0]}` : null
+}
+
 const whyNotFile = (from: string, to: string): string | null => {
   if (to === 'src/main.ts') return 'nothing imports the composition root'
   const [room, target] = [roomOf(from), roomOf(to)]

@@ -7,7 +7,7 @@ import { leftToOthers, servedBy, withServed, type ReplicaSettings } from '../../
 import type { Config } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { liveSettings, setReplicaSettings } from '../../store/replicas.ts'
-import { scopeOf } from '../admin/backends/backends.ts'
+import { scopeOf } from '../account.ts'
 import type { EngineContext } from '../context.ts'
 import { lockMs } from '../pipeline.ts'
 

@@ -1,4 +1,5 @@
 /** What leases and orphans cost now, and what machines cost in a period. Only stored prices are read. */
+import { iso } from '../../lib/iso-time.ts'
 import { monthStart, sumByCurrency, usageRows } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Costs, CostTotal, UsageView } from '../../model/wire/index.ts'
@@ -7,7 +8,6 @@ import type { Store } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../validate-filters.ts'
-import { iso } from '../leases/views.ts'
 
 const totalOf = (sums: readonly HourlySum[]): CostTotal => ({
   count: sums.reduce((all, { count }) => all + count, 0),

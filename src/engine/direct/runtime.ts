@@ -13,7 +13,7 @@ import { catchUp, wallTime } from '../../store/time.ts'
 import type { Actor } from '../actor.ts'
 import { ensureDefaults } from '../admin/access/bootstrap.ts'
 import type { EngineContext } from '../context.ts'
-import type { Engine } from '../engine.ts'
+import { upkeep, type Engine } from '../engine.ts'
 import { leaseFacts } from '../facts.ts'
 import { createAccessRefresh, type AccessRefresh } from '../leases/access.ts'
 import type { PipelineSpec } from '../pipeline.ts'
@@ -70,7 +70,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
     claims,
     repoRoot,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
-    provision: provisionPipeline(context, asDirect(guard)),
+    provision: provisionPipeline(context, upkeep, asDirect(guard)),
     remove: removePipeline(context),
     refreshAccess: createAccessRefresh(context),
     async close() {

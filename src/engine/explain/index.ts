@@ -3,6 +3,7 @@
  * and what would change it. Reads only. What a sweep judged is told by its finding; what has none by our own rows; a resource that neither knows is
  * looked at freshly, for operators.
  */
+import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
@@ -10,7 +11,6 @@ import type { ExplanationNodeView, ExplanationView } from '../../model/wire/inde
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { iso, isoOrNull } from '../leases/views.ts'
 import { concludeAttempt, concludeForked, concludeOwner } from './conclude.ts'
 import { concludeRemoval, obstacles } from './conclude-removal.ts'
 import { explainFleet, explainReturned } from './fleet.ts'

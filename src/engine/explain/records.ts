@@ -1,6 +1,7 @@
 /** What is neither a resource nor its owner, explained: sweeps, holds, events, backends. */
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
+import { isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
 import { stamp, step } from '../../model/explain-outlook.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
@@ -13,7 +14,6 @@ import { listSweeps, type SweepRow } from '../../store/sweeps.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import type { SweepReport } from '../sweep/report.ts'
-import { isoOrNull } from '../leases/views.ts'
 import { findingNode, freezeNode, holdNode } from './owner-tree.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 

@@ -9,7 +9,6 @@ import { idleLifeMs, upkeepMs } from '../../model/fleet.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
-import type { InstanceRow } from '../../store/instances.ts'
 import { holdBackstopSeconds } from '../backstop.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
@@ -26,10 +25,6 @@ import { wipeBox } from './wipe.ts'
 
 const retryMs = 30_000
 const grantRetryMs = 3000
-
-/** Made already, so that the provision pipeline has nothing to make. */
-export const isFleetUpkeep = (instance: Pick<InstanceRow, 'fleet' | 'state'>): boolean =>
-  instance.fleet !== null && (instance.state === 'idle' || instance.state === 'busy')
 
 const died = async (context: EngineContext, lock: RowLock, work: ProvisionWork): Promise<void> => {
   const ended = await context.store.write(async (tx) => {

@@ -1,5 +1,6 @@
 /** An admin's requests to allocate, list and release dedicated hosts. */
 import { hex } from '../../lib/ids.ts'
+import { iso } from '../../lib/iso-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isOpenRemoval } from '../../model/removal/index.ts'
 import type { HostView } from '../../model/wire/hosts.ts'
@@ -21,7 +22,6 @@ import { insertPlaceholder } from '../provision/placeholder.ts'
 import { event, instanceTarget } from '../record.ts'
 import { evidenceOf } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
-import { iso } from '../leases/views.ts'
 import { releasableAt, releaseAt } from './upkeep.ts'
 
 const stateOf = ({ instance, attempt, hasOpenAttempt }: HostRecord): HostView['state'] => {

@@ -13,7 +13,7 @@ import { checkBy } from '../../store/lease-checks.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { providerOf, type EngineContext } from '../context.ts'
-import { readLeftovers } from '../sweep/exact-reads.ts'
+import { readLeftovers } from './leftovers.ts'
 import { applyLost } from './lost.ts'
 
 const concurrentReads = 8

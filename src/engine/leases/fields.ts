@@ -1,7 +1,7 @@
 /** Lists of leases with only some of their fields. */
+import { isoOrNull } from '../../lib/iso-time.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LeaseRow } from '../../store/leases.ts'
-import { isoOrNull } from './views.ts'
 
 export type LeaseField = keyof LeaseView
 

@@ -12,7 +12,7 @@ import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { event, instanceTarget, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Leftovers } from '../sweep/exact-reads.ts'
+import type { Leftovers } from './leftovers.ts'
 
 export interface Lost {
   lease: LeaseRow | null

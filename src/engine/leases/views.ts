@@ -1,5 +1,5 @@
 /** From rows to what the wire says. */
-import { iso } from '../../lib/iso-time.ts'
+import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
 import { cleanupState, failsOn } from '../../model/removal/index.ts'
 import { isLive } from '../../model/lease.ts'
@@ -14,9 +14,6 @@ import type { LeaseRow } from '../../store/leases.ts'
 import { removalsOfLeases, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import { failingOf, isUnreached, leftTexts, stoppedOf } from '../remove/row.ts'
-
-export { iso }
-export const isoOrNull = (ms: number | null): string | null => (ms === null ? null : iso(ms))
 
 const noCleanup: CleanupView = {
   state: 'none',

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { withDeadline } from '../../lib/deadline.ts'
 import { hex } from '../../lib/ids.ts'
+import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Notification } from '../../model/notify/messages.ts'
@@ -15,7 +16,6 @@ import { addOutbox, claimOutbox, readOutbox, updateOutbox } from '../../store/ou
 import { requireGlobalAdmin, type Actor } from '../actor.ts'
 import { eventView } from '../admin/audit/events.ts'
 import type { EngineContext } from '../context.ts'
-import { iso, isoOrNull } from '../leases/views.ts'
 import { describeEvent } from './describe.ts'
 
 export interface Receiver extends Pick<Target, 'name' | 'type' | 'events' | 'projects'> {

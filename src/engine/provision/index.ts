@@ -14,9 +14,6 @@ import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
-import { isFleetUpkeep, tendFleetBox } from '../fleet/upkeep.ts'
-import { tendHost } from '../hosts/upkeep.ts'
-import { wakeFleet } from '../fleet/wake.ts'
 import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline.ts'
 import { isRemote } from '../remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../reachability.ts'
@@ -106,7 +103,22 @@ const callOf: Partial<Record<NextStep['kind'], OperationClass>> = { call: 'creat
 /** Changes what is asked of the provider: a direct box gets other labels and a guard. */
 export type CustomiseRequest = (request: CreateRequest, work: ProvisionWork, now: number) => CreateRequest
 
-export const provisionPipeline = (context: EngineContext, customise: CustomiseRequest = (request) => request): PipelineSpec => {
+type Tend = (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider) => Promise<void>
+
+/** Hosts and fleet boxes stay in this pipeline's queue once they are created. Their code is in higher layers, so it is passed in. */
+export interface Upkeep {
+  tendHost: Tend
+  tendFleetBox: Tend
+  wakeFleet: (context: EngineContext, project: string, fleet: string) => Promise<void>
+}
+
+const isFleetUpkeep = ({ fleet, state }: ProvisionWork['instance']): boolean => fleet !== null && (state === 'idle' || state === 'busy')
+
+export const provisionPipeline = (
+  context: EngineContext,
+  { tendHost, tendFleetBox, wakeFleet }: Upkeep,
+  customise: CustomiseRequest = (request) => request,
+): PipelineSpec => {
   const { store, signals } = context
   const reach = createReach(context)
 

@@ -3,6 +3,7 @@
  * chain. Told from what is kept for ever: the removal, its audit records, the attempt. Reads only; calls no provider.
  */
 import { counted } from '../../lib/counted.ts'
+import { iso } from '../../lib/iso-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { ReceiptView } from '../../model/wire/audit.ts'
 import { recordsOfRemovals, tornOfRefs, type TornOfRef } from '../../store/audit.ts'
@@ -10,7 +11,6 @@ import { rowsIn } from '../../store/bulk.ts'
 import type { Session } from '../../store/store.ts'
 import { requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { iso } from '../leases/views.ts'
 import { requestedRemovals, type RequestedRemovals } from './resolve.ts'
 import { evidenceIn, evidenceOf } from './record-fields.ts'
 import { chainedRecords } from './verify-chain.ts'

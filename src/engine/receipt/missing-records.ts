@@ -2,12 +2,11 @@
  * Which audit records must have been there and are not. The removal's own row remembers that it began, was taken on and was proved gone: each of that was written
  * together with a record, so where the record is not found somebody has taken it away.
  */
-import type { AuditRecord } from '../../store/audit.ts'
+import { iso } from '../../lib/iso-time.ts'
+import { bodyOf, type AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
-import { bodyOf } from '../admin/audit/records.ts'
 import { wholeKey, type Itself } from '../../model/removal/member-key.ts'
 import { baselineOf, identitiesOf, namesIn, progressOf } from '../remove/row.ts'
-import { iso } from '../leases/views.ts'
 import { inner, textIn } from './record-fields.ts'
 import type { Chained } from './verify-chain.ts'
 

@@ -1,14 +1,13 @@
 /** The receipt of a removal on a Swarm, from its row and its records in the audit. */
 import { counted } from '../../lib/counted.ts'
+import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { noProject } from '../../model/sweep/plans.ts'
 import { objectText, ruleTexts, swarmProvider, swarmScope, type PruneRemoval, type PruneState } from '../../model/prune/sweep/unit.ts'
 import { systemActor } from '../../model/removal/evidence.ts'
 import type { ReceiptCallView, ReceiptFoundView, ReceiptRecordView, ReceiptRemovalView, ReceiptVerdict } from '../../model/wire/audit.ts'
 import type { RemovalState } from '../../model/removal/state.ts'
-import { recordsOfRemovals } from '../../store/audit.ts'
+import { bodyOf, recordsOfRemovals } from '../../store/audit.ts'
 import type { Session } from '../../store/store.ts'
-import { bodyOf } from '../admin/audit/records.ts'
-import { iso, isoOrNull } from '../leases/views.ts'
 import { detailOf, inner, numberIn, resourceIn, textIn } from './record-fields.ts'
 import { chainedRecords } from './verify-chain.ts'
 

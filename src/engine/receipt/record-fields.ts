@@ -2,9 +2,8 @@
 import { redact } from '../../lib/redact.ts'
 import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import type { ReceiptResourceView } from '../../model/wire/audit.ts'
-import type { AuditRecord } from '../../store/audit.ts'
+import { bodyOf, type AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
-import { bodyOf } from '../admin/audit/records.ts'
 
 type Loose = Record<string, unknown>
 export const inner = (body: Loose, name: string): Loose => {

@@ -1,5 +1,6 @@
 /** One removal in a receipt. */
 import { counted } from '../../lib/counted.ts'
+import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
 import { unknownCause } from '../../model/removal/missing-member.ts'
 import { removalStateTexts } from '../../model/removal/state.ts'
@@ -16,14 +17,12 @@ import type {
   ReceiptVerdict,
 } from '../../model/wire/audit.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
-import type { AuditRecord } from '../../store/audit.ts'
+import { bodyOf, type AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { SweepRow } from '../../store/sweeps.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import type { RemovalCause } from '../remove/ended.ts'
-import { bodyOf } from '../admin/audit/records.ts'
 import { baselineOf, boundMembers, goneOf, namesIn } from '../remove/row.ts'
-import { iso, isoOrNull } from '../leases/views.ts'
 import { keyOf, membersOf } from './resolve.ts'
 import { missingRecords } from './missing-records.ts'
 import { detailOf, evidenceIn, inner, numberIn, resourceIn, textIn } from './record-fields.ts'

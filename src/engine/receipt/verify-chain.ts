@@ -1,11 +1,11 @@
 /** Does the chain hold at these records? Each is worked out anew from the one before it. That all the others hold too is the matter of `audit verify`. */
+import { iso } from '../../lib/iso-time.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { chainHash, chainStart, type ChainedText } from '../../model/audit-chain.ts'
 import type { ReceiptRecordView } from '../../model/wire/audit.ts'
 import type { AuditRecord } from '../../store/audit.ts'
 import { hashesAt } from '../../store/audit-chain.ts'
 import type { Session } from '../../store/store.ts'
-import { iso } from '../leases/views.ts'
 
 export type Chained = ReadonlyMap<string, ReceiptRecordView>
 

@@ -1,4 +1,5 @@
 /** Plans between a sweep and a person: written down to be looked through, and begun once they are approved. */
+import { iso } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
 import { shortPlanId, type PlanEntry } from '../../model/sweep/limits.ts'
 import { planMs, projectOf, type ApprovedPlan, type Granted } from '../../model/sweep/plans.ts'
@@ -9,7 +10,6 @@ import { appendEvents } from '../../store/events.ts'
 import { approvedPlans, dropOldPlans, planById, savePlan, type PlanRow } from '../../store/plans.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, type Target } from '../record.ts'
-import { iso } from '../leases/views.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
 import { type OrphanEntry, findingsOf } from './removal-evidence.ts'

@@ -1,11 +1,9 @@
 /** Exact reads of what the ledger expects and a listing did not show: only they turn "not listed" into "not there". */
 import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
-import { isUntagged } from '../../model/removal/internal-member.ts'
 import { readsNeeded } from '../../model/sweep/inventory.ts'
 import type { ExactRead } from '../../model/sweep/missing.ts'
-import type { Ref, ScopeId } from '../../model/ids.ts'
-import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
+import type { ScopeId } from '../../model/ids.ts'
+import type { ResourceIdentity } from '../../providers/contract.ts'
 import type { Expected, Unseen } from './expected.ts'
 import type { SweepWork } from './load.ts'
 
@@ -34,39 +32,6 @@ export const readExactly = async (work: SweepWork, unseen: Unseen, signal: Abort
     return read.kind
   } catch {
     return 'unknown'
-  }
-}
-
-/** What of a group is still there. */
-export interface Leftovers {
-  /** Carries our tags: sweeps go on with it. */
-  tagged: string[]
-  /** Carries none: no listing shows it, and no living owner says whose it is, so nothing takes it back (leases R85). */
-  untagged: string[]
-}
-
-/** Lists what a vanished machine left behind, for the finding that reports it. */
-export const readLeftovers = async (
-  { provider, config }: { provider: Provider; config: Record<string, unknown> },
-  { ref, attemptToken, identity }: { ref: string; attemptToken: string; identity: ResourceIdentity },
-  signal: AbortSignal,
-): Promise<Leftovers | { unknown: string }> => {
-  const inspect = provider.inspect?.bind(provider)
-  if (inspect === undefined) return { tagged: [], untagged: [] }
-  const group = { ref: ref as Ref, location: identity.location, attemptToken, known: [identity] }
-  try {
-    const read = await withDeadline('reading the remaining resources', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      inspect(group, config, { signal: inner }),
-    )
-    if (read.kind === 'incomplete') return { unknown: read.why }
-    const order = provider.topology?.(config).order ?? []
-    const leftovers = read.members
-      .filter((one) => one.fixedAttemptToken === attemptToken && one.existence !== 'gone')
-      .toSorted((a, b) => order.indexOf(a.resource.kind) - order.indexOf(b.resource.kind))
-    const names = (some: typeof leftovers): string[] => some.map(({ resource }) => `${resource.kind} ${resource.nativeId}`)
-    return { tagged: names(leftovers.filter((one) => !isUntagged(one))), untagged: names(leftovers.filter(isUntagged)) }
-  } catch (error) {
-    return { unknown: errorText(error) }
   }
 }
 

@@ -1,6 +1,6 @@
 /** Advances every open removal of a Swarm as far as it can go now. A failed one delays no other, and is retried by the next sweep. */
 import { event, reportFinding, resolveAbout } from '../../engine/record.ts'
-import { iso } from '../../engine/leases/views.ts'
+import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
 import { courseOf, type CourseInput } from '../../model/prune/sweep/course.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'

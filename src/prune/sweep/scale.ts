@@ -1,6 +1,6 @@
 /** The first step of a removal, and its reversal: services are marked and scaled to zero for one more grace period. */
 import { event } from '../../engine/record.ts'
-import { iso } from '../../engine/leases/views.ts'
+import { iso } from '../../lib/iso-time.ts'
 import type { SeenObject } from '../../model/prune/diff/observed.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { known, type FindingStage } from '../../model/prune/sweep/facts.ts'

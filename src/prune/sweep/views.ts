@@ -1,5 +1,5 @@
 /** Builds the views of planned, running and finished prunes. Times are in ms. */
-import { iso } from '../../engine/leases/views.ts'
+import { iso } from '../../lib/iso-time.ts'
 import type { Watched } from '../../model/prune/sweep/admit.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { releaseKey, type PruneRemoval, type PruneRule, type Unit } from '../../model/prune/sweep/unit.ts'

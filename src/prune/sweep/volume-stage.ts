@@ -1,10 +1,9 @@
 /** The volume stage of a removal, after the stack is gone and before the records are deleted. The work is done in `../volumes`. */
-import { bodyOf } from '../../engine/admin/audit/records.ts'
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf } from '../../model/prune/diff/observed.ts'
 import { approvedAdopted } from '../../model/prune/sweep/unit.ts'
-import { auditOfRemoval } from '../../store/audit.ts'
+import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
 import { claimsOf } from '../records/read.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
 import { recordPlaces } from '../volumes/places.ts'

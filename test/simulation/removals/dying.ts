@@ -4,7 +4,7 @@
  * delays the response.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Engine } from '../../../src/engine/engine.ts'
+import { upkeep, type Engine } from '../../../src/engine/engine.ts'
 import { lockMs, type RowLock } from '../../../src/engine/pipeline.ts'
 import { provisionPipeline } from '../../../src/engine/provision/index.ts'
 import { removePipeline } from '../../../src/engine/remove/index.ts'
@@ -39,7 +39,7 @@ class Killed extends Error {}
 
 const works = {
   removals: removePipeline,
-  instances: provisionPipeline,
+  instances: (context) => provisionPipeline(context, upkeep),
 }
 
 /** @param table the queue that it works on */

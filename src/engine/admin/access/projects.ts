@@ -1,4 +1,5 @@
 /** Projects: who owns. A deleted one drains: its row and its backends stay until nothing of ours is left there (orphans U7). */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { monthlyCapOf, toMicros } from '../../../model/cost.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { Money, ProjectView } from '../../../model/wire/index.ts'
@@ -13,7 +14,6 @@ import type { EngineContext } from '../../context.ts'
 import { spending } from '../../cost/caps.ts'
 import { requireActiveProject } from '../../validate-filters.ts'
 import { event } from '../../record.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 import { defaultProject } from './bootstrap.ts'
 
 /** Of projects and of backends. */

@@ -1,5 +1,6 @@
 /** Browser sign-in. A one-time link or a token is exchanged for a session, which ends when that token does. Only hashes are stored. */
 import { secret as newSecret } from '../../../lib/ids.ts'
+import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { Claims } from '../../../model/oidc/match.ts'
 import type { Role } from '../../../model/wire/index.ts'
@@ -7,7 +8,6 @@ import type { SessionsTable } from '../../../store/schema/index.ts'
 import type { Session, Tx } from '../../../store/store.ts'
 import { tokenByHash, tokenById, type TokenRow } from '../../../store/tokens.ts'
 import type { EngineContext } from '../../context.ts'
-import { iso } from '../../leases/views.ts'
 import { hashOfToken } from './tokens.ts'
 
 export const sessionPrefix = 'lhs_'

@@ -1,6 +1,7 @@
 /** Bearer tokens: who may do what. The secret is shown once, when the token is made; only its hash is stored. */
 import { createHash } from 'node:crypto'
 import { secret as newSecret, uuidv7Hex } from '../../../lib/ids.ts'
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { Role, TokenView } from '../../../model/wire/index.ts'
 import { forUpdate } from '../../../store/bulk.ts'
@@ -11,7 +12,6 @@ import { projectFor, requireAdmin, seesProject, type Actor } from '../../actor.t
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 
 export const tokenPrefix = 'lhx_'
 /** What the database keeps of a token. */

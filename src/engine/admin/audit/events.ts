@@ -1,11 +1,11 @@
 /** The feed of what happened, as a reader sees it: its own project's events, or all for a token over every project. */
+import { iso } from '../../../lib/iso-time.ts'
 import type { EventView } from '../../../model/wire/index.ts'
 import { newestEvent, readEvents } from '../../../store/events.ts'
 import type { EventRow, EventTargetRow } from '../../../store/event-rows.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../validate-filters.ts'
-import { iso } from '../../leases/views.ts'
 import type { FeedWatch } from './feed-watch.ts'
 
 export const eventView = ({ event, targets }: { event: EventRow; targets: readonly EventTargetRow[] }): EventView => ({

@@ -1,23 +1,13 @@
 /** The audit as administrators read it. */
+import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { RemovalId } from '../../../model/ids.ts'
 import type { AuditRecordView } from '../../../model/wire/audit.ts'
-import { listAudit, type AuditRecord } from '../../../store/audit.ts'
+import { bodyOf, listAudit, type AuditRecord } from '../../../store/audit.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireAdmin, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../validate-filters.ts'
-import { iso } from '../../leases/views.ts'
-
-/** A body that somebody changed may be no JSON any more: it is shown as it stands. */
-export const bodyOf = (record: Pick<AuditRecord, 'body'>): Record<string, unknown> => {
-  try {
-    const value: unknown = JSON.parse(record.body)
-    return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Record<string, unknown>) : { text: record.body }
-  } catch {
-    return { text: record.body }
-  }
-}
 
 const view = (record: AuditRecord): AuditRecordView => ({
   id: record.id,

@@ -2,6 +2,7 @@
  * Is the chain whole? Reads it in pages, so that a chain of any length needs the same memory, and answers how far it came: whoever asks goes on from there.
  * It reads only, and it takes nobody's word: each hash is worked out anew.
  */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { giveWay } from '../../../lib/turns.ts'
 import {
@@ -27,11 +28,10 @@ import {
   sealedAfter,
   type RemovalOfIntent,
 } from '../../../store/audit-chain.ts'
+import { bodyOf } from '../../../store/audit.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireGlobalAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
-import { bodyOf } from './records.ts'
 
 /** Few enough that a page takes a few ms: the API answers others in between. */
 const pageSize = 250

@@ -1,6 +1,6 @@
 /** Backends: a project's configuration of a provider. The account behind one is read back from the provider before it is taken in. */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { parsePriceTable } from '../../../model/cost.ts'
-import { withDeadline } from '../../../lib/deadline.ts'
 import { isMapping } from '../../../lib/mapping.ts'
 import { errorText } from '../../../lib/redact.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
@@ -8,7 +8,7 @@ import { keepTagWarnings } from '../../../model/keep.ts'
 import { missingMemberPolicies } from '../../../model/removal/missing-member.ts'
 import { checkSetup } from '../../../model/setup.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
-import type { Config, Provider, ScopeOutcome } from '../../../providers/contract.ts'
+import type { Config, Provider } from '../../../providers/contract.ts'
 import { findBackend, insertBackend, listBackends as list, markBackendDeleted, type BackendRow } from '../../../store/backends.ts'
 import { forUpdate } from '../../../store/bulk.ts'
 import { listFleets } from '../../../store/fleets.ts'
@@ -16,11 +16,11 @@ import { listHostRecords } from '../../../store/hosts.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { rememberScope } from '../../../store/scopes.ts'
 import type { Tx } from '../../../store/store.ts'
+import { scopeOf } from '../../account.ts'
 import { projectFor, requireAdmin, requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, type Target } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 import { checkName } from '../access/projects.ts'
 
 const secretKey = /secret|token|password|key|credential/i
@@ -89,18 +89,6 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
 }
 
 export const tagWarningsOf = ({ tags }: Config): string[] => keepTagWarnings(isMapping(tags) ? (tags as Record<string, string>) : {})
-
-export const scopeOf = (
-  provider: Provider,
-  config: Record<string, unknown>,
-  options: { isNewBackend?: true } = {},
-): Promise<ScopeOutcome> =>
-  withDeadline(
-    `reading the account through ${provider.name}`,
-    provider.callDeadlineSeconds * 1000,
-    new AbortController().signal,
-    (signal) => provider.scope(config, { ...options, signal }),
-  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }))
 
 /** @throws LeaseholdError forbidden, bad_request, not_found, already_exists, backend_unavailable when the account can't be read */
 export const addBackend = async (

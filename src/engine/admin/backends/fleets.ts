@@ -1,4 +1,5 @@
 /** Fleets: boxes of a backend that are kept ready. An operator makes, scales and deletes them; whoever sees the project sees them. */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isReady, largestFleet, longestFleetTtlSeconds } from '../../../model/fleet.ts'
 import { capSeconds, defaultTtlSeconds, normaliseSeconds } from '../../../model/clocks.ts'
@@ -18,7 +19,6 @@ import { readObstaclesOfBoxes, blockedBoxes } from '../../fleet/blocked.ts'
 import { chooseBackend, requireAllowed } from '../../provision/choose-backend.ts'
 import { requireKnown } from '../../validate-filters.ts'
 import { event, fleetTarget, resolveAbout } from '../../record.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 import { checkName } from '../access/projects.ts'
 
 export interface FleetInput {

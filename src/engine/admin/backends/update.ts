@@ -8,12 +8,13 @@ import { findBackend, listBackends, updateBackend as update, type BackendRow } f
 import { priceAgain } from '../../../store/costs.ts'
 import { appendEvents } from '../../../store/events.ts'
 import type { Session } from '../../../store/store.ts'
+import { scopeOf } from '../../account.ts'
 import { projectFor, requireAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { refuseBackend } from '../../validate-filters.ts'
 import { ensureScope } from '../../provision/choose-backend.ts'
 import { event } from '../../record.ts'
-import { backendTarget, backendView, providerNamed, scopeOf, storedConfig, tagWarningsOf } from './backends.ts'
+import { backendTarget, backendView, providerNamed, storedConfig, tagWarningsOf } from './backends.ts'
 
 export interface BackendChange {
   /** Merged into the stored settings. Null restores a setting's default. */

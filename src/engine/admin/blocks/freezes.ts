@@ -1,4 +1,5 @@
 /** Freezes: the stop switch. No removal begins in a frozen scope, or in any with `*`. */
+import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { FreezeView } from '../../../model/wire/status.ts'
 import { appendEvents } from '../../../store/events.ts'
@@ -8,7 +9,6 @@ import type { Session } from '../../../store/store.ts'
 import { requireFull, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
-import { iso } from '../../leases/views.ts'
 import { auditOperator } from '../audit/operator-audit.ts'
 import { requireScope, scopesOfProject } from '../access/scopes.ts'
 

@@ -2,6 +2,7 @@
  * Which database is the true one is a person's word: adopt goes on here, fork leaves what there is to the other one. Both are kept in the audit, and end every
  * stop (decisions 6).
  */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { describePlace, type Place } from '../../../model/place.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { InstallationView, StopView } from '../../../model/wire/installation.ts'
@@ -20,7 +21,6 @@ import { forkWithin } from '../../installation/fork.ts'
 import { moveLocalBackends } from '../../installation/local-backends.ts'
 import { freshKey } from '../../keyring.ts'
 import { event, resolveAbout } from '../../record.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 import { installationTarget } from '../../installation/location-check.ts'
 import { auditOperator } from '../audit/operator-audit.ts'
 import { scopesOfProject } from '../access/scopes.ts'

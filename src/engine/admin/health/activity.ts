@@ -1,10 +1,10 @@
 /** Leases and deletions by hour. */
+import { iso } from '../../../lib/iso-time.ts'
 import type { ActivityView } from '../../../model/wire/index.ts'
 import { deletionsByHour, hourMs, leasesByHour } from '../../../store/activity.ts'
 import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../validate-filters.ts'
-import { iso } from '../../leases/views.ts'
 
 /** Oldest first. The last hour is the current one. */
 export const readActivity = async (context: EngineContext, actor: Actor, hours: number, named?: string): Promise<ActivityView[]> => {

@@ -1,5 +1,6 @@
 /** How many calls accounts get now, and what waits for them, for `status`. */
 import { sql } from 'kysely'
+import { isoOrNull } from '../../../lib/iso-time.ts'
 import { refilled } from '../../../model/budget.ts'
 import type { BudgetView } from '../../../model/wire/index.ts'
 import { bucketOf, listBudgets } from '../../../store/budgets.ts'
@@ -7,7 +8,6 @@ import type { QueueTable } from '../../../store/due.ts'
 import type { Session } from '../../../store/store.ts'
 import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { isoOrNull } from '../../leases/views.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
 /** Of one project: the accounts of its own backends. Only what is limited. */

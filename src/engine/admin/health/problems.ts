@@ -1,5 +1,6 @@
 /** What may need a person, read for `status` and `doctor` alike: how sweeps run, which removals fail or were given up, which findings stand, which accounts wait. */
 import { sql } from 'kysely'
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { findingCodes, needsPerson, type FindingCode } from '../../../model/codes.ts'
 import { longFailingMs, stuckAfter } from '../../../model/removal/index.ts'
 import { circuitOpenUntil } from '../../../model/sweep/index.ts'
@@ -11,7 +12,6 @@ import { isInState } from '../../../store/removals.ts'
 import type { Session } from '../../../store/store.ts'
 import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
 /** Told one by one; the counts are of all. */

@@ -1,4 +1,5 @@
 /** Reads the review queue for `status` and the metrics. */
+import { iso } from '../../../lib/iso-time.ts'
 import type { FindingCode } from '../../../model/codes.ts'
 import { isOverRemoval } from '../../../model/removal/index.ts'
 import { asksWhy } from '../../../model/removal/stopped.ts'
@@ -10,7 +11,6 @@ import type { Session } from '../../../store/store.ts'
 import type { EngineContext } from '../../context.ts'
 import { providerOfTarget } from '../../explain/verdicts.ts'
 import { fingerprintOf, stoppedOf } from '../../remove/row.ts'
-import { iso } from '../../leases/views.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
 const mostItems = 20

@@ -1,4 +1,5 @@
 /** Removals as operators see them: how far each is, what is stuck, and what comes next. */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { isStuck, nextStep, type RemovalStanding } from '../../../model/removal/next.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isLeftByFork } from '../../../model/stop.ts'
@@ -20,7 +21,6 @@ import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../validate-filters.ts'
 import { failingOf, fingerprintOf, goneOf, identitiesOf, leftOf, leftTexts, plannedOf, stoppedOf, unlistedOf } from '../../remove/row.ts'
 import { byHand } from '../../remove/left.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 
 const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted, attempt, config }: Related): RemovalStanding => ({
   id: row.id,

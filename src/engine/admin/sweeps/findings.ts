@@ -1,4 +1,5 @@
 /** Reading findings: what was seen and needs time or a person. */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { storedPrice } from '../../../model/cost.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { eligibleAt } from '../../../model/sweep/quarantine.ts'
@@ -13,7 +14,6 @@ import { storedVerdictOf, providerOfTarget } from '../../explain/verdicts.ts'
 import { quarantineOf } from '../../sweep/findings.ts'
 import { requireKnown, requireLabel } from '../../validate-filters.ts'
 import { conditionsOf, marked } from '../../report-marks.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 import { findingFacts, nothingKnown } from './finding-facts.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 

@@ -1,11 +1,11 @@
 /** Sweeps as the wire shows them. */
+import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { eligibleAt } from '../../../model/sweep/quarantine.ts'
 import type { HeldBackView, SweepOrphanView, SweepView } from '../../../model/wire/index.ts'
 import type { SweepRow } from '../../../store/sweeps.ts'
 import { explainStatus, type OrphanStatus } from '../../explain/verdicts.ts'
 import type { HeldBack } from '../../../model/explain.ts'
 import type { SweepReport } from '../../sweep/report.ts'
-import { iso, isoOrNull } from '../../leases/views.ts'
 
 export const blockerViews = (heldBack: readonly HeldBack[]): HeldBackView[] =>
   heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) }))
