@@ -91,10 +91,11 @@ export interface Engine {
   start(mode?: 'background' | 'manual'): Promise<void>
   /**
    * Runs one iteration of each pipeline, in order.
+   * @param what `all` first runs the periodic tasks that are due by the database's clock
    * @returns false if there was nothing to do
-   * @throws if processing a row threw
+   * @throws if a task or the processing of a row threw
    */
-  runDue(): Promise<boolean>
+  runDue(what?: 'pipelines' | 'all'): Promise<boolean>
   /** Lets calls in flight finish and records their results, `graceMs` at most. The store stays open. */
   stop(graceMs?: number): Promise<void>
   ready(): boolean
@@ -161,6 +162,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     options.synchronousFailover,
   )
   context.signals.onForked(() => void locationCheck.check().catch(() => {}))
+  const tasks = [liveness, locationCheck, ...(context.work === 'all' ? [served, enrolment, leaseChecks, pricer] : []), retention, sealer]
   let running = false
   void locationCheck.forked.then(() => (running = false))
   return {
@@ -186,17 +188,15 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       sealer.start()
       running = true
     },
-    async runDue() {
+    async runDue(what = 'pipelines') {
       let worked = false
+      if (what === 'all') for (const task of tasks) if (await task.runDue(await store.now())) worked = true
       if (context.work === 'all') for (const pipeline of pipelines) if (await pipeline.runDue()) worked = true
       return worked
     },
     async stop(graceMs = 10_000) {
       running = false
-      served.stop()
-      enrolment.stop()
-      leaseChecks.stop()
-      await pricer.stop()
+      await Promise.all([served.stop(), enrolment.stop(), leaseChecks.stop(), pricer.stop()])
       await retention.stop()
       await Promise.all(pipelines.map((pipeline) => pipeline.stop(graceMs)))
       await sealer.stop()

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { lockMs } from '../../src/engine/pipeline.ts'
+import { countUnsealed } from '../../src/store/audit-chain.ts'
 import { wakeRow } from '../../src/store/due.ts'
 import { drain, eventually, startEngine } from '../support/drain.ts'
 import { ann, leaseOn, makeEngine, manualEngine } from '../support/engine.ts'
@@ -28,6 +29,20 @@ eachStore('drain', (open) => {
     expect([...provider.boxes.keys()]).toEqual([later.cloudID])
     expect(await isAtRest(store)).toBe(true)
     expect(await store.now()).toBe(t0 + 60_000)
+  })
+
+  it('runs the periodic tasks only on request, and only when their interval has passed', async () => {
+    const { store, engine, context } = await begin()
+    const unsealed = async () => (await store.read((session) => countUnsealed(session, 100))).count
+    await engine.runDue('all')
+    await releaseLease(context, ann, (await leaseOn(engine)).id, {})
+    await drain(engine)
+    await engine.runDue('all')
+    await advance(store, 1000)
+    await engine.runDue()
+    expect(await unsealed()).toBeGreaterThan(0)
+    await engine.runDue('all')
+    expect(await unsealed()).toBe(0)
   })
 
   it.each([

@@ -9,6 +9,7 @@ import { extendIdleDeadlines } from '../../store/leases.ts'
 import { lastAliveMark, markAlive } from '../../store/replicas.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 import { event } from '../record.ts'
 import { releaseDeadReplicas, register, type Self } from './replica.ts'
 
@@ -16,7 +17,7 @@ const markEveryMs = 10_000
 const gapMs = 60_000
 const jumpMs = 300_000
 
-export interface Liveness {
+export interface Liveness extends Pick<Periodic, 'runDue'> {
   /** Registers this process and forgives the downtime before it. */
   start(): Promise<void>
   stop(): Promise<void>
@@ -44,7 +45,6 @@ const extendDeadlines = async (tx: Tx, last: number | null, self: Self): Promise
 
 /** @param watch false: only the marks of start and stop; for tests that move the clock themselves */
 export const createLiveness = (store: Store, self: Self, log: Log, watch: boolean): Liveness => {
-  let timer: NodeJS.Timeout | undefined
   let markedAt = performance.now()
   let ownMark: number | null = null
   let marking: Promise<void> | undefined
@@ -103,7 +103,14 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
   }
   const stalled = (): boolean => watch && (outages() !== handledOutages || performance.now() - markedAt > gapMs)
 
+  const task = periodic({
+    everyMs: markEveryMs,
+    work: mark,
+    onError: (error) => log.error({ error: errorText(error) }, 'could not record the replica heartbeat'),
+  })
+
   return {
+    runDue: async (now) => watch && task.runDue(now),
     async start() {
       start = { reference: await reference(), monotonic: performance.now() }
       ownMark = await store.write(async (tx) => {
@@ -114,14 +121,10 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
         return tx.now
       })
       markedAt = performance.now()
-      if (watch)
-        timer = setInterval(
-          () => void mark().catch((error: unknown) => log.error({ error: errorText(error) }, 'could not record the replica heartbeat')),
-          markEveryMs,
-        )
+      if (watch) task.start()
     },
     async stop() {
-      clearInterval(timer)
+      await task.stop()
       await marking?.catch(() => {})
       await store.write(async (tx) => {
         await markAlive(tx, self.id, skew)

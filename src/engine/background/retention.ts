@@ -11,6 +11,7 @@ import { expireEventsAfter } from '../../store/events.ts'
 import { tallyRemovals } from '../../store/removal-tally.ts'
 import { dropSilentReplicas } from '../../store/replicas.ts'
 import type { EngineContext } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 
 const everyMs = 3_600_000
 const page = 100
@@ -23,11 +24,6 @@ export interface RetainPolicy {
 }
 const defaultMs = defaultRetainDays * 86_400_000
 export const defaultRetain: RetainPolicy = { leasesMs: defaultMs, findingsMs: defaultMs, sweepsMs: defaultMs }
-
-export interface Retention {
-  start(): void
-  stop(): Promise<void>
-}
 
 /**
  * Removes what is older than the time to live, page by page.
@@ -86,30 +82,23 @@ export const compactOld = async (
   return deleted
 }
 
-export const createRetention = (context: EngineContext, ttlMs: number, policy: RetainPolicy): Retention => {
-  let timer: NodeJS.Timeout | undefined
-  let stopping = false
+export const createRetention = (context: EngineContext, ttlMs: number, policy: RetainPolicy): Periodic => {
   let after = ''
-  let pass: Promise<void> = Promise.resolve()
-  const run = (): void => {
-    pass = pass.then(async () => {
-      try {
-        after = await expireEvents(context, ttlMs, after, () => stopping)
-        await compactOld(context, policy, () => stopping)
-      } catch (error) {
-        context.log.error({ error: errorText(error) }, 'could not apply the retention policy; retrying within an hour')
-      }
-    })
-  }
-  return {
-    start() {
-      run()
-      timer = setInterval(run, everyMs)
+  const stopped = (): boolean => task.signal.aborted
+  const task = periodic({
+    everyMs,
+    overlap: 'queue',
+    async work() {
+      after = await expireEvents(context, ttlMs, after, stopped)
+      await compactOld(context, policy, stopped)
     },
-    async stop() {
-      stopping = true
-      clearInterval(timer)
-      await pass
+    onError: (error) => context.log.error({ error: errorText(error) }, 'could not apply the retention policy; retrying within an hour'),
+  })
+  return {
+    ...task,
+    start() {
+      void task.tick()
+      task.start()
     },
   }
 }

@@ -10,6 +10,7 @@ import { sealsFor, type Seal } from '../../model/audit-chain.ts'
 import { chainRow, unsealedRecords, writeSeals, type ChainLock } from '../../store/audit-chain.ts'
 import type { Store } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 
 const everyMs = 1_000
 const longestPauseMs = 30_000
@@ -56,46 +57,24 @@ export const sealAll = async (store: Store, owner: string, shouldContinue: () =>
   return sealed
 }
 
-export interface Sealer {
-  start(): void
-  /** Seals what is left, as long as the database answers at once. */
-  stop(): Promise<void>
-}
-
-export const createSealer = ({ store, replicaId, log }: Pick<EngineContext, 'store' | 'replicaId' | 'log'>): Sealer => {
-  let timer: NodeJS.Timeout | undefined
-  let running: Promise<void> = Promise.resolve()
-  let stopping = false
-  let failures = 0
-  const run = async (): Promise<void> => {
-    try {
-      await sealAll(store, replicaId, () => !stopping)
-      failures = 0
-    } catch (error) {
-      failures++
-      log.error({ error: errorText(error) }, 'could not seal audit records; retrying')
-    }
-  }
-  const runThenWait = async (): Promise<void> => {
-    await run()
-    next()
-  }
-  const next = (): void => {
-    if (stopping) return
-    timer = setTimeout(
-      () => {
-        running = runThenWait()
-      },
-      Math.min(longestPauseMs, everyMs * 2 ** failures),
-    )
-  }
+export const createSealer = ({ store, replicaId, log }: Pick<EngineContext, 'store' | 'replicaId' | 'log'>): Periodic => {
+  let started = false
+  const task: Periodic = periodic({
+    everyMs,
+    overlap: 'skip',
+    backoffUpToMs: longestPauseMs,
+    work: () => sealAll(store, replicaId, () => !task.signal.aborted),
+    onError: (error) => log.error({ error: errorText(error) }, 'could not seal audit records; retrying'),
+  })
   return {
-    start: next,
+    ...task,
+    start() {
+      started = true
+      task.start()
+    },
     async stop() {
-      stopping = true
-      clearTimeout(timer)
-      await running
-      if (timer === undefined) return
+      await task.stop()
+      if (!started) return
       await sealAll(store, replicaId).catch((error: unknown) =>
         log.warn({ error: errorText(error) }, 'the latest audit records will be added to the hash chain at the next start'),
       )

@@ -9,19 +9,19 @@ import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { liveSettings, setReplicaSettings } from '../../store/replicas.ts'
 import { scopeOf } from '../account.ts'
 import type { EngineContext } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 import { lockMs } from '../pipeline.ts'
 
 const refreshEveryMs = 2_000
 const probeEveryMs = 60_000
 
-export interface ServedBackends {
+export interface ServedBackends extends Pick<Periodic, 'runDue' | 'stop'> {
   /** As `project/name`. */
   skipped: () => readonly string[]
   /** Resolves when the accounts that were due have been read and the result is published. */
   refresh(): Promise<void>
   /** Resolves when it is known what the other replicas serve. */
   start(): Promise<void>
-  stop(): void
 }
 
 export const createServedBackends = (context: EngineContext, settings: ReplicaSettings): ServedBackends => {
@@ -30,7 +30,6 @@ export const createServedBackends = (context: EngineContext, settings: ReplicaSe
   let skipped: readonly string[] = []
   let logged = ''
   let published = '[]'
-  let timer: NodeJS.Timeout | undefined
 
   const probe = async (backend: BackendRow, now: number): Promise<void> => {
     const id = `${backend.project}/${backend.name}`
@@ -64,8 +63,11 @@ export const createServedBackends = (context: EngineContext, settings: ReplicaSe
     await Promise.all((await exchange(now)).map((backend) => probe(backend, now)))
     if (JSON.stringify([...probes]) !== before) await exchange(now)
   }
-  const refreshOrLog = (): void =>
-    void refresh().catch((error: unknown) => log.warn({ error: errorText(error) }, 'could not check which backends this replica serves'))
+  const task = periodic({
+    everyMs: refreshEveryMs,
+    work: refresh,
+    onError: (error) => log.warn({ error: errorText(error) }, 'could not check which backends this replica serves'),
+  })
 
   return {
     skipped: () => skipped,
@@ -73,9 +75,10 @@ export const createServedBackends = (context: EngineContext, settings: ReplicaSe
     async start() {
       if (store.dialect === 'sqlite') return
       await exchange(await store.now())
-      timer = setInterval(refreshOrLog, refreshEveryMs)
-      refreshOrLog()
+      task.start()
+      void task.tick()
     },
-    stop: () => clearInterval(timer),
+    runDue: async (now) => store.dialect !== 'sqlite' && task.runDue(now),
+    stop: task.stop,
   }
 }

@@ -9,6 +9,7 @@ import type { Config } from '../../providers/contract.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { attemptsToPrice, savePrice, type Unpriced } from '../../store/costs.ts'
 import { isSkipped, type EngineContext } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 import { refreshSpending } from './caps.ts'
 
 const everyMs = 2000
@@ -20,19 +21,22 @@ const cacheMs = 3_600_000
 
 type Answer = Price | null | 'failed'
 
-export interface Pricer {
+export interface Pricer extends Periodic {
   run(): Promise<void>
-  start(): void
-  stop(): Promise<void>
 }
 
 export const createPricer = (context: EngineContext): Pricer => {
   const { store, providers, log } = context
-  const stopping = new AbortController()
-  const { signal } = stopping
+  const task = periodic({
+    everyMs,
+    overlap: 'skip',
+    work: () => run(),
+    onError(error) {
+      if (!signal.aborted) log.debug({ error: errorText(error) }, 'could not update prices; retrying')
+    },
+  })
+  const { signal } = task
   const cache = new Map<string, { answer: Answer; until: number }>()
-  let timer: NodeJS.Timeout | undefined
-  let running: Promise<void> | undefined
 
   const lookUp = async (backend: BackendRow, placement: Placement): Promise<Answer> => {
     const provider = providers.get(backend.provider)
@@ -79,22 +83,5 @@ export const createPricer = (context: EngineContext): Pricer => {
     }
     await refreshSpending(store, now)
   }
-  const tick = (): void => {
-    running ??= run()
-      .catch((error: unknown) => {
-        if (!signal.aborted) log.debug({ error: errorText(error) }, 'could not update prices; retrying')
-      })
-      .finally(() => (running = undefined))
-  }
-  return {
-    run,
-    start() {
-      timer = setInterval(tick, everyMs)
-    },
-    async stop() {
-      clearInterval(timer)
-      stopping.abort()
-      await running
-    },
-  }
+  return { ...task, run }
 }

@@ -11,11 +11,12 @@ import { readLocation } from '../../store/location.ts'
 import { addStop, everywhere, listStops, renewStops } from '../../store/stops.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 import { event, reportFinding } from '../record.ts'
 
 const checkEveryMs = 10_000
 
-export interface LocationCheck {
+export interface LocationCheck extends Pick<Periodic, 'runDue'> {
   /** Counts the epoch up and looks; then looks again and again, if `watch`. */
   start(): Promise<void>
   check(): Promise<void>
@@ -72,7 +73,6 @@ export const createLocationCheck = (
   synchronousFailover = false,
 ): LocationCheck => {
   const forked = Promise.withResolvers<void>()
-  let timer: NodeJS.Timeout | undefined
   let checking: Promise<void> | undefined
   let last: LastCommit | null = null
 
@@ -118,20 +118,22 @@ export const createLocationCheck = (
     return checking
   }
 
+  const task = periodic({
+    everyMs: checkEveryMs,
+    work: () => check(),
+    onError: (error) => log.error({ error: errorText(error) }, 'could not check the location of the database'),
+  })
+
   return {
+    runDue: async (now) => watch && task.runDue(now),
     forked: forked.promise,
     async start() {
       await check(true)
-      if (watch)
-        timer = setInterval(
-          () =>
-            void check().catch((error: unknown) => log.error({ error: errorText(error) }, 'could not check the location of the database')),
-          checkEveryMs,
-        )
+      if (watch) task.start()
     },
     check: () => check(),
     async stop() {
-      clearInterval(timer)
+      await task.stop()
       await checking?.catch(() => {})
       // What was written since the last look is newer than the mark says.
       await check().catch(() => {})

@@ -10,6 +10,7 @@ import type { BackendRow } from '../../store/backends.ts'
 import { backendsToCheck, claimCheck, leasedMachines, type LeasedMachine } from '../../store/lease-checks.ts'
 import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 import { createReach } from '../reachability.ts'
 import { checkMachines, type Checked } from './check-machine.ts'
 
@@ -50,20 +51,17 @@ const machinesToRead = async ({ store }: EngineContext, checked: Checked, signal
   return [...suspects, ...unlisted.slice(start), ...unlisted.slice(0, start)]
 }
 
-export interface LeaseChecks {
+export interface LeaseChecks extends Periodic {
   /** Checks the backends that are due. */
   run(): Promise<void>
-  start(): void
-  stop(): void
 }
 
 export const createLeaseChecks = (context: EngineContext, intervalMs: number): LeaseChecks => {
   const { store, log } = context
   const reach = createReach(context)
-  const stopping = new AbortController()
-  const { signal } = stopping
+  const task = periodic({ everyMs: Math.min(30_000, intervalMs / 4), work: () => run(), onError: (error) => report(error) })
+  const { signal } = task
   const inProgress = new Set<string>()
-  let timer: NodeJS.Timeout | undefined
 
   const check = async (backend: BackendRow): Promise<void> => {
     const provider = context.providers.get(backend.provider)
@@ -93,14 +91,5 @@ export const createLeaseChecks = (context: EngineContext, intervalMs: number): L
     }
     await Promise.all(Array.from({ length: concurrentBackends }, work))
   }
-  return {
-    run,
-    start() {
-      timer = setInterval(() => void run().catch(report), Math.min(30_000, intervalMs / 4))
-    },
-    stop() {
-      clearInterval(timer)
-      stopping.abort()
-    },
-  }
+  return { ...task, run }
 }

@@ -3,6 +3,7 @@ import type { EngineContext } from '../context.ts'
 import { errorText } from '../../lib/redact.ts'
 import { nextDue } from '../../model/sweep/index.ts'
 import { capSweepDelay, enrol } from '../../store/cleanups.ts'
+import { periodic, type Periodic } from '../periodic.ts'
 
 const everyMs = 60_000
 const batch = 100
@@ -48,25 +49,25 @@ const applyIntervals = (context: EngineContext): Promise<void> =>
       await capSweepDelay(tx, name, nextDue(tx.now, context.sweepSettings(name).intervalMs.value, 0, 1))
   })
 
-export interface Enrolment {
+export interface Enrolment extends Omit<Periodic, 'start'> {
   /** Resolves when those that are missing now are enrolled, or the log says why not. */
   start(): Promise<void>
-  stop(): void
 }
 
 export const createEnrolment = (context: EngineContext): Enrolment => {
-  let timer: NodeJS.Timeout | undefined
-  const run = (): Promise<unknown> =>
-    enrolMissing(context).then(
-      (fresh) => fresh > 0 && context.signals.wake('sweep'),
-      (error: unknown) => context.log.error({ error: errorText(error) }, 'could not schedule sweeps for new backends'),
-    )
-  return {
-    async start() {
-      timer = setInterval(() => void run(), everyMs)
-      await applyIntervals(context)
-      await run()
+  const task = periodic({
+    everyMs,
+    async work() {
+      if ((await enrolMissing(context)) > 0) context.signals.wake('sweep')
     },
-    stop: () => clearInterval(timer),
+    onError: (error) => context.log.error({ error: errorText(error) }, 'could not schedule sweeps for new backends'),
+  })
+  return {
+    ...task,
+    async start() {
+      task.start()
+      await applyIntervals(context)
+      await task.tick()
+    },
   }
 }
