@@ -1,6 +1,6 @@
 /**
- * Which account a backend reaches, told where it is another one than that of its boxes (orphans R100, U16). Whoever asks for the account tells of it, in every
- * mode: where nothing is swept, a removal, a create or a look is the first to see it.
+ * Reports a backend whose credentials lead to a different account than the one its boxes are in. Every caller that reads the account
+ * reports this, in every sweep mode: without sweeps, a removal, a create or a read is the first to notice.
  */
 import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
@@ -22,7 +22,7 @@ export interface OpenRef {
   name: string
 }
 
-/** Also those whose create was never answered: what it may have made is in that account, and nowhere else. */
+/** Includes creates that got no response: any resource they made is in that account. */
 export const openRefsElsewhere = ({ db }: Session, { project, backend }: BackendKey, reached: string): Promise<OpenRef[]> =>
   db
     .selectFrom('instances')
@@ -40,7 +40,7 @@ export const openRefsElsewhere = ({ db }: Session, { project, backend }: Backend
 
 const targetOf = ({ project, backend }: BackendKey) => ({ type: 'backend', id: `${project}/${backend}`, name: backend })
 
-/** Opens the finding, or ends it: only the account of the backend, with nothing open in any other, ends it. */
+/** Opens or resolves the finding. It resolves only when the backend's own account is reached and no ref is open in another. */
 export const recordAccount = async (tx: Tx, of: BackendKey, reached: string): Promise<void> => {
   const scope = (await findBackend(tx, of.project, of.backend))?.scope ?? null
   const openRefs = await openRefsElsewhere(tx, of, reached)
@@ -54,7 +54,7 @@ export const recordAccount = async (tx: Tx, of: BackendKey, reached: string): Pr
     target,
     message: `the credentials of backend ${of.backend} now point to ${reached}; ${openRefs.length} refs are still open in ${accounts.join(', ')}. Their resources are not checked or deleted until the credentials point to ${accounts.join(', ')} again`,
     evidence: { reached, openRefs },
-    // What ends there meanwhile is no news: only another account is.
+    // Only a change of account counts as a change of the finding, not refs that end meanwhile.
     fingerprint: JSON.stringify({ reached, accounts }),
   })
 }
@@ -62,12 +62,12 @@ export const recordAccount = async (tx: Tx, of: BackendKey, reached: string): Pr
 const isReported = async (session: Session, of: BackendKey): Promise<boolean> =>
   (await openAmong(session, [{ code: 'scope-stranded', targetType: 'backend', targetId: targetOf(of).id }])).length > 0
 
-/** Where it was told of another account: is that over? */
+/** Reevaluates the finding if one is open. */
 export const resolveStranded = async (tx: Tx, of: BackendKey, reached: string): Promise<void> => {
   if (await isReported(tx, of)) await recordAccount(tx, of, reached)
 }
 
-/** Written only where there is something to say: most often it is the account that it was. */
+/** Skips the write in the usual case, where the account is unchanged and no finding is open. */
 export const reportAccount = async (
   { store }: Pick<EngineContext, 'store'>,
   of: BackendKey,

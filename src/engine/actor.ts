@@ -1,4 +1,4 @@
-/** Who asks, and what they may: roles by project (decisions, Roles). */
+/** The caller of a request, and the permissions of each role. */
 import { LeaseholdError } from '../model/errors.ts'
 import type { LeaseId } from '../model/ids.ts'
 import type { Role } from '../model/wire/index.ts'
@@ -19,7 +19,7 @@ export interface Actor {
 export const ownerOf = (actor: Actor): string => actor.owner ?? actor.name
 
 export const seesProject = (actor: Actor, project: string): boolean => actor.project === null || actor.project === project
-/** approver stands beside operator, not above it: sweeps, plans and holds are the operator's. */
+/** The approver role does not include the operator's permissions: sweeps, plans and holds. */
 export const isOperator = (actor: Actor): boolean => actor.onlyLease === null && (actor.role === 'operator' || actor.role === 'admin')
 export const isAdmin = (actor: Actor): boolean => actor.onlyLease === null && actor.role === 'admin'
 /** Administers every project, not just one. */
@@ -32,7 +32,6 @@ export const requireOperator = (actor: Actor): void => {
   if (!isOperator(actor))
     forbid(`this request needs the role operator or admin; this token is ${actor.onlyLease ? 'a lease token' : `${actor.role}`}`)
 }
-/** Approves plans that somebody else, or a sweep, made. */
 export const requireApprover = (actor: Actor): void => {
   if (actor.onlyLease !== null || (actor.role !== 'approver' && actor.role !== 'admin'))
     forbid(`this request needs the role approver or admin; this token is ${actor.onlyLease ? 'a lease token' : actor.role}`)
@@ -43,19 +42,19 @@ export const requireAdmin = (actor: Actor): void => {
 export const requireGlobalAdmin = (actor: Actor): void => {
   if (!isGlobalAdmin(actor)) forbid('this request needs the role admin for all projects')
 }
-/** A lease's own token reads nothing but that lease. */
+/** Rejects lease tokens. */
 export const requireFull = (actor: Actor): void => {
   if (actor.onlyLease !== null) forbid('a lease token can only read, renew and release its own lease')
 }
 
-/** The one project that a request is about: the token's own, else the one named, else `default`. */
+/** The project of a request: the named one, else the token's, else `default`. */
 export const projectFor = (actor: Actor, named: string | undefined): string => {
   if (named !== undefined && !seesProject(actor, named))
     throw new LeaseholdError('not_found', `project "${named}" does not exist or is not visible to this token`)
   return named ?? actor.project ?? 'default'
 }
 
-/** Where lists look: null is every project. */
+/** The project that a list is limited to; null: all projects. */
 export const listedProject = (actor: Actor, named: string | undefined): string | null =>
   named === undefined ? actor.project : projectFor(actor, named)
 

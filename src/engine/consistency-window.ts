@@ -1,11 +1,11 @@
-/** Whether a not-found would count, by the database's clock (`model/absence.ts`). */
+/** Checks by the database's clock whether a not-found would count as absence (see `model/absence.ts`). */
 import type { Store } from '../store/store.ts'
 
 /**
- * To be asked before the provider is: its answer may be heard long after it was true, and what it did not show then may have turned up since (I5).
- * @param countsFrom ms: from when a not-found counts
- * @param past ms: a time that is known to have come, which may spare the look at the clock
- * @returns `countsFrom` while that has not come; null: a not-found counts
+ * Call this before the provider read: a response can arrive long after it was true, and the resource may have appeared since (I5).
+ * @param countsFrom the end of the consistency window, in ms
+ * @param past a time known to have passed, in ms, which may save reading the clock
+ * @returns `countsFrom` while the window is open; null once a not-found counts
  */
 export const consistencyWindowEnd = async (store: Store, countsFrom: number, past = 0): Promise<number | null> =>
   countsFrom > past && (await store.now()) < countsFrom ? countsFrom : null

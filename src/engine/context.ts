@@ -1,4 +1,4 @@
-/** What every part of the engine works with; made once by the composition root. */
+/** The dependencies that all parts of the engine share. Created once, at startup. */
 import type { InstallationRow } from '../store/installation.ts'
 import type { Store } from '../store/store.ts'
 import type { Provider } from '../providers/contract.ts'
@@ -24,12 +24,12 @@ export interface EngineContext {
   /** Set in direct mode, where boxes have a guard instead of a backstop. */
   direct?: true
   store: Store
-  /** Each call of theirs counts to its account's budget. */
+  /** Wrapped so that every call counts against its account's budget. */
   providers: ReadonlyMap<string, Provider>
   budgets: Budgets
-  /** The setting of a provider: calls a second in one account; null: no limit. */
+  /** A provider's configured calls per second and account; null: no limit. */
   callsPerSecond(provider: string): number | null
-  /** As it was when this process began: a fork makes it begin anew. */
+  /** Read at startup. A fork requires a restart. */
   installation: Pick<InstallationRow, 'installation_id' | 'secret'>
   keyring: Keyring
   /** Names this process in locks. */
@@ -37,9 +37,9 @@ export interface EngineContext {
   log: Log
   meter: Meter
   signals: Signals
-  /** The settings of a provider's sweeps, with their origin (orphans R75a). */
+  /** The settings of a provider's sweeps, each with its origin. */
   sweepSettings(provider: string): SweepSettings
-  /** How much sweeps may take back without a person (I8). */
+  /** How much sweeps may delete without approval (I8). */
   limits: LimitPolicy
   /** How many orphans a sweep may delete whatever their share. */
   orphanShareExempt: number
@@ -49,13 +49,13 @@ export interface EngineContext {
   newSlug: () => string
   /** Bars approving one's own plan. */
   fourEyes: boolean
-  /** `applications`: no lease is worked on by this process. */
+  /** `applications`: this process does not work on leases. */
   work: 'all' | 'applications'
   /** The backends that only other replicas can serve, as `project/name`. */
   skipped?: () => readonly string[]
   /** Why each declared backend or fleet has not been applied. */
   unapplied?: ReadonlyMap<string, string>
-  /** After a stall of this process: the deadlines that fell into it are moved first (decisions 1). Undefined when there was none. */
+  /** After a stall of this process, extends the idle deadlines that fell into it. Undefined if there was no stall. */
   catchUp(): Promise<void> | undefined
 }
 
@@ -67,7 +67,7 @@ export const isSkipped = (
 export const missingProvider = (name: string): string =>
   `provider "${name}" is not loaded: name its package in providerPackages, and pass that file with --config; or upgrade Leasehold`
 
-/** The provider behind a name; a database may know one that this binary does not have. */
+/** Throws if the database names a provider that this process has not loaded. */
 export const providerOf = (context: EngineContext, name: string): Provider => {
   const provider = context.providers.get(name)
   if (!provider) throw new Error(missingProvider(name))

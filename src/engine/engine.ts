@@ -52,20 +52,20 @@ export interface EngineOptions {
   version: string
   /** The settings of a provider's sweeps; default: those of an empty environment. */
   sweepSettings?: (provider: string) => SweepSettings
-  /** Default: those of decisions. */
+  /** Default: `defaultLimits`. */
   limits?: LimitPolicy
   /** The user set `limits.sharePercent`, so it also applies to a few orphans. */
   shareIsSet?: boolean
   /** Default: none. */
   caps?: AdmissionCaps
   fourEyes?: boolean
-  /** Calls a second in one account of this provider; null: any number, until it throttles. Default: null. */
+  /** A provider's calls per second and account. Default: null, which means unlimited until the provider throttles. */
   callsPerSecond?: (provider: string) => number | null
-  /** How long events are kept, in ms; 0 or less: they are logged and not stored (orphans R86). Default: 30 days. */
+  /** How long events are kept, in ms; 0 or less: they are logged and not stored. Default: 30 days. */
   eventsTtlMs?: number
-  /** How long what is over keeps its own rows. Default: 90 days each. */
+  /** How long ended leases, resolved findings and sweep reports are kept. Default: 90 days each. */
   retain?: RetainPolicy
-  /** `applications`: no pipeline runs, and no lease is made here; default: all do. */
+  /** `applications`: run no pipeline and create no leases. Default: `all`. */
   work?: EngineContext['work']
   /** How often the machines of active leases are checked, in ms. */
   leaseCheckMs?: number
@@ -75,7 +75,7 @@ export interface EngineOptions {
   newSlug?: () => string
   /** Missing: nothing is counted. */
   meter?: Meter
-  /** false: no alive marks and no clock watch; for tests that move the database's clock. */
+  /** false: no periodic replica heartbeats and no clock watch, for tests that move the database's clock. */
   watchClocks?: boolean
 }
 
@@ -99,7 +99,7 @@ export interface Engine {
   /** Lets calls in flight finish and records their results, `graceMs` at most. The store stays open. */
   stop(graceMs?: number): Promise<void>
   ready(): boolean
-  /** Resolves when its database was forked: nothing is made or taken back any more until an engine is made anew. */
+  /** Resolves when the database has been forked. This engine then creates and deletes nothing, and must be replaced. */
   forked: Promise<void>
 }
 

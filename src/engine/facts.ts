@@ -1,4 +1,4 @@
-/** From rows to what the model's decisions take. */
+/** Converts rows to the inputs of the model's decisions. */
 import type { AttemptFacts } from '../model/provision.ts'
 import type { LeaseFacts } from '../model/lease.ts'
 import type { AttemptRow } from '../store/attempts.ts'

@@ -1,6 +1,6 @@
 /**
- * The keys of the keyed tag in use. A key's secret is read here, fed to the HMAC, and goes nowhere else. The newest key makes new tags and all of them verify, so what
- * was read once never goes stale; only a key that is not known yet is looked for again.
+ * The tag signing keys. Their secrets go only to the HMAC. The newest key signs and all keys verify, so the cache never goes stale and is
+ * reloaded only for an unknown key.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { letterFirst, secret } from '../lib/ids.ts'
@@ -35,7 +35,7 @@ const verifierOf =
       : { kind: 'wrong' }
   }
 
-/** All keys as they are now, as a judge of keyed tags; and since when there are any, in ms. */
+/** A verifier with all current keys, and the creation time of the oldest key in ms. */
 export const readVerifier = async (session: Session, installation: string): Promise<{ judgeMac: VerifyMac; since: number | null }> => {
   const keys = await listKeys(session)
   return { judgeMac: verifierOf(new Map(keys.map((key) => [key.id, key.secret])), installation), since: keys[0]?.created_at ?? null }
@@ -43,9 +43,8 @@ export const readVerifier = async (session: Session, installation: string): Prom
 
 export interface Keyring {
   /**
-   * Why what a fresh read shows is not to be taken for what the attempt made; null: its keyed tag does not speak against it. What is on its way out may have no
-   * tags left to read.
-   * @param macKey of the attempt
+   * Why the resource's signed tag fails verification, or null. A resource that is being deleted may have no tags left.
+   * @param macKey the id of the key that signed the attempt's tag
    */
   signatureProblem(found: Pick<FoundResource, 'tags' | 'existence' | 'resource'>, macKey: string | null): Promise<string | null>
 }
@@ -57,7 +56,7 @@ export const createKeyring = (store: Store, installation: string): Keyring => {
     async signatureProblem({ tags, existence, resource }, macKey) {
       if (tags.mac === null) return whyNotOurs({ kind: 'none' }, macKey !== null && existence === 'exists')
       const first = (verify ?? (await load()))(tags, resource.scope)
-      // Another replica may have made it since.
+      // Another replica may have added the key since.
       return whyNotOurs(first.kind === 'unknown-key' ? (await load())(tags, resource.scope) : first, macKey !== null)
     },
   }

@@ -14,7 +14,7 @@ const mac = (secret: string, leaseId: LeaseId): Buffer => createHmac('sha256', s
 export const leaseToken = (secret: string, leaseId: LeaseId): string =>
   `${prefix}${leaseId.slice(3)}${mac(secret, leaseId).toString('base64url')}`
 
-/** The lease that the token is for, or null when it is none of ours. */
+/** The token's lease, or null if this installation did not issue the token. */
 export const leaseOfToken = (secret: string, token: string): LeaseId | null => {
   if (!token.startsWith(prefix)) return null
   const leaseId = `lh_${token.slice(prefix.length, prefix.length + idLength)}`

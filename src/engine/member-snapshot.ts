@@ -1,11 +1,11 @@
-/** A resource as a listing showed it, as a finding keeps it for whoever asks why. */
+/** The snapshot of a listed resource that a finding keeps as evidence. */
 import { redact } from '../lib/redact.ts'
 import type { SeenResource } from '../model/sweep/seen.ts'
 import { completeCell, type Inventory } from '../model/sweep/inventory.ts'
 import { maskedValue } from '../model/report-filter.ts'
 import type { FindingRow } from '../store/findings.ts'
 
-/** What an older version did not keep is missing. */
+/** Optional fields are missing in findings that older versions wrote. */
 export interface MemberSnapshot {
   kind: string
   nativeId: string
@@ -22,11 +22,10 @@ export interface MemberSnapshot {
   labels?: Readonly<Record<string, string>> | null
 }
 
-/** What a finding told of. */
 export const membersOf = (row: Pick<FindingRow, 'evidence'>): Partial<MemberSnapshot>[] =>
   (JSON.parse(row.evidence) as { members?: Partial<MemberSnapshot>[] }).members ?? []
 
-/** What was told of, and this inventory could not have shown: a page that failed makes no group smaller (I5). */
+/** The finding's members that this inventory could not have shown. A failed page must not shrink a group (I5). */
 export const uncoveredMembers = (
   inventory: Inventory,
   row: Pick<FindingRow, 'evidence'>,
@@ -53,13 +52,13 @@ export const memberSnapshot = (seen: SeenResource): MemberSnapshot & SeenResourc
   labels: seen.labels === null ? null : redactedLabels(seen.labels),
 })
 
-/** What stays told: why, and whether this listing should have shown it as ours. */
+/** Why a finding stays open. `hidden`: the listing should have shown the resource as managed. */
 export interface Recheck {
   why: string
   hidden: boolean
-  /** Those of it that stay told by that. */
+  /** The members that remain in the finding for this reason. */
   members: readonly Partial<MemberSnapshot>[]
 }
 
-/** By finding: null is over; of what is listed by its leader, that all of it is accounted for. What is not among them was not looked at. */
+/** By finding id. Null: every member is listed or gone. A missing entry was not checked. */
 export type Rechecks = ReadonlyMap<string, Recheck | null>

@@ -1,14 +1,14 @@
-/** The part of the metrics that the engine tells of; telemetry is passed in, never imported. */
+/** The metrics that the engine reports. Telemetry is passed in, never imported. */
 export interface Meter {
   /** One call to a provider has ended. */
   called(provider: string, operation: string, outcome: string, seconds: number): void
-  /** What was given up is proved gone, so long after. */
+  /** A deletion was verified, this many seconds after it was ordered. */
   reclaimed(provider: string, cause: string, seconds: number): void
 }
 
 export const noMeter: Meter = { called() {}, reclaimed() {} }
 
-/** @param outcomeOf what an answer counts as */
+/** @param outcomeOf the metric label for a result */
 export const measured = async <T>(
   record: (outcome: string, seconds: number) => void,
   outcomeOf: (answer: T) => string,

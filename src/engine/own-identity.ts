@@ -1,10 +1,10 @@
-/** What this installation knows of itself, read for a judgement of what a listing shows. */
+/** The installation's identity and history, as needed to classify listed resources. */
 import type { Own } from '../model/sweep/own.ts'
 import { readInstallation } from '../store/installation.ts'
 import type { Session } from '../store/store.ts'
 import { readVerifier } from './keyring.ts'
 
-/** Read after a listing it holds every epoch that the listing can show of ours. */
+/** Read this after a listing, so that it includes every epoch of this installation that the listing can show. */
 export const readOwnIdentity = async (session: Session, installation: string, writesMac: boolean): Promise<Own> => {
   const row = await readInstallation(session)
   const { judgeMac, since } = await readVerifier(session, installation)

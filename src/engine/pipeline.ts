@@ -1,6 +1,6 @@
 /**
- * Fetch, lock, process, guarded apply. The database is the queue: due rows are locked in one short transaction, worked on outside of any, and each
- * result is applied only under the fence of its lock. One slow row delays no other: every row is worked on by itself.
+ * The worker loop over a queue table. It locks due rows in one short transaction, processes them outside any transaction, and writes each
+ * result only if its fence still matches. Rows run independently, so a slow one delays no other.
  */
 import { fairShares, shareAlone } from '../model/fair.ts'
 import { longestTickMs, pollInMs } from '../model/poll.ts'
@@ -11,54 +11,51 @@ import { WaitsForBudget } from './budget/deferral.ts'
 import type { EngineContext } from './context.ts'
 import type { PipelineName } from './signals.ts'
 
-/** decisions, Defaults: a lock stands 30 s and is renewed while its row is worked on. */
+/** A lock lasts 30 s, and is renewed while its row is being processed. */
 export const lockMs = 30_000
 export const renewMs = 10_000
-/** Rows that share a transaction: half of what one project may have in work, so that one batch is written while the other is worked on. */
+/** Rows per transaction: half of one project's share of the capacity, so that one batch is written while the other is processed. */
 export const batch = 200
 
-/** A row being worked on. `signal` ends when the lock is lost: the next call to a provider then does not happen (I3). */
+/** The lock on a row in progress. `signal` aborts when the lock is lost, which prevents further provider calls (I3). */
 export interface RowLock extends Locked {
   signal: AbortSignal
   /** The user has interrupted a direct command. It aborts only work that leaves nothing behind. */
   interrupt?: AbortSignal | undefined
-  /** Up to when the lock stands for certain, by the monotonic clock; moved by each renewal. */
+  /** Until when the lock is certainly valid, by the monotonic clock. Each renewal extends it. */
   validUntil?: number
 }
 
-/**
- * Asked right before a call that makes or removes something: a process that stood still may have lost its lock without having been told yet (I3). In doubt
- * it has.
- */
+/** Check this right before a call that creates or deletes: a stalled process may have lost its lock without knowing (I3). */
 export const isLockValid = (lock: RowLock): boolean =>
   !lock.signal.aborted && performance.now() < (lock.validUntil ?? Number.POSITIVE_INFINITY)
 
-/** What was done to rows in the transaction that took them. */
+/** The result of `take`. */
 export interface Taken {
-  /** Called once that has committed. */
+  /** Called after the transaction has committed. */
   committed: () => void
-  /** What more there is to do of some. Their locks do not stand: what it writes, it guards by itself. */
+  /** Rows that need more work. They are not locked, so `process` must guard its own writes. */
   remaining: readonly { row: Locked; process: (lock: RowLock) => Promise<void> }[]
 }
 
 export interface PipelineSpec {
   name: PipelineName
   table: QueueTable
-  /** Rows in work at once. High, because most of that time is waiting for providers. */
+  /** The most rows in progress at once. High, because they mostly wait for providers. */
   capacity: number
   /**
-   * Rows that are due and need no work are moved on, without a lock.
-   * @returns `lock`: others are due too; `again`: there may be more of the same; `done`: nothing is due any more
+   * Reschedules due rows that need no work, without locking them.
+   * @returns `lock`: other rows are due too; `again`: there may be more to reschedule; `done`: nothing is due
    */
   settle?(now: number): Promise<'lock' | 'again' | 'done'>
   /**
-   * What needs nothing but the database is done in the transaction that takes the rows, and writes their fences: a crowd costs one commit rather than two. When
-   * it throws, the rows are locked and processed, each by itself.
+   * Does database-only work in the transaction that selects the rows, which saves one commit per batch. It must write their fences. If it
+   * throws, the rows are locked and processed one by one.
    */
   take?(tx: Tx, rows: readonly Locked[]): Promise<Taken>
-  /** Its rows are in no hurry: all that come due within a tick are taken together. */
+  /** Polls only once per tick, so that rows that become due meanwhile form one batch. */
   patient?: boolean
-  /** May throw: what waits for a rate is put off, any other row comes back when its lock ends, and the log has the reason. */
+  /** May throw. `WaitsForBudget` defers the row; any other error is logged, and the row is retried when its lock expires. */
   process(lock: RowLock): Promise<void>
 }
 
@@ -70,11 +67,11 @@ export interface Pipeline {
    * @throws if processing a row threw
    */
   runDue(): Promise<boolean>
-  /** Takes no new rows, and waits until those in work are done, `ms` at most. */
+  /** Takes no new rows, and waits up to `ms` for those in progress. */
   stop(ms: number): Promise<void>
 }
 
-/** @param paused asked before every fetch, with the time by which it would fetch */
+/** @param paused called before every fetch, with the database's time */
 export const createPipeline = (context: EngineContext, spec: PipelineSpec, paused: (now: number) => boolean = () => false): Pipeline => {
   const { store, log } = context
   // Expiry needs no provider, so every replica does it.
@@ -116,7 +113,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
 
   type Choose = (rowsOf: (limit: number, project?: string) => Promise<Locked[]>) => Promise<Locked[]>
 
-  /** @returns undefined: they could not be taken so */
+  /** @returns undefined if the rows must be locked and processed one by one */
   const take = async (choose: Choose): Promise<Locked[] | undefined> => {
     if (!spec.take) return undefined
     try {
@@ -137,7 +134,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const fetchRows = async (choose: Choose): Promise<number> => {
     const taken = await take(choose)
     if (taken) return taken.length
-    // Before the database is asked: what the lock's own clock counts from is later.
+    // Computed before the write, so that the local deadline is never later than the lock's.
     const validUntil = performance.now() + lockMs
     const locked = await store.write((tx) =>
       choose((limit, project) => lockDue(tx, spec.table, context.replicaId, limit, lockMs, project, skipped?.())),
@@ -146,7 +143,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     return locked.length
   }
 
-  /** The longest due first, whoever's they are. */
+  /** Takes the rows that have been due longest, regardless of project. */
   const fetchOldest = async (free: number): Promise<number> => {
     const most = Math.min(free, shareAlone(spec.capacity) - inProgress.size)
     const taken = most <= 0 ? 0 : await fetchRows((rowsOf) => rowsOf(most))
@@ -154,7 +151,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     return taken
   }
 
-  /** More is due than fits: every project has its turn, however much of another's is due or hangs. */
+  /** Under a backlog, gives every project a share, however many rows of another are due or stuck. */
   const fetchFairly = async (free: number, now: number): Promise<number> => {
     const due = await store.read((session) => dueProjects(session, spec.table, now, skipped?.()))
     const counts = new Map<string, number>()
@@ -182,7 +179,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   const nextDue = (): Promise<number | null> => store.read((session) => nextDueAt(session, spec.table, skipped?.()))
 
   const msToNext = async (fetchedAt: number): Promise<number> => {
-    // Whatever is due while it is crowded waits for a place: a row that is done rouses.
+    // Under a backlog, due rows wait for capacity, and each finished row wakes the loop.
     if (spec.patient === true || backlogged || inProgress.size >= spec.capacity) return longestTickMs
     const now = await store.now()
     const at = await nextDue()
@@ -190,7 +187,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     return pollInMs(at === null ? null : at - now, emptyFetches, Math.random())
   }
 
-  /** Takes what is due. @returns ms until the next look; 0: at once */
+  /** Takes the due rows. @returns ms until the next poll; 0: at once */
   const poll = async (): Promise<number> => {
     const now = await store.now()
     if (paused(now) || inProgress.size >= spec.capacity) return longestTickMs
@@ -234,7 +231,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   }
 
   const renew = async (): Promise<void> => {
-    // What a `take` left to do has no lock to renew, and so none to lose.
+    // Rows that remain from a `take` have no lock to renew.
     const locks = [...inProgress.values()].map((entry) => entry.lock).filter((one) => one.validUntil !== Number.POSITIVE_INFINITY)
     if (locks.length === 0) return
     const validUntil = performance.now() + lockMs

@@ -1,6 +1,6 @@
 /**
- * Which account this process reaches. A row of another one (a box of another machine, an account whose credentials were swapped) is left to those
- * who reach it: not found *there* proves nothing about *here* (orphans U16, case leases 19).
+ * Checks which account this process's credentials reach. Rows of another account, such as a box on another machine, are left to replicas
+ * that reach it, because a not-found in one account proves nothing about another.
  */
 import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
@@ -11,12 +11,12 @@ import type { EngineContext } from './context.ts'
 import type { CallContext, Provider, ScopeOutcome } from '../providers/contract.ts'
 
 const rememberMs = 60_000
-/** How soon a row that is out of reach is offered again, and how long another account is remembered. */
+/** The retry delay for an unreachable row, and how long a mismatched account is cached. */
 export const outOfReachMs = 5_000
 
 export interface Unreached {
   why: string
-  /** The account that is reached instead, and whose rows are left to those who reach them; null: nobody could say which account this is. */
+  /** The account that was reached instead; null: the account could not be read. */
   reached: string | null
   /** The provider's failure code, if the account does not exist. */
   missing?: string | undefined
@@ -26,11 +26,11 @@ export interface Unreached {
 export interface BackendAccess extends BackendKey {
   provider: Provider
   config: Record<string, unknown>
-  /** Its row is gone: there is no backend to tell of. */
+  /** The backend's row is gone, so no finding is reported for it. */
   backendMissing?: boolean
 }
 /**
- * @param as `now`: asked of the provider at this very moment, because what is concluded would be wrong in another account
+ * @param as `now`: bypass the cache, for a decision that would be wrong in another account
  * @returns null when the scope is reached
  */
 export type Reach = (access: BackendAccess, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
@@ -46,7 +46,7 @@ export const createReach = (
 ): Reach => {
   const known = new Map<string, Reached & { until: number }>()
   const reported = new Map<string, { scope: string; until: number }>()
-  /** Once a minute, and whenever it is another one. */
+  /** Reports once a minute, and whenever the account changes. */
   const report = async ({ project, backend }: BackendKey, reached: string, scope: string): Promise<void> => {
     const key = `${project}/${backend} ${scope}`
     const before = reported.get(key)
@@ -79,7 +79,7 @@ export const createReach = (
     })
     if (answer.kind === 'unknown')
       return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
-    // Credentials that come back are noticed soon.
+    // Cache a mismatch only briefly, so that restored credentials are noticed soon.
     known.set(key, { ...answer, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
     if (access.backendMissing !== true) await report(access, answer.scope, scope)
     return elsewhere(answer, scope)

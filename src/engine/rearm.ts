@@ -1,4 +1,4 @@
-/** Moves the dead-man clock of a box: one that stays although its lease is over, and one of a fleet. No other file calls a provider's `rearm`. */
+/** Moves the backstop of a box that outlives its lease or belongs to a fleet. No other file calls a provider's `rearm`. */
 import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
 import { retainSeconds } from '../model/clocks.ts'
@@ -23,35 +23,35 @@ export interface Backstop {
   instanceId: string
   /** ms, when the box's record was made. */
   madeAt: number
-  /** Whose row says that it is to be moved, and under which lock. */
+  /** The lock on the row that requires the update. */
   lock: RowLock
   table: QueueTable
 }
 
 /**
- * - `stopped`: another database may have the box since (decisions 6). Its clock is left as that one set it.
- * - `none`: the provider has no clock to move.
+ * - `stopped`: another copy of the database may be using the box, so its backstop is left unchanged.
+ * - `none`: the provider cannot move a backstop.
  */
 export type Moved = 'moved' | 'failed' | 'stopped' | 'none'
 
 /**
- * `order` goes by the fence of the instance, which grows with each holder; null: the lock is not ours any more. It counts from the last adoption, because a
- * restore rewinds the fences, and the boxes remember the greater ones.
+ * `order` ranks competing updates by the instance's fence, which grows with each holder; null: the lock was lost. It is offset by the time
+ * of the last adoption, because a restore rewinds the fences while boxes remember the higher ones.
  */
 const readStopsAndOrder = async (
   session: Session,
   { lock, table, instanceId }: Backstop,
 ): Promise<{ stops: Stop[]; order: number | null }> => {
-  // Holds are asked for by whoever wants to remove: none of them bars a clock.
+  // Holds block only deletions, so only stops matter here.
   const stops = stopsAmong(await readObstacles(session, 0))
   const base = (await readInstallation(session))?.adopted_at ?? 0
   if (table === 'instances') return { stops, order: (await lockedNow(session, table, [lock])).size === 0 ? null : base + lock.fence }
   const [instance] = await instancesByIds(session, [instanceId])
-  // What stays outranks whoever has the instance just now: that one may still be setting the clock of the lease.
+  // Outrank the instance's current worker, which may still be setting the lease's backstop.
   return { stops, order: instance ? base + instance.lock_fence + 1 : null }
 }
 
-/** A call that nobody waited for any more has ended: it may have landed behind that of a later holder, so a fleet's box is looked at afresh. */
+/** A call finished after its timeout and may have overwritten a later holder's update, so check a fleet box again. */
 const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, identity }: Backstop): Promise<void> => {
   try {
     await store.write((tx) => recheckBox(tx, instanceId))
@@ -61,9 +61,7 @@ const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, i
   }
 }
 
-/**
- * To 24 h from now: the coordinator's last word (leases R37). A failure is logged; the next look tries again.
- */
+/** By default, sets the backstop to 24 h from now. A failure is logged, and the next run retries. */
 export const rearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds = retainSeconds): Promise<Moved> => {
   const { provider, identity, config, lock } = backstop
   const move = provider.rearm?.bind(provider)

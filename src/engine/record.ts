@@ -1,4 +1,4 @@
-/** Builders of events and findings: written in the transaction of the state that they report. */
+/** Builds events and findings, which are written in the same transaction as the change that they report. */
 import { uuidv7Hex } from '../lib/ids.ts'
 import { eventCodes, eventText, type EventCode, type EventPayload, type FindingCode } from '../model/codes.ts'
 import { resourceKey } from '../model/removal/index.ts'
@@ -26,7 +26,7 @@ export const instanceTarget = (instance: Pick<InstanceRow, 'id' | 'name'>): Targ
   name: instance.name,
 })
 
-/** By the name that people and holds use, and by the provider's own. */
+/** Each target has the key that holds use as its id, and the provider's id as its name. */
 export const resourceTargets = (provider: string, resources: readonly { location: string; nativeId: string }[]): Target[] => [
   ...new Map(
     resources.map(({ location, nativeId }) => {
@@ -37,7 +37,6 @@ export const resourceTargets = (provider: string, resources: readonly { location
 ]
 export const fleetTarget = (fleet: Pick<FleetRow, 'id' | 'name'>): Target => ({ type: 'fleet', id: fleet.id, name: fleet.name })
 
-/** @param now the transaction's time */
 export const event = <C extends EventCode>(
   tx: Pick<Tx, 'now'>,
   code: C,
@@ -61,14 +60,14 @@ export interface FindingAbout {
   target: Target
   message: string
   evidence: Record<string, unknown>
-  /** What makes it the same as before; default: the evidence. */
+  /** A different fingerprint counts as a change of the finding. Default: the evidence. */
   fingerprint?: string
-  /** Further targets of its events: the owner, from the ledger. */
+  /** Additional targets for the finding's events, such as the owner. */
   alsoTargets?: Target[]
   sweep?: SweepColumns
 }
 
-/** Sights a finding: an event when it appears or changes, none while it only stands (orphans U6). */
+/** Opens or updates a finding. Emits an event only when it appears or changes. */
 export const reportFinding = async (tx: Tx, finding: FindingAbout): Promise<void> => {
   const sighting = await sight(
     tx,
@@ -120,7 +119,7 @@ export const resolveAbout = async (
   )
 }
 
-/** Something carries our ref and is not what an attempt made: a finding, and nothing else. */
+/** Reports resources that have the instance's ref but that no attempt created. They are not modified. */
 export const reportContradictions = async (
   tx: Tx,
   instance: Pick<InstanceRow, 'project' | 'scope' | 'provider' | 'id' | 'ref'>,

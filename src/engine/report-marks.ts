@@ -1,9 +1,9 @@
-/** What a filter could not answer is marked in what it shows (`model/report-filter.ts`). */
+/** Marks list entries for which a filter could not be evaluated (see `model/report-filter.ts`). */
 import type { Provider } from '../providers/contract.ts'
 import { parseLabel, type ReportFilter, type Shown } from '../model/report-filter.ts'
 import type { ReportConditions } from '../store/report-conditions.ts'
 
-/** @param now ms: what an age is counted from */
+/** @param now the time from which ages count, in ms */
 export const conditionsOf = (providers: ReadonlyMap<string, Provider>, asked: ReportFilter, now: number): ReportConditions => ({
   owner: asked.owner ?? null,
   kind: asked.kind ?? null,
@@ -12,12 +12,12 @@ export const conditionsOf = (providers: ReadonlyMap<string, Provider>, asked: Re
   createdUntil: asked.olderThanSeconds === undefined ? null : now - asked.olderThanSeconds * 1000,
 })
 
-/** What a provider may make beside that which an attempt is bound to. */
+/** The kinds that a provider may create besides the machine. */
 export const companionsOf = (providers: ReadonlyMap<string, Provider>, name: string): readonly string[] => {
   const provider = providers.get(name)
   return (provider?.kinds ?? []).filter((kind) => kind !== provider?.ownerKind)
 }
 
-/** There only while it says something. */
+/** Adds `unknown` only if it is not empty. */
 export const marked = <View extends object>(view: View, shown: Shown): View & { unknown?: string[] } =>
   shown === null || shown.length === 0 ? view : { ...view, unknown: [...shown] }

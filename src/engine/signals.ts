@@ -1,11 +1,8 @@
-/**
- * What makes a pipeline look at once rather than at its next tick, and a waiting request answer at once. Only a shortcut: whatever is not heard is found by
- * the tick and by polling.
- */
+/** Wakes pipelines and waiting requests before their next poll. This is only an optimization: polling covers any lost signal. */
 export const pipelineNames = ['provision', 'expire', 'remove', 'sweep', 'fleet'] as const
 export type PipelineName = (typeof pipelineNames)[number]
 
-/** Who passes on what is said here. */
+/** Receives the signals sent in this process. */
 export interface SignalSink {
   wake(pipeline: PipelineName): void
   changed(leaseId: string): void
@@ -19,9 +16,9 @@ export interface Signals extends SignalSink {
   changed(leaseId: string): void
   /** Resolves at the next change of the lease, or after `ms`. */
   nextChange(leaseId: string, ms: number): Promise<void>
-  /** What is said in this process, not what is heard from others. */
+  /** Subscribes to the signals sent in this process, but not those received from other replicas. */
   onSent(listener: SignalSink): void
-  /** What another process said. */
+  /** Delivers the signals of another replica. */
   receive(news: { wake: readonly PipelineName[]; changed: readonly string[] }): void
   /** This process has forked its database. */
   forked(): void

@@ -1,6 +1,6 @@
 /**
- * A misspelt filter would show nothing, and nothing looks like "all is well": what is asked for must be known here. Known is also what is gone and has left
- * something behind: a deleted project, a backend that has drained, the owner of an old lease.
+ * Rejects filters that name something unknown, because a typo would return an empty list that looks healthy. Names that remain only in
+ * records are valid too, such as a deleted project, a drained backend or the owner of an old lease.
  */
 import { sql, type RawBuilder } from 'kysely'
 import { LeaseholdError } from '../model/errors.ts'
@@ -51,8 +51,8 @@ const requireProject = async (session: Session, actor: Actor, name: string): Pro
 }
 
 /**
- * A project that something is to be made in, or done to; one that is deleted takes nothing new.
- * @throws LeaseholdError bad_request with those that there are
+ * Requires a project that exists and is not deleted.
+ * @throws LeaseholdError bad_request, listing the available projects
  */
 export const requireActiveProject = async (session: Session, { project }: Pick<Actor, 'project'>, name: string): Promise<void> => {
   const known = await findProject(session, name)
@@ -62,13 +62,13 @@ export const requireActiveProject = async (session: Session, { project }: Pick<A
   refuse('project', name, known === undefined ? 'no project' : 'no active project', living)
 }
 
-/** @throws LeaseholdError bad_request with those that the project has */
+/** @throws LeaseholdError bad_request, listing the project's backends */
 export const refuseBackend = (project: string, name: string, rows: readonly { name: string }[]): never => {
   const names = namesOf(rows.map((row) => row.name))
   throw new LeaseholdError('bad_request', `backend: project "${project}" has no backend ${JSON.stringify(name)}; ${listed(names)}`)
 }
 
-/** Known is also what a project had. */
+/** Former backends are valid too. */
 const requireBackend = async (session: Session, project: string | null, name: string): Promise<void> => {
   const backends = await listBackends(session, project)
   if (backends.some((row) => row.name === name)) return
@@ -88,7 +88,7 @@ const requireProvider = async (
   refuse('provider', name, 'no provider', namesOf([...context.providers.keys(), ...backends.map((row) => row.provider)]))
 }
 
-/** Whoever has a token, or had a lease. All names are read only where this one is none of them: of leases there may be many. */
+/** An owner is valid if it has a token or had a lease. The list of all owners is expensive, so it is read only for the error. */
 const requireOwner = async (session: Session, actor: Actor, project: string | null, name: string): Promise<void> => {
   if (name === actor.name) return
   const tokens = (await listTokens(session, project)).map((row) => row.name)
@@ -106,7 +106,7 @@ const requireKind = (context: Pick<EngineContext, 'providers'>, name: string): v
 const mostLabels = 10_000
 const mostFindings = 500
 
-/** Those of leases, and those that the newest findings saw on resources. */
+/** The labels of leases, and those on the resources of the newest findings. */
 const knownLabels = async (session: Session, mine: RawBuilder<unknown>): Promise<[string, string][]> => {
   const leases = await sql<{ labels: string }>`select distinct labels from leases where ${mine} limit ${mostLabels}`.execute(session.db)
   const findings = await sql<{ evidence: string }>`select evidence from findings where ${mine} and target_type = 'resource'
@@ -121,8 +121,9 @@ const knownLabels = async (session: Session, mine: RawBuilder<unknown>): Promise
 }
 
 /**
- * A label that nobody has ever had would show nothing. Asked only where nothing is shown: what is shown as unknown says by itself that more may be there.
- * @throws LeaseholdError bad_request with the values that its key has, else the keys that there are
+ * Rejects a label that no lease or finding has. Call it only for an empty result: entries marked as unknown already show that more may
+ * match.
+ * @throws LeaseholdError bad_request, listing the key's known values, or else the known keys
  */
 export const requireLabel = async (session: Session, project: string | null, text: string): Promise<void> => {
   const label = parseLabel(text)
@@ -130,7 +131,7 @@ export const requireLabel = async (session: Session, project: string | null, tex
   const mine = project === null ? sql`true` : sql`project = ${project}`
   const had = await sql<{ one: number }>`select 1 as one from leases where ${mine} and ${hasLabel(session.dialect, sql`labels`, label)}
     limit 1`.execute(session.db)
-  // As a finding keeps what was listed; other texts of evidence look otherwise.
+  // The JSON form of a label in a finding's members. Other evidence does not match it.
   const member = `%${`${JSON.stringify(label.key)}:${JSON.stringify(label.value)}`.replace(/[\\%_]/g, '\\$&')}%`
   const seen = await sql<{ one: number }>`select 1 as one from findings where ${mine} and evidence like ${member} escape '\\'
     limit 1`.execute(session.db)
@@ -142,8 +143,8 @@ export const requireLabel = async (session: Session, project: string | null, tex
 }
 
 /**
- * @returns where the list looks: null is every project
- * @throws LeaseholdError bad_request with what is wrong and what there is; not_found for a project that this token does not see
+ * @returns the project that the list is limited to; null: all projects
+ * @throws LeaseholdError bad_request, listing the valid values; not_found for a project that the token cannot see
  */
 export const requireKnown = async (
   context: Pick<EngineContext, 'providers'>,

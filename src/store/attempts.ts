@@ -1,4 +1,4 @@
-/** One try to create for a ref. What a call taught is written here, also by a worker that has lost its lock (I3). */
+/** Create attempts. A call's result is recorded here even by a worker that has lost its lock (I3). */
 import type { Placement } from '../model/machine.ts'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
@@ -25,7 +25,7 @@ export const attemptById = (session: Session, id: string): Promise<AttemptRow | 
 type OpenAttempt = Pick<AttemptRow, 'ref' | 'instance_id' | 'number' | 'project' | 'backend' | 'scope' | 'location'>
 
 /**
- * Opens one that nobody was asked for yet, with a token of its own.
+ * Inserts an attempt that has not been called yet, with a new token.
  * @param deadlineMs how long the provider's create may take
  */
 export const insertOpenAttempt = async (
@@ -61,7 +61,7 @@ export const insertOpenAttempt = async (
     .execute()
 }
 
-/** Every location that a backend ever made something in (orphans U8): one look into the index for each, however many attempts there were. */
+/** Every location that a backend has ever used. Costs one index lookup per location, however many attempts exist. */
 export const usedLocations = async (store: Store, project: string, backend: string): Promise<string[]> => {
   const first = sql`select min(location) from attempts where project = ${project} and backend = ${backend}`
   const query = sql<{ name: string }>`with recursive used (name) as (
@@ -74,7 +74,7 @@ export const updateAttempt = async (tx: Tx, id: AttemptId, values: Updateable<At
   await tx.db.updateTable('attempts').set(values).where('id', '=', id).execute()
 }
 
-/** The identity that a provider answered, as columns. */
+/** The columns for an identity that a provider returned. */
 export const identityColumns = (identity: {
   scope: ScopeId
   kind: string
@@ -83,7 +83,7 @@ export const identityColumns = (identity: {
   location: string
   facts: Record<string, string>
 }) => ({
-  // Where it was really made: the account behind a backend may have changed since it was last read back.
+  // The account in which it was really created. The backend's account may have changed since it was last read.
   scope: identity.scope,
   kind: identity.kind,
   native_id: identity.nativeId,
@@ -105,10 +105,10 @@ export const identityOf = (attempt: AttemptRow) =>
         facts: JSON.parse(attempt.facts ?? '{}') as Record<string, string>,
       }
 
-/** Among the facts of an attempt that `claims adopt` recorded: the installation that made the box, and that its tags go on naming. */
+/** The fact that `claims adopt` records: the installation that created the box, which its tags still name. */
 export const adoptedFact = 'adoptedFromInstallation'
 
-/** Null: this installation made it. The keyed tag of an adopted box can't be checked here; a person answered for it instead. */
+/** Null: this installation created the box. An adopted box's signed tag cannot be verified here, so a user confirmed it instead. */
 export const adoptedFrom = (attempt: AttemptRow): string | null =>
   attempt.called_at === null ? (identityOf(attempt)?.facts[adoptedFact] ?? null) : null
 

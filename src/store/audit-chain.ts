@@ -1,4 +1,4 @@
-/** The chain's own row, and the numbers and hashes that it gave. Whoever moves the row on must know its fence; every look is by an index. */
+/** Queries of the audit log's hash chain. Advancing the chain requires its fence, and every query uses an index. */
 import { sql, type Selectable } from 'kysely'
 import type { ChainPoint, Seal, SealedText } from '../model/audit-chain.ts'
 import type { RemovalState } from '../model/removal/state.ts'
@@ -12,7 +12,7 @@ export type ChainRow = Selectable<ChainTable>
 export const chainRow = (session: Session): Promise<ChainRow> =>
   session.db.selectFrom('chain').selectAll().where('id', '=', 'audit').executeTakeFirstOrThrow()
 
-/** The row, and the highest number that any record has: read in one statement, so that no sealing falls between the two. */
+/** The chain's head and the highest sequence number of any record. One statement reads both, so that no sealing falls in between. */
 export const chainEnd = async (session: Session): Promise<Pick<ChainRow, 'seq' | 'hash' | 'sealed_at'> & { newest: number }> => {
   const { rows } = await sql<Pick<ChainRow, 'seq' | 'hash' | 'sealed_at'> & { newest: number | null }>`select chain.seq as seq,
     chain.hash as hash, chain.sealed_at as sealed_at, (select max(audit.seq) from audit where audit.seq is not null) as newest
@@ -22,7 +22,7 @@ export const chainEnd = async (session: Session): Promise<Pick<ChainRow, 'seq' |
   return { ...row, newest: row.newest ?? 0 }
 }
 
-/** Committed and not chained yet, oldest first: the order in which they are chained. */
+/** Committed records that are not chained yet, in the order in which they will be. */
 export const unsealedRecords = (session: Session, limit: number): Promise<AuditRecord[]> =>
   session.db.selectFrom('audit').selectAll().where('seq', 'is', null).orderBy('at').orderBy('id').limit(limit).execute()
 
@@ -39,9 +39,9 @@ export interface ChainLock {
 }
 
 /**
- * Writes what a sealer worked out, if the chain still is where that sealer read it (I3): of two at once exactly one writes.
- * @param until ms: till then others leave the sealing to `owner`
- * @returns false: the fence or the head had moved, and nothing was written
+ * Writes the seals if the chain has not moved since the sealer read it, so only one of two concurrent sealers writes (I3).
+ * @param until until then, in ms, other replicas leave the sealing to `owner`
+ * @returns false if the fence or the head had moved, and nothing was written
  */
 export const writeSeals = async (tx: Tx, lock: ChainLock, seals: readonly Seal[], owner: string, until: number): Promise<boolean> => {
   const last = seals.at(-1)
@@ -60,7 +60,7 @@ export const writeSeals = async (tx: Tx, lock: ChainLock, seals: readonly Seal[]
     tx.dialect === 'sqlite'
       ? sql`(select json_extract(value, '$[0]') as id, json_extract(value, '$[1]') as seq, json_extract(value, '$[2]') as hash from json_each(${json}))`
       : sql`(select value->>0 as id, (value->>1)::bigint as seq, value->>2 as hash from json_array_elements(${json}::json))`
-  // What is chained is never chained again. Asked as `seq is null`, PostgreSQL would read all that wait for each batch.
+  // A record is never chained twice. With `seq is null`, PostgreSQL would scan all unsealed records for each batch.
   const written = await sql`update audit set seq = v.seq, hash = v.hash from ${values} as v
     where audit.id = v.id and coalesce(audit.seq, -1) = -1`.execute(tx.db)
   if (written.numAffectedRows !== BigInt(seals.length))
@@ -106,12 +106,11 @@ export const knownIntents = async (session: Session, ids: readonly string[]): Pr
 export interface RemovalOfIntent {
   id: string
   state: RemovalState
-  /** An outcome of any of its intents, or a proof of absence of it or of another removal of the same attempt. */
+  /** One of its intents has an outcome, or a removal of the same attempt has a verification record. */
   explained: boolean
 }
 
-/** What became of the removals whose intents have no outcome. */
-/** Which of them have no row: their records stand, and the row that they tell of is gone. */
+/** The ids among these that have no row in either removal table. */
 export const removalsWithoutRow = async (session: Session, removalIds: readonly string[]): Promise<Set<string>> => {
   if (removalIds.length === 0) return new Set()
   const { rows } = await sql<{ id: string }>`select id from removals where id in ${among(session, removalIds)}

@@ -1,4 +1,4 @@
-/** Intents and outcomes of destructive calls, proofs of absence, and what operators did. Append-only, kept for ever (I7). */
+/** The audit log: intents and outcomes of destructive calls, verifications and operator actions. Append-only, and kept forever (I7). */
 import type { Selectable } from 'kysely'
 import { timeHex } from '../lib/ids.ts'
 import { wholeKey, type Itself } from '../model/removal/member-key.ts'
@@ -55,19 +55,19 @@ export const calledMembers = async (session: Session, removalId: string): Promis
 export const answeredMembers = async (session: Session, removalId: string): Promise<Set<string>> =>
   (await calledMembers(session, removalId)).answered
 
-/** All that is kept of these removals, proofs included, oldest first. */
+/** All records of these removals, including verifications, oldest first. */
 export const recordsOfRemovals = (session: Session, removalIds: readonly string[]): Promise<AuditRecord[]> =>
   rowsIn(session, 'audit', 'removal_id', removalIds, { order: ['at', 'id'] })
 
-/** What is on record of a ref's removals that have no row any more. */
+/** The number of a ref's audit records whose removal row is missing. */
 export interface TornOfRef {
   ref: string
   records: number
 }
 
 /**
- * Of these refs, the records of removals that have no row: a walk through those of the project since then. No row of a removal is ever deleted by us.
- * @param since ms; no record of these is older
+ * Finds audit records of these refs whose removal row is missing. Leasehold never deletes such a row. Scans the project's records.
+ * @param since no record of these refs is older, in ms
  */
 export const tornOfRefs = async (
   session: Session,
@@ -80,7 +80,7 @@ export const tornOfRefs = async (
     .selectFrom('audit')
     .select(['ref', (select) => select.fn.countAll().as('n')])
     .where('project', project === null ? 'is' : '=', project)
-    // Their ids begin with their time, and the index goes by them.
+    // Ids begin with their time, so this uses the index.
     .where('id', '>=', `au_${timeHex(since)}`)
     .where('removal_id', 'is not', null)
     .where('ref', 'in', refs as never)

@@ -33,7 +33,7 @@ const clearDefault = async (tx: Tx, project: string): Promise<void> => {
   await tx.db.updateTable('backends').set({ is_default: 0 }).where('project', '=', project).execute()
 }
 
-/** It takes no new work from now on; its row and secrets go when nothing of ours is left there (orphans R34, R100). */
+/** The backend accepts no new work. Its row and secrets are deleted once it has no managed resources. */
 export const markBackendDeleted = async (tx: Tx, project: string, name: string): Promise<void> => {
   await tx.db
     .updateTable('backends')
@@ -44,7 +44,6 @@ export const markBackendDeleted = async (tx: Tx, project: string, name: string):
     .execute()
 }
 
-/** Remembers which account the backend turned out to be. */
 export const setBackendScope = async (tx: Tx, project: string, name: string, scope: ScopeId): Promise<void> => {
   await tx.db.updateTable('backends').set({ scope }).where('project', '=', project).where('name', '=', name).execute()
 }

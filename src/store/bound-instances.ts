@@ -1,9 +1,12 @@
-/** What active instances of one backend are bound to, read along an index by the million: in place of a look-up for each page of a listing. */
+/**
+ * Scans the resources of a backend's active instances along an index. This replaces a lookup for each page of a listing, and scales to
+ * millions.
+ */
 import { CompiledQuery } from 'kysely'
 import type { BoundWords } from '../model/sweep/bound-table.ts'
 import type { Session } from './store.ts'
 
-/** Written into the statement: PostgreSQL, which plans it once for all values, then knows that it is after a few. */
+/** A literal in the statement, so that PostgreSQL's generic plan knows that the limit is small. */
 export const boundPageSize = 500
 
 const activeText = (project: string, backend: string, after: string): string =>
@@ -15,12 +18,12 @@ const wordsText = (active: string, attemptKey: string): string =>
   from (select ref, attempt_id from ${active}) i left join attempts a on a.ref = i.ref and ${attemptKey} = i.attempt_id order by i.ref`
 
 const wordsTexts = {
-  // The plus keeps SQLite to the index that covers the look.
+  // The unary plus makes SQLite use the covering index.
   sqlite: wordsText(activeText('?', '?', '?'), '+a.id'),
   postgresql: wordsText(activeText('$1', '$2', '$3'), 'a.id'),
 }
 
-/** @returns `boundAStatement` of them in the order of refs, or all that are left */
+/** @returns the next page, ordered by ref */
 export const boundWordsOf = async (session: Session, project: string, backend: string, after: string): Promise<BoundWords[]> =>
   (await session.db.executeQuery<BoundWords>(CompiledQuery.raw(wordsTexts[session.dialect], [project, backend, after]))).rows
 
@@ -34,9 +37,8 @@ export const changedInstances = async (session: Session, project: string, since:
   )
 
 /**
- * How many active instances of a backend have been bound since `until` at the latest, by location.
- * @param after, upTo refs: the first not included; upTo null: to the end
- * @param until ms
+ * Counts by location the backend's active instances that were bound at or before `until` (ms). The range of refs excludes `after` and
+ * includes `upTo`; a null `upTo` means no upper bound.
  */
 export const countBound = async (
   session: Session,

@@ -1,4 +1,4 @@
-/** The rate budgets of accounts, shared by all replicas. No row: nothing limits it. */
+/** The rate budgets of accounts, shared by all replicas. An account without a row is unlimited. */
 import type { Selectable } from 'kysely'
 import type { Bucket, BucketName, Budget } from '../model/budget.ts'
 import type { ScopeId } from '../model/ids.ts'
@@ -37,7 +37,7 @@ export const readBudget = async (session: Session, provider: string, scope: stri
 /** Locked for this transaction. */
 export const lockBudget = async (tx: Tx, provider: string, scope: string): Promise<Budget> => {
   const row = { provider, scope: scope as ScopeId, class: 'all', rate: null, tokens: 0, at: tx.now, throttles: 0 } as const
-  // The row of the whole account is there for the lock, also where no setting limits it.
+  // The account-wide row serves as the lock, so it exists even without a configured limit.
   await tx.db
     .insertInto('budgets')
     .values({ ...row, blocked_until: null, throttled_at: null, peak: null, removal_tokens: null })
@@ -60,7 +60,7 @@ const cells = (bucket: Bucket) => ({
   removal_tokens: thousandths(bucket.removalTokens ?? null),
 })
 
-/** What limits nothing is let go of. @param budget as `lockBudget` answered in this transaction, and changed */
+/** Deletes the buckets that limit nothing. @param budget derived from `lockBudget` in this transaction */
 export const saveBudget = async (tx: Tx, provider: string, scope: string, budget: Budget): Promise<void> => {
   for (const [name, bucket] of Object.entries(budget) as [BucketName, Bucket][]) {
     const key = { provider, scope: scope as ScopeId, class: name }

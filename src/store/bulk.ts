@@ -1,6 +1,6 @@
 /**
- * Statements over many rows at once. Their text depends on the table alone, and the rows travel as one JSON parameter, or one by one where that costs nothing
- * (`Session.each`): nothing is compiled per call, and both databases keep the statement prepared.
+ * Statements over many rows. The rows are passed as one JSON parameter, or one by one where calls are free (`Session.each`). The SQL text
+ * does not depend on their number, so both databases keep it prepared.
  */
 import { CompiledQuery, sql } from 'kysely'
 import type { Selectable } from 'kysely'
@@ -56,8 +56,8 @@ export const updateEach = async <T extends keyof Schema & string>(
 }
 
 /**
- * The same, but only where the columns of `seen` still have these values: a compare-and-set of many rows in one statement.
- * @param rows each the values of `columns`, then those of `seen`
+ * A bulk compare-and-set: like `updateEach`, but only for rows whose `seen` columns still have the given values.
+ * @param rows each has the values of `columns`, then those of `seen`
  * @returns the keys of the rows that were written
  */
 export const updateUnchanged = async <T extends keyof Schema & string>(
@@ -130,9 +130,9 @@ export const insertEach = async <T extends keyof Schema & string>(session: Sessi
 }
 
 /**
- * The rows whose column is one of the values.
+ * The rows whose column has one of the values.
  * @param options.order the columns to order by
- * @param options.lock locks the rows for this transaction, in the order of their ids so that two transactions never wait for each other
+ * @param options.lock locks the rows for this transaction, in a fixed order to avoid deadlocks
  */
 export const rowsIn = async <T extends keyof Schema & string>(
   session: Session | Tx,
@@ -152,7 +152,7 @@ export const rowsIn = async <T extends keyof Schema & string>(
   return result.rows
 }
 
-/** Locks rows for this transaction, in the order of their ids; on SQLite a write transaction is alone anyway. */
+/** Locks rows for this transaction, in the order of their ids. SQLite needs no lock, because it has one writer at a time. */
 export const lockIn = async <T extends keyof Schema & string>(tx: Tx, table: T, ids: readonly string[]): Promise<void> => {
   if (ids.length === 0 || tx.dialect === 'sqlite') return
   const text = `select 1 from ${table} where id in (select json_array_elements_text($1::json)) order by id for update`
@@ -165,6 +165,6 @@ export const among = (session: Session, values: readonly string[]) => {
   return session.dialect === 'sqlite' ? sql`(select value from json_each(${json}))` : sql`(select json_array_elements_text(${json}::json))`
 }
 
-/** `for update` where the database has it: on SQLite a write transaction is alone anyway. */
+/** Adds `for update` on PostgreSQL. SQLite has one writer at a time. */
 export const forUpdate = <Q extends { forUpdate(): Q }>(session: Session, query: Q): Q =>
   session.dialect === 'postgresql' ? query.forUpdate() : query

@@ -1,4 +1,4 @@
-/** What listings proved of each location and kind of a backend's account, kept from one to the next (orphans R102; case I2). */
+/** The listing coverage of each location and kind in a backend's account, kept from one sweep to the next. */
 import type { Selectable } from 'kysely'
 import type { CellsTable } from './schema/sweeps.ts'
 import type { ScopeId } from '../model/ids.ts'
@@ -23,7 +23,7 @@ export const cellsOf = (session: Session, { project, backend, scope }: CellsOf):
     .orderBy('kind')
     .execute()
 
-/** Replaces what is known of the account: a cell that is not asked for any more is forgotten. */
+/** Replaces all cells of the account, so those that are no longer listed are dropped. */
 export const saveCells = async (tx: Tx, of: CellsOf, rows: readonly Omit<CellRow, keyof CellsOf>[]): Promise<void> => {
   const key = { project: of.project, backend: of.backend, scope: of.scope as ScopeId }
   await tx.db

@@ -1,4 +1,6 @@
-/** The circuit of each account whose listings fail: shared by its backends and by all replicas (leases R60). No row: it is closed, and nothing failed lately. */
+/**
+ * The circuit breakers of accounts whose listings fail, shared by their backends and all replicas. No row: closed, with no recent failure.
+ */
 import type { Selectable } from 'kysely'
 import { forUpdate } from './bulk.ts'
 import type { CircuitsTable } from './schema/sweeps.ts'
@@ -35,7 +37,7 @@ export const saveCircuit = async (tx: Tx, row: CircuitRow): Promise<void> => {
     .execute()
 }
 
-/** A listing went well. */
+/** Called after a successful listing. */
 export const closeCircuit = async (tx: Tx, provider: string, scope: string): Promise<void> => {
   await tx.db
     .deleteFrom('circuits')

@@ -1,7 +1,6 @@
 /**
- * One claim's lock across processes: `claim-locks/<lease>.json.lock`. It is an empty SQLite file on which a write
- * transaction is held, so that the kernel itself lets go of it when its holder dies, however that dies: there is no stale
- * lock to judge, and a pid that was used again can't be taken for the holder. Node has no `flock`.
+ * The cross-process lock of one claim: `claim-locks/<lease>.json.lock`. Node has no `flock`, so the lock is a write transaction on an empty
+ * SQLite file. The kernel releases it when its holder dies, so it cannot go stale or be confused by a reused pid.
  */
 import { closeSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -12,7 +11,7 @@ export class ClaimLockTimeout extends Error {
 }
 
 export interface FileLock {
-  /** Removes the lock file while it is held: for a claim that is gone for ever. */
+  /** Deletes the lock file while it is locked, once the claim is permanently gone. */
   discard: () => void
 }
 
@@ -27,7 +26,7 @@ const createEmpty = (file: string): void => {
 
 const inodeOf = (file: string): bigint | null => statSync(file, { bigint: true, throwIfNoEntry: false })?.ino ?? null
 
-/** Takes the lock, or answers null when somebody has it. It is let go by the function returned, or when this process dies. */
+/** Takes the lock, or returns null if it is taken. The returned function releases it, as does the death of this process. */
 export const tryFileLock = async (file: string): Promise<(() => void) | null> => {
   // In the bundle, an import would load the whole engine.
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
@@ -41,7 +40,7 @@ export const tryFileLock = async (file: string): Promise<(() => void) | null> =>
     if ((error as { errcode?: number }).errcode === 5 || inodeOf(file) !== before) return null
     throw error
   }
-  // Its last holder may have discarded the file between our opening and our locking: then it excludes nobody.
+  // The previous holder may have deleted the file between the open and the lock. A lock on a deleted file excludes no one.
   if (before === null || inodeOf(file) !== before) {
     database.close()
     return null
@@ -50,8 +49,8 @@ export const tryFileLock = async (file: string): Promise<(() => void) | null> =>
 }
 
 /**
- * Runs `work` while no other process, and nothing else in this one, holds the lock. Throws `ClaimLockTimeout` after
- * `timeoutMs` of waiting; the work itself has no limit, it may span a provider's mutation (leases R114).
+ * Runs `work` under the lock, which also excludes other callers in this process. Throws `ClaimLockTimeout` after waiting for `timeoutMs`.
+ * The work has no time limit, and may include provider calls.
  */
 export const withClaimLock = async <T>(file: string, work: (lock: FileLock) => Promise<T> | T, timeoutMs = 10_000): Promise<T> => {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 })

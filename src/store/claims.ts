@@ -1,6 +1,6 @@
 /**
- * Local claim files, one per lease: `<data>/claims/<lease>.json`. A write is a temporary file, fsync, rename, fsync of the
- * folder, all under the claim's lock, and only over the revision that the writer read (leases R107-R111, R114).
+ * Local claim files, one per lease: `<data>/claims/<lease>.json`. A write creates a temporary file, syncs it, renames it and syncs the
+ * folder. It runs under the claim's lock, and replaces only the revision that the writer read.
  */
 import { randomBytes } from 'node:crypto'
 import {
@@ -67,15 +67,15 @@ export interface ClaimStore {
   privateFiles(leaseID: string): { folder: string; sshKey: string; synced: string }
   /** Reads without a lock. */
   read(leaseID: string): ClaimRead
-  /** Takes no lock and creates nothing; what is wrong with one file hides no other (leases R115). */
+  /** Takes no lock and creates nothing. A bad file does not hide the others. */
   list(): ClaimList
   /** Lease ids that have a claim file, unread. */
   ids(): string[]
-  /** Writes over exactly `expected` (null: over nothing) and answers what is stored, with its new revision. Throws `ClaimChanged`. */
+  /** Replaces exactly `expected` (null: no claim) and returns the stored claim with its new revision. Throws `ClaimChanged`. */
   write(expected: Claim | null, next: Omit<Claim, 'revision'>): Promise<Claim>
-  /** Removes exactly this claim, compared whole (leases R111). False: it was gone already. Throws `ClaimChanged`. */
+  /** Deletes the claim if it equals `expected` in every field. False: it was already gone. Throws `ClaimChanged`. */
   remove(expected: Claim): Promise<boolean>
-  /** Holds the claim's lock for all of `work`, which may call a provider (leases R114). Throws `ClaimLockTimeout`. */
+  /** Holds the claim's lock for all of `work`, which may call a provider. Throws `ClaimLockTimeout`. */
   locked<T>(leaseID: string, work: (file: LockedClaim) => Promise<T> | T, timeoutMs?: number): Promise<T>
 }
 
@@ -174,7 +174,7 @@ const ensureKeyPair = (file: string): string => {
 const readClaimFile = (file: string, leaseID: string): ClaimRead => {
   let descriptor: number
   try {
-    // NOFOLLOW: a link could name a file of someone else's; NONBLOCK: a pipe must not hang a listing.
+    // NOFOLLOW: a link could point to another user's file. NONBLOCK: a pipe must not hang a listing.
     descriptor = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return { kind: 'none' }
@@ -210,7 +210,7 @@ const namesIn = (folder: string): string[] => {
   }
 }
 
-/** What a writer of ours leaves for a moment, or for good if it dies just then. */
+/** The temporary file of a write in progress, or of a writer that died. */
 const temporaryPattern = /^\.lh_[0-9a-f]{12}\.json\.[0-9a-f]{16}\.tmp$/
 
 const listFolder = (folder: string): ClaimList => {
@@ -247,7 +247,7 @@ export const replaceFile = (file: string, text: string): void => {
   const made = mkdirSync(folder, { recursive: true, mode: 0o700 })
   if (made !== undefined) for (let at = folder; at.startsWith(dirname(made)) && at !== dirname(at); at = dirname(at)) syncPath(at)
   const base = file.slice(folder.length + 1)
-  // Under the claim's lock nobody else writes this claim: what lies there was left by a writer that died.
+  // The claim's lock excludes other writers, so any temporary file was left by one that died.
   for (const name of namesIn(folder))
     if (temporaryPattern.test(name) && name.startsWith(`.${base}.`)) rmSync(join(folder, name), { force: true })
   const temporary = join(folder, `.${base}.${hex(8)}.tmp`)

@@ -1,11 +1,11 @@
-/** One row per backend schedules its sweeps (orphans R28). */
+/** The sweep schedule, with one row per backend. */
 import { sql, type Selectable } from 'kysely'
 import type { CleanupsTable } from './schema/sweeps.ts'
 import type { Tx } from './store.ts'
 
 export type CleanupRow = Selectable<CleanupsTable>
 
-/** Idempotent, also when two replicas do it at once (orphans R32). @returns true when the row is new. */
+/** Idempotent, also across replicas. @returns true if the row is new */
 export const enrol = async (tx: Tx, project: string, backend: string, dueAt: number): Promise<boolean> => {
   const result = await tx.db
     .insertInto('cleanups')
@@ -34,14 +34,14 @@ export const capSweepDelay = async (tx: Tx, provider: string, latest: number): P
     select 1 from backends b where b.project = cleanups.project and b.name = cleanups.backend and b.provider = ${provider})`.execute(tx.db)
 }
 
-/** Those whose open findings name this hold are due at once. */
+/** Makes a sweep due now for each backend with an open finding that names this hold. */
 export const wakeCleanupsOfHold = async (tx: Tx, holdId: string): Promise<void> => {
   await sql`update cleanups set due_at = ${tx.now} where lock_owner is null and due_at > ${tx.now} and exists (
     select 1 from findings f where f.project = cleanups.project and f.backend = cleanups.backend and f.state = 'open'
       and f.code = 'protected' and f.evidence like ${`%${holdId}%`})`.execute(tx.db)
 }
 
-/** A row as it was read: whoever has locked it since, or was asked for a sweep, has changed one of these. */
+/** A row as it was read, and its new due time. A lock or a sweep request since then changes one of the values read. */
 export interface Deferral {
   id: string
   lockFence: number
@@ -50,7 +50,10 @@ export interface Deferral {
   dueAt: number
 }
 
-/** Moves rows that need no work to their next time, in one statement and without a lock; the fence shows that they were processed. @returns how many were still as they had been read */
+/**
+ * Reschedules idle rows in one statement, without a lock. The fence is incremented to show that they were processed.
+ * @returns how many rows were unchanged since the read, and so were updated
+ */
 export const deferCleanups = async (tx: Tx, rows: readonly Deferral[]): Promise<number> => {
   if (rows.length === 0) return 0
   const json = JSON.stringify(rows.map((row) => [row.id, row.lockFence, row.seenDueAt, row.requestedAt ?? 0, row.dueAt]))

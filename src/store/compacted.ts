@@ -1,4 +1,7 @@
-/** What has ended and was proved gone long since: its rows are let go of, and this one says for ever what it was. The ledger, attempts, removals and the audit stay. */
+/**
+ * Replaces old instances and leases whose deletion is verified with a permanent summary row. The ledger, attempts, removals and audit log
+ * are kept.
+ */
 import { sql } from 'kysely'
 import type { Selectable } from 'kysely'
 import type { InstanceId, LeaseId, Ref } from '../model/ids.ts'
@@ -38,7 +41,7 @@ export const compactedBySlug = (session: Session, project: string | null, slug: 
     .limit(1)
     .executeTakeFirst()
 
-/** Where a page ended: what is up to it has been looked at. */
+/** The cursor after a page. */
 export interface Place {
   /** ms */
   at: number
@@ -48,8 +51,8 @@ export interface Place {
 const stands = (now: number) => sql`h.removed_at is null and (h.until_at is null or h.until_at > ${now})`
 
 /**
- * Is there nothing left to say of it? Proved gone, no lease that lives or whose box is kept, no removal but proved ones, no attempt of which something may still
- * surface, and nobody's hold, which names what it holds by its row (I10).
+ * An instance can be compacted if its deletion and all its removals are verified, and it has no live or retained lease, no open finding and
+ * no attempt that may still produce a resource. It must also have no hold, because a hold refers to its target's row (I10).
  */
 const nothingLeft = (now: number) => sql`i.state = 'terminated' and i.gave_up_at is null
   and not exists (select 1 from removals r where r.instance_id = i.id and r.state <> 'gone')
@@ -82,8 +85,9 @@ const dropLeases = async (tx: Tx, rows: readonly Pick<CompactedRow, 'lease_id'>[
 }
 
 /**
- * A page of the leases that gave their box back to its fleet before `cutoff` (ms). No instance names them any more, so they go with none.
- * @returns how many went
+ * Compacts one page of the leases that returned their box to its fleet before `cutoff` (ms). No instance refers to them, so `compact` never
+ * reaches them.
+ * @returns how many were compacted
  */
 export const compactReturned = async (tx: Tx, cutoff: number, limit: number): Promise<number> => {
   const { rows } = await sql<Pick<CompactedRow, 'lease_id'>>`insert into compacted_leases (${columns})
@@ -106,8 +110,8 @@ export const readEnded = async (session: Session, cutoff: number, limit: number,
 }
 
 /**
- * Lets the rows of these instances go, with the leases' that they were for; what something is left to say of stays. Ledger, attempts, removals and audit stay in
- * any case: what is still there of one is known as ours by them (orphans R51).
+ * Compacts those of these instances that qualify, with their leases. The ledger, attempts, removals and audit log remain, so that ownership
+ * of a leftover can still be verified.
  */
 export const compact = async (tx: Tx, ids: readonly string[]): Promise<number> => {
   const leaseIds = (await rowsIn(tx, 'instances', 'id', ids)).flatMap((row) => row.lease_id ?? [])
@@ -125,7 +129,7 @@ export const compact = async (tx: Tx, ids: readonly string[]): Promise<number> =
     .onConflict((conflict) => conflict.doNothing())
     .execute()
   await dropLeases(tx, rows)
-  // Of an attempt stays what proves a leftover ours: token, place, identity, times. How its call went is of no use any more.
+  // Keep what proves ownership of a leftover (token, location, identity, times), and clear the details of the call.
   await tx.db
     .updateTable('attempts')
     .set({ error: null, called_by: null, absent_since: null, absent_count: 0 })
@@ -146,7 +150,7 @@ export const compact = async (tx: Tx, ids: readonly string[]): Promise<number> =
   return going.length
 }
 
-/** Findings that were resolved before `cutoff`, a page of them. @returns how many went */
+/** Deletes one page of the findings that were resolved before `cutoff`. @returns how many were deleted */
 export const dropResolvedFindings = async (tx: Tx, cutoff: number, limit: number): Promise<number> => {
   const page = sql`select id from findings where state = 'resolved' and resolved_at < ${cutoff} order by resolved_at limit ${limit}`
   const result = await sql`delete from findings where state = 'resolved' and id in (${page})`.execute(tx.db)
@@ -154,10 +158,10 @@ export const dropResolvedFindings = async (tx: Tx, cutoff: number, limit: number
 }
 
 /**
- * Certificates of sweeps from before `cutoff`, a page of them: not the newest of a backend, and none that a removal stands on, which its audit records name.
- * A removal does not remember each sweep that went on with it: these are known by the removals that their own plan names.
- * @param after where the page before ended
- * @returns where this page ended; null: there is no older one
+ * Deletes one page of the sweep reports from before `cutoff`. It keeps each backend's newest report, and those that a removal's audit
+ * records refer to. A removal does not record every sweep that resumed it, so reports whose plan names removals are kept too.
+ * @param after the cursor from the previous page
+ * @returns the new cursor; null: there are no more old reports
  */
 export const dropSweepsAfter = async (tx: Tx, cutoff: number, limit: number, after: Place): Promise<Place | null> => {
   const query = sql<{ id: string; started_at: number; kept: number }>`select s.id, s.started_at,

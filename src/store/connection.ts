@@ -1,4 +1,4 @@
-/** A Kysely that speaks through one connection which somebody else opened: transactions are begun and ended around it, not by it. */
+/** A Kysely instance on one existing connection. The caller begins and ends the transactions. */
 import {
   Kysely,
   PostgresAdapter,

@@ -23,7 +23,7 @@ export const attemptsToPrice = (session: Session, now: number, limit: number): P
 const unlocked = ({ dialect }: Tx, condition: RawBuilder<unknown>): RawBuilder<boolean> =>
   sql`id in (select id from attempts where price_micros is null and ${condition} ${sql.raw(dialect === 'sqlite' ? '' : 'for update skip locked')})`
 
-/** A stored price is never replaced. @param retryAt null: do not look again */
+/** A stored price is never replaced. @param retryAt null: do not retry */
 export const savePrice = async (tx: Tx, ids: readonly AttemptId[], price: Price | null, retryAt: number | null): Promise<void> => {
   const columns = price && { price_micros: toMicros(price.perHour), price_currency: price.currency, price_source: price.source }
   await tx.db

@@ -1,20 +1,18 @@
 /**
- * The queue in every table that has `Due` columns: the database is the queue. One statement locks due rows; `due_at` carries the
- * fetch and, while a row is locked, is the end of the lock, so that a dead worker's rows come back by themselves.
+ * The work queue in each table with `Due` columns. One statement locks the due rows. While a row is locked, `due_at` is the lock's end, so
+ * a dead worker's rows become due again automatically.
  */
 import { CompiledQuery, sql } from 'kysely'
 import type { Session, Tx } from './store.ts'
 
 export type QueueTable = 'instances' | 'leases' | 'removals' | 'cleanups' | 'fleets'
 
-/** All of them: a dead replica's locks end everywhere. */
 export const queueTables: readonly QueueTable[] = ['leases', 'instances', 'removals', 'cleanups', 'fleets']
 
 export interface Locked {
   id: string
-  /** Whose row it is. */
   project?: string
-  /** The fence of this lock: every write of its holder is guarded by it (I3). */
+  /** The fencing token, which guards every write under this lock (I3). */
   fence: number
 }
 
@@ -26,7 +24,7 @@ const pairs = (session: Session, locks: readonly Locked[]) => {
     : sql`(select value->>0, (value->>1)::bigint from json_array_elements(${json}::json))`
 }
 
-/** Locks what is selected in the order of its ids: two who lock rows as they meet them wait for each other until the server ends one. */
+/** Locks the selected rows in the order of their ids, to avoid deadlocks. */
 const inOrder = (tx: Tx) => (tx.dialect === 'postgresql' ? sql`order by id for update` : sql``)
 
 const nextDueOf = Object.fromEntries(
@@ -105,7 +103,7 @@ export const takeDue = async (
   return (await query.execute(tx.db)).rows
 }
 
-/** Extends locks that are still held. @returns the ids that are; whoever is missing has lost its lock. */
+/** Extends locks. @returns the ids of those that were extended; the others are lost */
 export const extendLocks = async (
   tx: Tx,
   table: QueueTable,
@@ -121,10 +119,7 @@ export const extendLocks = async (
   return new Set((await query.execute(tx.db)).rows.map((row) => row.id))
 }
 
-/**
- * The rows whose lock is still the holder's, locked for this transaction. A row that is not among them is stale: nothing
- * may be applied to it.
- */
+/** The ids whose fence still matches, with their rows locked for this transaction. Nothing may be written to the others. */
 export const stillLocked = async (tx: Tx, table: QueueTable, locks: readonly Locked[]): Promise<Set<string>> => {
   if (locks.length === 0) return new Set()
   const query = sql<{
@@ -133,7 +128,7 @@ export const stillLocked = async (tx: Tx, table: QueueTable, locks: readonly Loc
   return new Set((await query.execute(tx.db)).rows.map((row) => row.id))
 }
 
-/** The same, only read, and not locked for anything. */
+/** Like `stillLocked`, but only reads. */
 export const lockedNow = async (session: Session, table: QueueTable, locks: readonly Locked[]): Promise<Set<string>> => {
   if (locks.length === 0) return new Set()
   const query = sql<{
@@ -142,32 +137,32 @@ export const lockedNow = async (session: Session, table: QueueTable, locks: read
   return new Set((await query.execute(session.db)).rows.map((row) => row.id))
 }
 
-/** Lets locks of replicas that are known to be dead end at once. */
+/** Releases the locks of dead replicas at once. */
 export const voidLocks = async (tx: Tx, table: QueueTable, owners: readonly string[]): Promise<void> => {
   if (owners.length === 0) return
   await sql`update ${sql.table(table)} set lock_owner = null, lock_until = null, due_at = ${tx.now}, lock_fence = lock_fence + 1
     where lock_owner in (${sql.join(owners.map((owner) => sql`${owner}`))})`.execute(tx.db)
 }
 
-/** What an apply writes on the row it gives back: free of the lock, due at `dueAt` (null: never). */
+/** The columns that unlock a row and make it due at `dueAt` (null: never). */
 export const unlocked = (dueAt: number | null): { due_at: number | null; lock_owner: null; lock_until: null } => ({
   due_at: dueAt,
   lock_owner: null,
   lock_until: null,
 })
 
-/** Its account's rate has no room for it: given back under its fence until then, no try and no failure. */
+/** Unlocks a row until its account's rate limit allows the call. This counts as neither a try nor a failure. */
 export const deferForRateLimit = async (tx: Tx, table: Exclude<QueueTable, 'leases'>, lock: Locked, until: number): Promise<void> => {
   if ((await stillLocked(tx, table, [lock])).size === 0) return
   await sql`update ${sql.table(table)} set due_at = ${until}, waits_until = ${until}, lock_owner = null, lock_until = null
     where id = ${lock.id}`.execute(tx.db)
 }
 
-/** ms: until when a row waits for its account's rate; null: it does not, or not any more. */
+/** Until when a row waits for its account's rate limit, in ms; null if it is not waiting. */
 export const waitsUntil = (row: { waits_until: number | null; due_at: number | null; lock_owner: string | null }): number | null =>
   row.waits_until !== null && row.waits_until === row.due_at && row.lock_owner === null ? row.waits_until : null
 
-/** Makes a row due now unless a worker has it (the worker's apply decides then). */
+/** Makes a row due now. If it is locked, its worker sets the due time instead. */
 export const wakeRow = async (tx: Tx, table: QueueTable, id: string): Promise<void> => {
   await sql`update ${sql.table(table)} set due_at = ${tx.now} where id = ${id} and lock_owner is null and (due_at is null or due_at > ${tx.now})`.execute(
     tx.db,

@@ -1,6 +1,6 @@
 /**
- * The feed of what happened. Events are written in the transaction of the state that they report; a publisher numbers them
- * after the commit, so that a follower who has read up to a number has missed nothing below it.
+ * The event feed. Events are written in the transaction of the change that they report, and numbered after the commit. A follower that has
+ * read up to a number has therefore missed nothing below it.
  */
 import { sql } from 'kysely'
 import { insertEach, rowsIn } from './bulk.ts'
@@ -27,7 +27,7 @@ export const appendEvents = async (tx: Tx, all: readonly NewEvent[]): Promise<vo
   )
 }
 
-/** Nobody numbers, and nobody takes numbered ones away, meanwhile. */
+/** Excludes concurrent numbering and expiry of events. */
 const alone = async (tx: Tx): Promise<void> => {
   if (tx.dialect === 'postgresql') await sql.raw(`select pg_advisory_xact_lock(${publisherLock})`).execute(tx.db)
 }
@@ -104,7 +104,7 @@ export const readEvents = async (store: Store, filter: EventFilter): Promise<{ e
   })
 }
 
-/** The newest number given so far: where a follower starts who wants only what comes. */
+/** The highest sequence number, where a follower starts that wants only future events. */
 export const newestEvent = async (store: Store): Promise<number> => {
   await publish(store)
   return store.read(async (session) =>
@@ -122,11 +122,11 @@ export const newestEvent = async (store: Store): Promise<number> => {
 const expiringPage = 1000
 
 /**
- * Removes one page of events from before `cutoff` (ms). Their ids are in the order of their times, so what is to be kept is passed once and not read again.
- * The newest number stays, whatever its age: numbers go on from it, and a follower who has read up to it would else miss what comes.
- * @param after the id where the page before ended; '': from the beginning
- * @param goes may this code go?
- * @returns the id where this page ended; null: there is no older one
+ * Deletes one page of the events from before `cutoff` (ms). Ids are in time order, so events that are kept are scanned only once. The
+ * newest numbered event always stays: numbering continues from it, and followers would otherwise miss new events.
+ * @param after the last id of the previous page; '': start at the beginning
+ * @param goes whether events with this code may be deleted
+ * @returns the last id of this page; null: there are no more old events
  */
 export const expireEventsAfter = async (
   store: Store,

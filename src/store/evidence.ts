@@ -1,6 +1,6 @@
 /**
- * What we know of many refs, in one statement (orphans R46, R47): owner and ledger row commit together, so no ref can look ownerless while
- * its instance is being committed.
+ * Reads the records of many refs in one statement. An owner and its ledger row commit together, so no ref can appear ownerless while its
+ * instance is being committed.
  */
 import { companionsOf } from './attempts.ts'
 import { CompiledQuery } from 'kysely'
@@ -95,7 +95,7 @@ const attemptOf = (row: Joined, id: string): AttemptEvidence => ({
   ...(row.members === null ? {} : { companions: companionsOf(row) }),
 })
 
-/** Only what was begun: of the rest everything stands, and is told by its orphan. */
+/** Only for orphan removals that have started. Before that, the whole group still exists and its orphan finding covers it. */
 const stoppedBy = ({ removal_state: state, removal_cause: cause, held_by: by }: Joined): string | null =>
   state !== null && isOpenRemoval(state) && state !== 'preparing' && isFound(cause ?? '') ? by : null
 
@@ -147,15 +147,15 @@ const begin = (row: Joined, readAt: number): Growing => ({
           id: row.lease_id,
           state: row.lease_state as LeaseState,
           retained: row.lease_state === 'released' && row.release_deletes === 0,
-          // Else it is written on the box, where a person can change it.
+          // Other boxes carry the keep flag in their own labels, where a user can change it.
           keep: row.fleet === null ? null : keepOfLease({ keep: row.lease_keep ?? 0, labels: row.lease_labels ?? '{}' }),
         },
   removals: [],
 })
 
 /**
- * @param readAt ms, the database's time before the statement
- * @returns by ref; a ref that nobody here issued is not in it
+ * @param readAt the database's time before the statement, in ms
+ * @returns the evidence by ref, without refs that this installation did not issue
  */
 export const evidenceOf = async (session: Session, refs: readonly string[], readAt: number): Promise<Map<string, RefEvidence>> => {
   const found = new Map<string, Growing>()
@@ -197,15 +197,16 @@ const boundText = (refs: string, project: string, attemptKey: string): string =>
   where i.ref = v.value and i.project = ${project} and i.state in ('provisioning', 'idle', 'busy') and a.ref = i.ref and ${attemptKey} = i.attempt_id`
 
 const boundTexts = {
-  // A cross join keeps its order in SQLite, and the plus keeps it to the index that covers the look: it would else read whole tables for each page.
+  // In SQLite, a cross join fixes the join order and the unary plus selects the covering index. Otherwise each page would scan whole
+  // tables.
   sqlite: boundText('json_each(?) as v', '?', '+a.id'),
   postgresql: boundText('json_array_elements_text($1::json) as v(value)', '$2', 'a.id'),
 }
 
 /**
- * The same for what active instances of one project are bound to, and only as much as `isPlainlyTracked` and `showsBound` ask for: the cheap first look at each page of
- * a large listing. Times are 0, when it was read too. Whether a release retained the box is not in it: that one is held rather than tracked, and left alone all the same. What is not in it is
- * not thereby untracked: `evidenceOf` tells.
+ * A cheap first pass for each page of a large listing. It covers only the active instances of one project, with the fields that
+ * `isPlainlyTracked` and `showsBound` need; all times are 0. It omits retention, because a retained box is left alone just like a tracked
+ * one. A ref that is missing from the result may still be tracked: use `evidenceOf` for it.
  */
 export const boundEvidenceOf = async (session: Session, refs: readonly string[], project: string): Promise<Map<string, RefEvidence>> => {
   if (refs.length === 0) return new Map()
@@ -239,7 +240,7 @@ export const boundEvidenceOf = async (session: Session, refs: readonly string[],
             kind: row.kind,
             nativeId: row.native_id,
             immutableId: row.immutable_id,
-            // Asked for nowhere of what is plainly tracked.
+            // Not needed for plainly tracked resources.
             macKey: null,
           },
         ],

@@ -1,4 +1,4 @@
-/** What needs time or a person: durable, and not repeated while it stands (orphans U6). */
+/** Findings: durable records of conditions that need time or manual review. A condition has one open finding, however often it is seen. */
 import { sql, type RawBuilder, type Selectable } from 'kysely'
 import { among, forUpdate, rowsIn } from './bulk.ts'
 import type { FindingCode } from '../model/codes.ts'
@@ -16,7 +16,7 @@ export type NewFinding = Pick<
   sweep?: SweepColumns
 }
 
-/** One for each project, and of a resource one for each account: ids of two accounts may be the same. */
+/** Open findings are unique per project. Those about a resource are also unique per account, because two accounts can use the same id. */
 const openOne = (tx: Tx, finding: Pick<NewFinding, 'code' | 'project' | 'scope' | 'target_type' | 'target_id'>) =>
   forUpdate(
     tx,
@@ -31,7 +31,7 @@ const openOne = (tx: Tx, finding: Pick<NewFinding, 'code' | 'project' | 'scope' 
       .where('state', '=', 'open'),
   ).executeTakeFirst()
 
-/** What a sweep notes on a finding: whom it is about, and how far its quarantine is. */
+/** The columns that a sweep sets: the finding's owner, and the progress of its quarantine. */
 export type SweepColumns = Pick<
   FindingRow,
   'backend' | 'ref' | 'attempt_id' | 'standing_since' | 'complete_sightings' | 'last_complete_at' | 'sweep_id'
@@ -50,7 +50,7 @@ const unreviewed = { dismissed_at: null, reviewed_by: null, review_reason: null 
 
 export type Sighting = { kind: 'appeared' | 'changed' | 'again'; row: FindingRow }
 
-/** @returns false when somebody else has opened the same one at this moment. */
+/** @returns false if a concurrent transaction opened the same finding */
 const insertOpen = async (tx: Tx, row: FindingRow): Promise<boolean> => {
   const result = await tx.db
     .insertInto('findings')
@@ -108,14 +108,14 @@ export const markReported = async (tx: Tx, id: string): Promise<void> => {
   await tx.db.updateTable('findings').set({ reported_at: tx.now }).where('id', '=', id).execute()
 }
 
-/** By ref, the resources of which a finding stands open. */
+/** The resources that have an open finding, by ref. */
 export const openUnderRefs = async (session: Session, refs: readonly string[]): Promise<Map<string, string[]>> => {
   const rows = await rowsIn(session, 'findings', 'ref', refs, { order: ['target_id'] })
   const open = rows.filter((row) => row.state === 'open' && row.target_type === 'resource')
   return new Map([...Map.groupBy(open, (row) => row.ref as string)].map(([ref, of]) => [ref, [...new Set(of.map((row) => row.target_id))]]))
 }
 
-/** Whose: only of this project, and of this account. */
+/** Limits an operation to the findings of this project and account. */
 export interface FindingOwner {
   project?: string
   scope?: string
@@ -182,22 +182,22 @@ export const openAmong = async (session: Session, asked: readonly About[]): Prom
 
 export interface FindingFilter {
   project: string | null
-  /** The project's accounts: what is of no project and holds for one of these, or for every account, concerns it too. */
+  /** The project's accounts. Findings without a project are included if they apply to one of these, or to all accounts. */
   scopes?: ReadonlySet<string>
   state: 'open' | 'resolved' | null
   /** Filter by the state that users see. */
   dismissedAsResolved?: boolean
-  /** Missing or empty: of every code. */
+  /** Missing or empty: all codes. */
   codes?: readonly string[]
   backend?: string | null
   /** ms: first seen no later than this. */
   firstSeenUntil?: number | null
-  /** Only what comes after this one in the order of the list. */
+  /** The cursor: only findings that follow this one in the list. */
   after?: Pick<FindingRow, 'last_seen_at' | 'id'> | null
   limit: number
 }
 
-/** Of a backend are what its sweeps found, what is about itself, and what is about its instances. */
+/** The findings from a backend's sweeps, and those about the backend or its instances. */
 const ofBackend = (backend: string) =>
   sql<boolean>`(backend = ${backend} or (target_type = 'backend' and target_name = ${backend})
     or exists (select 1 from instances i where i.ref = findings.ref and i.backend = ${backend}))`
@@ -249,13 +249,13 @@ export const findingById = (session: Session, id: string): Promise<FindingRow | 
 
 const fromTheBeginning = { standing_since: null, complete_sightings: 0, last_complete_at: null } as const
 
-/** The same for these findings. */
+/** Like `restartQuarantine`, by finding id. */
 export const restartQuarantineOf = async (tx: Tx, ids: readonly string[]): Promise<void> => {
   if (ids.length === 0) return
   await tx.db.updateTable('findings').set(fromTheBeginning).where('id', 'in', ids).where('state', '=', 'open').execute()
 }
 
-/** What was seen of an attempt's orphans so far counts no more: their quarantine begins with the next sighting (leases R59). */
+/** Resets the quarantine of an attempt's orphans. It starts again at the next sighting. */
 export const restartQuarantine = async (tx: Tx, attemptId: AttemptId, scope: ScopeId): Promise<void> => {
   await tx.db
     .updateTable('findings')

@@ -1,10 +1,10 @@
-/** Boxes of fleets that another database may have given out, once a person has said that this one goes on. */
+/** Queries for adopting a database: the fleet boxes that the other copy may have leased. */
 import { sql, type RawBuilder } from 'kysely'
 import type { InstanceRow } from './instances.ts'
 import { everywhere, type StopRow } from './stops.ts'
 import type { Session, Tx } from './store.ts'
 
-/** Which were there when one of the stops began. @param more of the same stop */
+/** Matches boxes that existed when one of the stops began. @param more a further condition for the same stop */
 const before = (stops: readonly StopRow[], more: (since: number) => RawBuilder<unknown>): RawBuilder<boolean> =>
   sql<boolean>`(${sql.join(
     stops.map(
@@ -15,7 +15,7 @@ const before = (stops: readonly StopRow[], more: (since: number) => RawBuilder<u
   )})`
 
 /**
- * What waits goes through a wipe before anybody gets it. Whoever works on it loses its lock.
+ * Sends idle boxes through a wipe before they are leased, and fences off their workers.
  * @returns how many
  */
 export const wipeIdle = async (tx: Tx, stops: readonly StopRow[]): Promise<number> => {
@@ -39,7 +39,7 @@ export const wipeIdle = async (tx: Tx, stops: readonly StopRow[]): Promise<numbe
   return Number(result.numUpdatedRows)
 }
 
-/** What a live lease has that is as old as the stop, and of whose holder nothing was heard since; also what its clock has ended here meanwhile. */
+/** Boxes of active leases that predate the stop and have had no heartbeat since, including those that have expired here meanwhile. */
 export const silentMembers = async (session: Session, stops: readonly StopRow[]): Promise<InstanceRow[]> => {
   if (stops.length === 0) return []
   return session.db

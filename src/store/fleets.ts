@@ -1,4 +1,4 @@
-/** Boxes that are kept ready: one row for each fleet, and the instances that are of it. */
+/** Fleets (warm pools) and their instances. */
 import { sql, type Selectable } from 'kysely'
 import type { InstanceId, LeaseId } from '../model/ids.ts'
 import type { InstanceRow } from './instances.ts'
@@ -12,7 +12,7 @@ export const fleetId = (project: string, name: string): string => `${project}/${
 export const fleetById = (session: Session, id: string): Promise<FleetRow | undefined> =>
   session.db.selectFrom('fleets').selectAll().where('id', '=', id).executeTakeFirst()
 
-/** Undefined for an instance that is of none, too. */
+/** Also undefined for an instance without a fleet. */
 export const fleetOf = async (session: Session, instance: Pick<InstanceRow, 'project' | 'fleet'>): Promise<FleetRow | undefined> =>
   instance.fleet === null ? undefined : fleetById(session, fleetId(instance.project, instance.fleet))
 
@@ -28,7 +28,7 @@ export const listFleets = (session: Session, project: string | null): Promise<Fl
 
 const living = ['pending', 'provisioning', 'idle', 'busy', 'terminating'] as const
 
-/** Of a fleet: all that is not proved gone. */
+/** The fleet's instances that are not terminated. */
 export const livingMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 'name'>): Promise<InstanceRow[]> =>
   session.db
     .selectFrom('instances')
@@ -38,7 +38,7 @@ export const livingMembers = (session: Session, fleet: Pick<FleetRow, 'project' 
     .where('state', 'in', living)
     .execute()
 
-/** Those that were proved gone since. */
+/** The fleet's instances that were terminated since this time. */
 export const endedMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 'name'>, sinceMs: number): Promise<InstanceRow[]> =>
   session.db
     .selectFrom('instances')
@@ -49,7 +49,6 @@ export const endedMembers = (session: Session, fleet: Pick<FleetRow, 'project' |
     .where('changed_at', '>=', sinceMs)
     .execute()
 
-/** Those that nobody has. */
 export const idleMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 'name'>): Promise<InstanceRow[]> =>
   session.db
     .selectFrom('instances')
@@ -61,9 +60,8 @@ export const idleMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 
     .execute()
 
 /**
- * Gives one ready box of the fleet to the lease, in one guarded update: of any number that ask for the same one at once, on any number of replicas, one gets
- * it. Whoever works on the row loses its lock.
- * @param wanted `liveUntil`: it must live at least so long; `seenSince`: it must have been seen alive since; `except`: ids of those that are set aside
+ * Assigns one ready box to the lease in a guarded update, so that only one of any concurrent callers gets it. Fences off the row's worker.
+ * @param wanted `liveUntil`: the box must live at least this long; `seenSince`: it must have passed a check since; `except`: excluded ids
  */
 export const takeReady = async (
   tx: Tx,
@@ -86,7 +84,7 @@ export const takeReady = async (
   return tx.db.selectFrom('instances').selectAll().where('id', '=', taken.id).executeTakeFirst()
 }
 
-/** Now, whoever works on it: that one begins anew. Only what waits or what a lease has. */
+/** Makes an idle or leased fleet box due now, and fences off its worker. */
 export const recheckBox = async (tx: Tx, instanceId: string): Promise<void> => {
   await tx.db
     .updateTable('instances')
@@ -97,7 +95,7 @@ export const recheckBox = async (tx: Tx, instanceId: string): Promise<void> => {
     .execute()
 }
 
-/** After a start nobody knows what became of them: they are looked at now. */
+/** Makes all idle boxes due, because their state is unknown after a start. */
 export const recheckIdle = async (tx: Tx): Promise<void> => {
   await tx.db
     .updateTable('instances')

@@ -1,4 +1,4 @@
-/** A person's "not this", with a reason and an end; and the stop switch per scope. Every removal asks both. */
+/** Holds, which protect a target from deletion, and freezes, which stop deletions in a scope. Every removal checks both. */
 import type { Selectable } from 'kysely'
 import type { FreezesTable, HoldsTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
@@ -26,7 +26,7 @@ export const removeHold = async (tx: Tx, id: string, by: string): Promise<void> 
     .execute()
 }
 
-/** Standing ones first, newest first; removed and ended ones only with `all`. */
+/** Newest first. Removed and expired holds are included only with `all`. */
 export const listHolds = (session: Session, filter: { project: string | null; all: boolean; now: number }): Promise<HoldRow[]> =>
   session.db
     .selectFrom('holds')
@@ -38,13 +38,13 @@ export const listHolds = (session: Session, filter: { project: string | null; al
     .orderBy('created_at', 'desc')
     .execute()
 
-/** The holds that stand at `now`: few, so the engine reads them all and matches in memory. */
+/** Active holds are few, so the engine reads them all and matches in memory. */
 export const activeHolds = (session: Session, now: number): Promise<HoldRow[]> => listHolds(session, { project: null, all: false, now })
 
 export const listFreezes = (session: Session): Promise<FreezeRow[]> =>
   session.db.selectFrom('freezes').selectAll().orderBy('scope').execute()
 
-/** Freezing what is frozen replaces the reason. */
+/** Freezing a frozen scope replaces the reason. */
 export const freeze = async (tx: Tx, row: Omit<FreezeRow, 'created_at'>): Promise<FreezeRow> => {
   const full = { ...row, created_at: tx.now }
   await tx.db

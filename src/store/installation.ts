@@ -1,4 +1,4 @@
-/** Who this database belongs to: the installation's id, the secret from which lease tokens are derived, and what it knows of its own past. */
+/** The installation's row: its id, the secret from which lease tokens are derived, and its history. */
 import type { Selectable, Updateable } from 'kysely'
 import { forUpdate } from './bulk.ts'
 import type { InstallationTable } from './schema/index.ts'
@@ -9,24 +9,24 @@ export type InstallationRow = Selectable<InstallationTable>
 export const readInstallation = (session: Session): Promise<InstallationRow | undefined> =>
   session.db.selectFrom('installation').selectAll().where('id', '=', 1).executeTakeFirst()
 
-/** The installation that a fork left it to; null: what was made at `at` (ms) is held here. */
+/** The former installation that owns a record created at `at` (ms); null if this installation owns it. */
 export const leftByFork = (own: Pick<InstallationRow, 'former' | 'held_since'> | undefined, at: number): string | null =>
   own === undefined || at >= own.held_since ? null : ((JSON.parse(own.former) as string[]).at(-1) ?? null)
 
-/** Whoever changes it, or must not see it change, holds its row. */
+/** Lock the row to change it, or to keep it from changing. */
 export const lockInstallation = async (tx: Tx): Promise<InstallationRow> => {
   const row = await forUpdate(tx, tx.db.selectFrom('installation').selectAll().where('id', '=', 1)).executeTakeFirst()
   if (!row) throw new Error('the database has no installation record')
   return row
 }
 
-/** As it will be when this transaction commits: it does not change before, and others may read it alike. */
+/** Takes a shared lock, so that the row cannot change before this transaction commits. */
 export const pinInstallation = async (tx: Tx): Promise<InstallationRow | undefined> => {
   const query = tx.db.selectFrom('installation').selectAll().where('id', '=', 1)
   return (tx.dialect === 'postgresql' ? query.forShare() : query).executeTakeFirst()
 }
 
-/** The first one to come wins; everybody then reads the same. */
+/** The first insert wins, and all callers return that row. */
 export const ensureInstallation = async (tx: Tx, fresh: Pick<InstallationRow, 'installation_id' | 'secret'>): Promise<InstallationRow> => {
   await tx.db
     .insertInto('installation')

@@ -1,4 +1,4 @@
-/** The records that provision. A row is never deleted (decisions 5). */
+/** Instances: the records of boxes and hosts. A row outlives its resource, until it is compacted. */
 import type { MachineSpec } from '../model/machine.ts'
 import type { Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
@@ -23,7 +23,7 @@ export const findInstance = (session: Session, key: string): Promise<InstanceRow
     .where((where) => where.or([where('id', '=', key as InstanceId), where('ref', '=', key as Ref)]))
     .executeTakeFirst()
 
-/** The kind of what each is bound to; one that recorded nothing is not in it. */
+/** The resource kind of each instance that has a recorded resource. */
 export const boundKinds = async (session: Session, ids: readonly string[]): Promise<Map<string, string>> => {
   const instances = await instancesByIds(session, ids)
   const attempts = await rowsIn(

@@ -1,4 +1,4 @@
-/** Keys of the keyed tag. One is current; retired ones still verify what they made, for ever. */
+/** Tag signing keys. One is current, and retired ones stay valid for verification. */
 import type { Selectable } from 'kysely'
 import type { KeysTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'

@@ -1,4 +1,4 @@
-/** A holder's right to an instance. Ended rows stay as evidence (leases R12). */
+/** Leases. Ended ones remain as evidence. */
 import { sql, type Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { leaseCondition, type ReportConditions } from './report-conditions.ts'
@@ -23,7 +23,7 @@ export const leaseById = (session: Session, id: string): Promise<LeaseRow | unde
     .where('id', '=', id as LeaseId)
     .executeTakeFirst()
 
-/** A slug names live, unexpired leases only: slugs are not reserved after an end (leases R1). */
+/** Only live, unexpired leases, because a slug can be reused once its lease ends. */
 export const liveLeasesBySlug = (session: Session, slug: string, project: string | null, now: number): Promise<LeaseRow[]> =>
   session.db
     .selectFrom('leases')
@@ -34,10 +34,10 @@ export const liveLeasesBySlug = (session: Session, slug: string, project: string
     .$if(project !== null, (query) => query.where('project', '=', project as string))
     .execute()
 
-/** Written into the statement, as the index of live leases is: with parameters SQLite would look at every lease that a project ever had. */
+/** A literal, to match the partial index. With parameters, SQLite would scan all leases of the project. */
 const isLiveText = sql<boolean>`state in ('provisioning', 'active')`
 
-/** Of all that ever had it, the newest; live ones are found by `liveLeasesBySlug`. */
+/** The newest lease that ever had the slug. */
 export const newestLeaseBySlug = (session: Session, slug: string, project: string | null): Promise<LeaseRow | undefined> =>
   session.db
     .selectFrom('leases')
@@ -98,9 +98,9 @@ export const listLeaseColumns = (session: Session, filter: LeaseFilter, columns:
   newest(session, filter).select(columns).execute()
 
 /**
- * Leases with cleanup debt (leases R49): an error or a retry, a removal that is open, a resource that may exist, a reminder that
- * is overdue, what a closed removal may have left. Live ones first, then newest first.
- * @param since ms: what was ordered before is another installation's, which this one was forked from
+ * Leases with cleanup debt: an unfinished removal, a resource that may exist, an overdue reminder, or a closed removal that may have left
+ * resources. Live ones first, then newest first.
+ * @param since the time of the last fork, in ms; earlier removals belong to another installation
  */
 export const leasesWithDebt = (session: Session, filter: LeaseFilter, now: number, since: number): Promise<LeaseRow[]> =>
   filtered(session, filter)
@@ -116,7 +116,7 @@ export const leasesWithDebt = (session: Session, filter: LeaseFilter, now: numbe
             .whereRef('removals.lease_id', '=', 'leases.id')
             .where('removals.state', 'not in', ['gone', 'closed']),
         ),
-        // A person closed it, and nothing has proved since that nothing of it is left (orphans R91). What a fork left is nobody's debt here.
+        // An operator closed the removal, and the deletion has not been verified since.
         where.exists(
           where
             .selectFrom('removals')
@@ -137,8 +137,8 @@ export const leasesWithDebt = (session: Session, filter: LeaseFilter, now: numbe
     .execute()
 
 /**
- * Downtime is not idleness (decisions 1): idle deadlines that fell between `from` and `to` move to `until`, never past
- * createdAt + ttl. `due_at` stays: the pipeline moves it when it finds the lease not expired.
+ * Moves idle deadlines that fell into a downtime, between `from` and `to`, to `until`, but never past the TTL. `due_at` is unchanged: the
+ * pipeline reschedules a lease that has not expired.
  * @returns how many moved
  */
 export const extendIdleDeadlines = async (tx: Tx, from: number, to: number, until: number): Promise<number> => {
@@ -150,18 +150,18 @@ export const extendIdleDeadlines = async (tx: Tx, from: number, to: number, unti
     .where('expires_at', '>', from)
     .where('expires_at', '<=', to)
     .where(sql<boolean>`expires_at < created_at + ttl_seconds * 1000`)
-    // Its end had come, and its removal was opened, which takes the due time away: nothing revives it (leases R22). Asked of the row itself, which is read again
-    // after a wait for whoever opens one just now; what other tables said before that wait would stand.
+    // Opening a removal clears `due_at`, and such a lease must not be revived. Test the row itself: it is read again after waiting for a
+    // concurrent writer, whereas a condition on another table would be stale.
     .where('due_at', 'is not', null)
     .executeTakeFirst()
   return Number(result.numUpdatedRows)
 }
 
-/** Keys are random and long: one stands for one create, whatever the project. */
+/** Idempotency keys are long and random, so they are unique across projects. */
 export const createRequest = (session: Session, requestKey: string): Promise<CreateRequestRow | undefined> =>
   session.db.selectFrom('create_requests').selectAll().where('request_key', '=', requestKey).executeTakeFirst()
 
-/** Of two that come at once one waits for the other and loses. @returns false when the key is known already, as created or as cancelled */
+/** Of two concurrent claims, one waits for the other and loses. @returns false if the key already exists, as created or cancelled */
 export const claimCreateRequest = async (tx: Tx, row: Omit<CreateRequestRow, 'created_at'>): Promise<boolean> => {
   const result = await tx.db
     .insertInto('create_requests')
@@ -171,7 +171,7 @@ export const claimCreateRequest = async (tx: Tx, row: Omit<CreateRequestRow, 'cr
   return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
 }
 
-/** The tombstone: written before the lease is looked for, so that a create under way is either seen or refused. */
+/** Write this tombstone before looking for the lease, so that a concurrent create is either found or refused. */
 export const cancelCreateRequest = async (tx: Tx, row: Pick<CreateRequestRow, 'project' | 'request_key' | 'lease_id'>): Promise<void> => {
   await tx.db
     .insertInto('create_requests')

@@ -14,14 +14,14 @@ export const ledgerByRef = (session: Session, ref: string): Promise<LedgerRow | 
     .where('ref', '=', ref as Ref)
     .executeTakeFirst()
 
-/** Written in the transaction that closes the owner, for whatever reason (orphans U4); the first time stays. */
+/** Call this in the transaction that ends the owner, for any reason. An earlier closing time is kept. */
 export const closeOwners = async (tx: Tx, refs: readonly Ref[]): Promise<void> => {
   if (refs.length === 0) return
   await tx.db
     .updateTable('ledger')
     .set({ owner_closed_at: tx.now })
     .where(sql<boolean>`ref in ${among(tx, refs)}`)
-    // Asked as `is null`, PostgreSQL would go through an index of the whole ledger.
+    // With `is null`, PostgreSQL would scan an index of the whole ledger.
     .where(sql<boolean>`coalesce(owner_closed_at, -1) = -1`)
     .execute()
 }

@@ -1,4 +1,4 @@
-/** Where this database lives now, as far as it says (see `model/place.ts`). */
+/** Reads where this database is stored, to detect copies and restores. */
 import { stat } from 'node:fs/promises'
 import { sql } from 'kysely'
 import { bootId, findMachineId } from '../lib/host.ts'
@@ -21,18 +21,18 @@ const filePlace = async (session: Session): Promise<FilePlace> => {
     bootId: bootId(),
     device: String(facts.dev),
     inode: String(facts.ino),
-    // 0 where the file system keeps none; where the kernel does not say, Node gives the last change of the inode, which is no birth.
+    // File systems without a birth time report 0, or Node substitutes the inode's change time. Neither is usable.
     bornAt: facts.birthtimeNs > 0n && facts.birthtimeNs !== facts.ctimeNs ? String(facts.birthtimeNs) : null,
   }
 }
 
-/** Null where this user may not ask, or the server can't answer: that says nothing. */
+/** Null if this user lacks the permission, or the server cannot provide the value. */
 const ask = async <T>(session: Session, text: string): Promise<T | null> => {
   try {
     const { rows } = await sql.raw<{ value: T }>(text).execute(session.db)
     return rows[0]?.value ?? null
   } catch (error) {
-    // Any other failure is one of the look itself, and not taken for "not said".
+    // Any other error is a failed check, not a missing value.
     if (['42501', '42883', '55000', '0A000'].includes((error as { code?: string }).code ?? '')) return null
     throw error
   }
@@ -41,7 +41,7 @@ const ask = async <T>(session: Session, text: string): Promise<T | null> => {
 const serverPlace = async (session: Session): Promise<ServerPlace> => {
   const oid = await ask<string>(session, 'select oid::text as value from pg_database where datname = current_database()')
   if (oid === null) throw new Error('PostgreSQL did not report the current database')
-  // The first eight digits of a segment's name are the timeline that is written now; the control file is behind until the next checkpoint.
+  // The first eight digits of a WAL segment's name are the current timeline. The control file lags until the next checkpoint.
   const segment = await ask<string>(session, 'select pg_walfile_name(pg_current_wal_lsn()) as value')
   const timeline = segment === null ? null : Number.parseInt(segment.slice(0, 8), 16)
   return {
@@ -52,5 +52,5 @@ const serverPlace = async (session: Session): Promise<ServerPlace> => {
   }
 }
 
-/** Not within a transaction that writes: on PostgreSQL a question that may not be asked would end it. */
+/** Do not call this in a write transaction: on PostgreSQL, a denied query would abort it. */
 export const readLocation = (session: Session): Promise<Place> => (session.dialect === 'sqlite' ? filePlace(session) : serverPlace(session))

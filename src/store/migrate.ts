@@ -1,4 +1,4 @@
-/** Brings a database forward, one transaction a migration, under a lock that the caller holds. */
+/** Runs migrations, under a lock that the caller holds. */
 import { sql, type Kysely } from 'kysely'
 import type { Schema } from './schema/index.ts'
 import type { DialectName } from './store.ts'
@@ -23,8 +23,8 @@ const read = async (db: Kysely<Schema>): Promise<SchemaRow> => {
 }
 
 /**
- * Runs what is missing, in order, inside the transaction that the caller has open. A binary knows the schema up to its
- * newest migration; it refuses only a database whose contract marks say that it is too old (decisions 7).
+ * Runs the missing migrations in order, in the caller's transaction. A database with a newer schema is refused only if it has a `contract`
+ * migration that this version does not know.
  * @throws DatabaseTooNewError
  */
 export const migrateWithin = async (

@@ -1,4 +1,4 @@
-/** All that may stand in the way of a removal, in one statement: every removal asks before its fresh read, and once more with its intent. */
+/** Reads everything that can block a removal, in one statement. A removal checks it before its fresh read, and again with its intent. */
 import { sql } from 'kysely'
 import type { HoldFacts } from '../model/removal/holds-index.ts'
 import { forkStop, stopText, type Stop, type StopCode } from '../model/stop.ts'
@@ -18,7 +18,7 @@ type Row = { at: number } & (
   | { what: 'freeze'; a: string }
 )
 
-/** Because this database may be a copy, or was forked. */
+/** The blocks that apply because this database may be a copy, or was forked. */
 export const stopsAmong = ({ frozenScopes }: Obstacles): Stop[] => frozenScopes.filter((one) => typeof one !== 'string')
 
 export const readObstacles = async (session: Session, now: number): Promise<Obstacles> => {

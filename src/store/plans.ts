@@ -1,4 +1,4 @@
-/** Plans of removals, and what became of each. */
+/** Deletion plans and their states. */
 import type { Selectable } from 'kysely'
 import { forUpdate } from './bulk.ts'
 import type { PlansTable } from './schema/sweeps.ts'
@@ -9,7 +9,7 @@ export type PlanRow = Selectable<PlansTable>
 export const planById = (session: Session, id: string): Promise<PlanRow | undefined> =>
   session.db.selectFrom('plans').selectAll().where('id', '=', id).executeTakeFirst()
 
-/** Those whose id begins so: a person types the first characters of a hash. */
+/** Operators may give only the first characters of a plan's hash. */
 export const plansByPrefix = (session: Session, prefix: string, limit: number): Promise<PlanRow[]> =>
   session.db.selectFrom('plans').selectAll().where('id', 'like', `${prefix}%`).orderBy('id').limit(limit).execute()
 
@@ -36,7 +36,7 @@ export const listPlans = (session: Session, filter: PlanFilter): Promise<PlanRow
     .limit(filter.limit)
     .execute()
 
-/** Those of a backend that somebody approved and that are not settled yet, the oldest approval first. */
+/** A backend's approved plans that are not settled yet, oldest approval first. */
 export const approvedPlans = (session: Session, project: string, backend: string): Promise<PlanRow[]> =>
   session.db
     .selectFrom('plans')
@@ -48,7 +48,7 @@ export const approvedPlans = (session: Session, project: string, backend: string
     .orderBy('id')
     .execute()
 
-/** The same plan again is the same row; one that was settled waits anew. One that is approved stays so. */
+/** An identical plan reuses its row. A settled one waits again, and an approved one stays approved. */
 export const savePlan = async (tx: Tx, row: Omit<PlanRow, 'made_at' | 'seen_at'>): Promise<void> => {
   const before = await lockPlan(tx, row.id)
   if (before?.state === 'approved') return
@@ -64,7 +64,7 @@ export const savePlan = async (tx: Tx, row: Omit<PlanRow, 'made_at' | 'seen_at'>
     .execute()
 }
 
-/** Nobody approved them for so long that nothing of them would stand. */
+/** Deletes waiting plans that are too old to be approved. */
 export const dropOldPlans = async (tx: Tx, project: string, backend: string, before: number): Promise<void> => {
   await tx.db
     .deleteFrom('plans')

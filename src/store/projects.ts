@@ -20,7 +20,7 @@ export const insertProject = async (tx: Tx, name: string): Promise<boolean> => {
   return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
 }
 
-/** A deleted project drains: its row stays, its backends keep being swept (orphans U7). */
+/** A deleted project drains: its row remains, and its backends are still swept. */
 export const markProjectDeleted = async (tx: Tx, name: string): Promise<void> => {
   await tx.db.updateTable('projects').set({ deleted_at: tx.now }).where('name', '=', name).where('deleted_at', 'is', null).execute()
   await tx.db

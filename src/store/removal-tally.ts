@@ -1,10 +1,10 @@
-/** How many removals there are, without reading all that ever were: none is deleted and their ids are in the order of time, so the old ones are counted once. */
+/** Counts removals without scanning all of them. Rows are never deleted and ids are in time order, so old rows are counted only once. */
 import { sql } from 'kysely'
 import { timeHex } from '../lib/ids.ts'
 import { isInState } from './removals.ts'
 import type { Session, Tx } from './store.ts'
 
-/** No transaction that opens a removal lasts so long. */
+/** Longer than any transaction that opens a removal. */
 const settledMs = 3_600_000
 const page = 2_000
 
@@ -14,7 +14,7 @@ const readTally = async ({ db }: Session): Promise<{ through: string; counts: Ma
 }
 
 /**
- * Counts one more page. Of two replicas at once either may write last: each writes a tally that is right in itself.
+ * Counts one more page. Concurrent replicas may overwrite each other, because each writes a self-consistent tally.
  * @returns whether there may be more
  */
 export const tallyRemovals = async (tx: Tx): Promise<boolean> => {
@@ -33,11 +33,11 @@ export const tallyRemovals = async (tx: Tx): Promise<boolean> => {
   return rows.length === page
 }
 
-/** By state, in the order of their names; without the states of which there is none. @param project null: of every one */
+/** Counts by state, sorted by name and without zeros. @param project null: all projects */
 export const countRemovals = async (session: Session, project: string | null): Promise<Record<string, number>> => {
   const { through, counts } = await readTally(session)
   const mine = project === null ? sql`` : sql`and project = ${project}`
-  // One statement, so that both parts are of one moment.
+  // One statement, so that both parts see the same snapshot.
   const { rows } = await sql<{ state: string | null; n: number }>`
     select state, count(*) as n from removals where ${isInState('open', 'gave-up', 'closed')} ${mine} group by state
     union all select null, count(*) from removals where id > ${through} ${mine}`.execute(session.db)

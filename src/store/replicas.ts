@@ -1,4 +1,4 @@
-/** The processes that work on this database, and when each last said that it lives. */
+/** The processes that use this database, and their last heartbeats. */
 import type { Selectable } from 'kysely'
 import type { ReplicaSettings } from '../model/settings/replica.ts'
 import type { ReplicasTable } from './schema/replicas.ts'
@@ -13,7 +13,7 @@ export const insertReplica = async (tx: Tx, row: Omit<ReplicaRow, 'started_at' |
     .execute()
 }
 
-/** The alive mark. It also refutes whoever took this replica for dead. */
+/** Records a heartbeat. It also clears `stopped_at`, in case another replica took this one for dead. */
 export const markAlive = async (tx: Tx, id: string, skewMs: number): Promise<void> => {
   await tx.db.updateTable('replicas').set({ alive_at: tx.now, skew_ms: skewMs, stopped_at: null }).where('id', '=', id).execute()
 }
@@ -30,11 +30,11 @@ export const runningReplicas = (session: Session): Promise<ReplicaRow[]> =>
 const shownMs = 3_600_000
 const keptMs = 30 * 86_400_000
 
-/** Without those that have long been silent: of one that was killed in another container nobody ever learns that it has stopped. */
+/** Hides replicas without a recent heartbeat: one that was killed in another container is never marked as stopped. */
 export const shownReplicas = async (session: Session, self: string, now: number): Promise<ReplicaRow[]> =>
   (await runningReplicas(session)).filter((row) => row.id === self || row.alive_at > now - shownMs)
 
-/** Counted from the newest mark, which stays: a downtime is measured by it (decisions 1). */
+/** The age counts from the newest heartbeat. That row is kept, because downtime is measured from it. */
 export const dropSilentReplicas = async (tx: Tx): Promise<void> => {
   const newest = await lastAliveMark(tx, '')
   if (newest === null) return
@@ -44,7 +44,7 @@ export const dropSilentReplicas = async (tx: Tx): Promise<void> => {
     .execute()
 }
 
-/** When any replica but this one last said that it lives, in ms; null on a new database. */
+/** The latest heartbeat of any other replica, in ms; null on a new database. */
 export const lastAliveMark = async (session: Session, except: string): Promise<number | null> =>
   (
     await session.db

@@ -1,16 +1,16 @@
 /**
- * The filters of reports as conditions: true also where the database can not answer, so that a page of a list holds what is unknown beside what fits.
- * Which is which says `model/report-filter.ts`.
+ * Report filters as SQL conditions. A condition is also true where the database cannot decide, so a page includes unknown rows as well as
+ * matches. `model/report-filter.ts` tells them apart.
  */
 import { sql, type RawBuilder } from 'kysely'
 import type { Label } from '../model/report-filter.ts'
 import type { DialectName } from './store.ts'
 
-/** What a list of leases or instances is narrowed by; null: not. Times in ms. */
+/** Filters for a list of leases or instances; null: no filter. Times are in ms. */
 export interface ReportConditions {
   owner: string | null
   kind: string | null
-  /** Of these providers a group may have that kind beside what is recorded of it. */
+  /** The providers whose groups may include this kind besides the recorded resource. */
   perhapsOf: readonly string[]
   label: Label | null
   createdUntil: number | null
@@ -22,7 +22,7 @@ export const hasLabel = (dialect: DialectName, column: RawBuilder<unknown>, { ke
     ? sql<boolean>`exists (select 1 from json_each(${column}) where key = ${key} and value = ${value})`
     : sql<boolean>`coalesce(${column}::json ->> ${key} = ${value}, false)`
 
-/** Of an instance that has no bound attempt, or one that recorded nothing, nobody knows the kind. */
+/** An instance without a recorded resource has an unknown kind, so it matches. */
 const kindOf = (instanceId: RawBuilder<unknown>, { kind, perhapsOf }: ReportConditions): RawBuilder<boolean> => {
   const others = perhapsOf.length === 0 ? sql`` : sql` and i.provider not in (${sql.join(perhapsOf)})`
   return sql<boolean>`not exists (select 1 from instances i join attempts a on a.id = i.attempt_id where i.id = ${instanceId} and a.kind <> ${kind}${others})`
@@ -33,7 +33,7 @@ const every = (conditions: (RawBuilder<boolean> | null)[]): RawBuilder<boolean> 
   return asked.length === 0 ? null : sql<boolean>`(${sql.join(asked, sql` and `)})`
 }
 
-/** @returns null: nothing is asked */
+/** @returns null if no filter is set */
 export const leaseCondition = (dialect: DialectName, asked: ReportConditions): RawBuilder<boolean> | null =>
   every([
     asked.owner === null ? null : sql<boolean>`leases.owner = ${asked.owner}`,
@@ -42,7 +42,7 @@ export const leaseCondition = (dialect: DialectName, asked: ReportConditions): R
     asked.kind === null ? null : kindOf(sql`leases.instance_id`, asked),
   ])
 
-/** Owner and labels are those of the lease; an instance without one has none that anybody knows. */
+/** The owner and labels are those of the lease. They are unknown for an instance without one. */
 export const instanceCondition = (dialect: DialectName, asked: ReportConditions): RawBuilder<boolean> | null =>
   every([
     asked.createdUntil === null ? null : sql<boolean>`instances.created_at <= ${asked.createdUntil}`,

@@ -1,6 +1,6 @@
 /**
- * A number beside the SQLite file (`leasehold.db.mark`) that is never newer than the one in it. A backup that is written over the file in place keeps the
- * file's identity and has the older number: that is how it shows. On PostgreSQL there is none.
+ * A counter in a file next to the SQLite database (`leasehold.db.mark`), which is never ahead of the one in the database. A backup that
+ * overwrites the database in place keeps the file's identity, but is detected by its lower counter. PostgreSQL has no marker.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { hex } from '../lib/ids.ts'
@@ -13,13 +13,13 @@ export interface Mark {
   mark: number
 }
 
-/** Null where there is nothing beside it. */
+/** Null if the database is not a SQLite file. */
 const pathOf = async (session: Session): Promise<string | null> => {
   const file = session.dialect === 'sqlite' ? await fileOf(session) : null
   return file === null ? null : `${file}.mark`
 }
 
-/** Null: there is none, or none that can be understood; that says nothing. */
+/** Null if the marker is missing or malformed, which proves nothing. */
 export const readMark = async (session: Session): Promise<Mark | null> => {
   const path = await pathOf(session)
   if (path === null) return null
@@ -32,7 +32,7 @@ export const readMark = async (session: Session): Promise<Mark | null> => {
   }
 }
 
-/** Only after the transaction that counted the number up has committed. */
+/** Call only after the transaction that incremented the counter has committed. */
 export const writeMark = async (session: Session, mark: Mark): Promise<void> => {
   const path = await pathOf(session)
   if (path === null) return

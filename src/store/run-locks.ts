@@ -1,6 +1,6 @@
 /**
- * Which direct leases have a command in them. Each `run` locks a file of its own, so the kernel says whether it is alive, whatever the clocks say.
- * Call both functions under the claim's lock: a file that is not locked yet looks like that of a dead run.
+ * Tracks which direct leases have a running command. Each `run` locks its own file, so the kernel shows whether it is alive, regardless of
+ * clocks. Call both functions under the claim's lock: a file that is not locked yet looks like that of a dead run.
  */
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -5,7 +5,7 @@ import type { Session, Tx } from './store.ts'
 
 export type ScopeRow = Selectable<ScopesTable>
 
-/** Knows the scope from now on; its first sighting stays. */
+/** Inserts the scope unless it exists. */
 export const rememberScope = async (tx: Tx, row: Omit<ScopeRow, 'first_seen_at'>): Promise<void> => {
   await tx.db
     .insertInto('scopes')
@@ -14,7 +14,7 @@ export const rememberScope = async (tx: Tx, row: Omit<ScopeRow, 'first_seen_at'>
     .execute()
 }
 
-/** One transaction at a time goes on past here for each scope. */
+/** Serializes transactions per scope. */
 export const lockScope = async (tx: Tx, name: string): Promise<void> => {
   await forUpdate(
     tx,

@@ -1,4 +1,4 @@
-/** What stops removals because this database may not be the one that decides. Read with holds and freezes, by `readObstacles`. */
+/** Stops block removals while this database may be a copy. `readObstacles` reads them with holds and freezes. */
 import type { Selectable } from 'kysely'
 import type { StopsTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
@@ -8,7 +8,7 @@ export const everywhere = '*'
 
 export const listStops = (session: Session): Promise<StopRow[]> => session.db.selectFrom('stops').selectAll().orderBy('scope').execute()
 
-/** Another machine's clock may have been ahead: nothing that is known now was made after it. */
+/** Another machine's clock may have been ahead, so a stop starts no earlier than the newest attempt. */
 const newestMade = async (tx: Tx): Promise<number> => {
   const { newest } = await tx.db
     .selectFrom('attempts')
@@ -52,7 +52,7 @@ export const addStop = async (tx: Tx, row: Omit<StopRow, 'since_at'>): Promise<b
   return false
 }
 
-/** @returns those that stood */
+/** @returns the stops that were ended */
 export const endStops = async (tx: Tx): Promise<StopRow[]> => {
   const standing = await listStops(tx)
   await tx.db.deleteFrom('stops').execute()

@@ -1,8 +1,8 @@
 /**
- * The port to the database. Two implementations with the same behaviour: SQLite in one file, PostgreSQL for several replicas.
+ * The database interface. SQLite (one file) and PostgreSQL (several replicas) implement it with the same behaviour.
  *
- * A body given to `write` talks to the database and to nothing else: it holds a transaction, and on SQLite everybody waits
- * for it. What `write` resolved with is durable: it survives `kill -9` and a power cut.
+ * A `write` body must do nothing but database work: it holds a transaction, which on SQLite blocks all other writers. A resolved `write` is
+ * durable, and survives `kill -9` and a power failure.
  */
 import type { Kysely } from 'kysely'
 import type { NewEvent } from './event-rows.ts'
@@ -15,15 +15,15 @@ export interface Session {
   readonly db: Db
   readonly dialect: DialectName
   /**
-   * Runs one prepared statement for each row of values, in order, and says how many rows each changed. Only the embedded database has it: to it a call costs nothing,
-   * and rows that travel as JSON are parsed once for each of their values.
+   * Runs a prepared statement once per row of values, in order, and returns the number of rows that each run changed. SQLite only: its
+   * calls are free, whereas rows passed as JSON are parsed once per value.
    */
   readonly each?: (text: string, rows: readonly (readonly unknown[])[]) => number[]
 }
 /** A write transaction. `now` is the database's time in ms at its start (I4). */
 export interface Tx extends Session {
   readonly now: number
-  /** Who else is told of the events that it writes; absent: all are stored, and nobody is. */
+  /** Filters and observes the transaction's events. If absent, all events are stored. */
   readonly feed?: Feed
 }
 
@@ -36,26 +36,26 @@ export interface News {
   /** @param text below 8,000 bytes; every subscriber of the database gets it, this process too */
   publish(text: string): Promise<void>
   /**
-   * @param restored after an interruption, in which news may have been lost
-   * @returns ends it
+   * @param restored called after an interruption, during which notifications may have been lost
+   * @returns a function that unsubscribes
    */
   subscribe(heard: (text: string) => void, restored: () => void): Promise<() => Promise<void>>
 }
 
 export interface Store {
   readonly dialect: DialectName
-  /** The time in ms that every statement works by: the database's clock (PostgreSQL), or a monotonic one (SQLite). */
+  /** The time in ms that every statement uses: the server's clock (PostgreSQL), or a monotonic one (SQLite). */
   now(): Promise<number>
   read<T>(body: (session: Session) => Promise<T>): Promise<T>
   /** Commits when the body resolves, rolls back when it throws. Transactions of one tick share a commit. */
   write<T>(body: (tx: Tx) => Promise<T>): Promise<T>
-  /** A `write` that resolved is on the disk, whatever its connection is set to. */
+  /** The store flushes each commit itself, regardless of the connection's `synchronous` setting. */
   readonly flushesItself?: boolean
-  /** Tells the other processes on this database; absent where there are none to tell. Only a shortcut: what is lost is found by polling. */
+  /** Notifies other replicas; absent on SQLite. Polling covers any lost notification. */
   readonly news?: News
   /** How many operations have failed because the database was unavailable. */
   readonly outages?: (() => number) | undefined
-  /** What lies behind the file or URL, without secrets; for messages. */
+  /** Names the database in messages, without secrets. */
   readonly description: string
   close(): Promise<void>
 }

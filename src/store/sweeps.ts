@@ -1,4 +1,4 @@
-/** Runs of a cleanup, each with its sealed certificate. */
+/** Sweeps and their reports. */
 import type { Selectable } from 'kysely'
 import type { SweepsTable } from './schema/sweeps.ts'
 import type { Session, Tx } from './store.ts'
@@ -12,7 +12,7 @@ export const insertSweep = async (tx: Tx, row: Omit<SweepRow, 'started_at' | 'fi
     .execute()
 }
 
-/** A certificate is written once: a finished sweep stays as it is. */
+/** A report is written only once. */
 export const finishSweep = async (tx: Tx, id: string, outcome: string, certificate: string): Promise<boolean> => {
   const result = await tx.db
     .updateTable('sweeps')

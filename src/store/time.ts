@@ -6,7 +6,7 @@ import type { Tx } from './store.ts'
 export const postgresTime = 'coalesce(clock.frozen_ms, floor(extract(epoch from clock_timestamp()) * 1000)::bigint + clock.offset_ms)'
 export const postgresClock = `select ${postgresTime} as now from clock where id = 1`
 
-/** @returns ms. On SQLite a transaction waits for nobody once it has begun, so its time is the one at its start. */
+/** @returns ms. A SQLite transaction never waits for locks once it has begun, so this is its start time. */
 export const timeNow = async (tx: Tx): Promise<number> =>
   tx.dialect === 'sqlite' ? tx.now : ((await sql.raw<{ now: number }>(postgresClock).execute(tx.db)).rows[0]?.now ?? tx.now)
 

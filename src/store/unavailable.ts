@@ -1,4 +1,4 @@
-/** Is an error the database's: not there, not reachable, out of space, or busy beyond waiting? Then the request may be sent again later. */
+/** Recognizes errors that mean the database is unreachable, full or too busy. The request can then be retried later. */
 
 /** PostgreSQL: connection exceptions (08), insufficient resources (53), operator intervention (57P0x), lock not available, read-only. */
 const postgres = /^(08|53)|^57P0\d$|^55P03$|^25P03$|^25006$/

@@ -1,4 +1,7 @@
-/** What both databases store unchanged and give back as it was, but for NUL: anything else is refused, never silently stored as something else. */
+/**
+ * Admits only values that both databases store and return unchanged, except for NUL characters. Other values are rejected, never converted
+ * silently.
+ */
 
 const refuse = (what: string): never => {
   throw new TypeError(`${what} can't be stored: use a whole number below 2^53, text or null`)
@@ -6,7 +9,7 @@ const refuse = (what: string): never => {
 
 const fits = (value: bigint): boolean => value >= BigInt(Number.MIN_SAFE_INTEGER) && value <= BigInt(Number.MAX_SAFE_INTEGER)
 
-/** PostgreSQL keeps no NUL in a text, and a stranger names its resources as it likes: the one character that is stored as another, on both. */
+/** PostgreSQL cannot store NUL in text, but the names of unmanaged resources can contain it. Both databases store U+FFFD instead. */
 const withoutNul = (text: string): string => (text.includes('\0') ? text.replaceAll('\0', '\ufffd') : text)
 
 /**
@@ -22,10 +25,7 @@ export const storable = (value: unknown): string | number | null | Uint8Array =>
   return refuse(`a value of type ${value instanceof Date ? 'Date' : typeof value}`)
 }
 
-/**
- * An integer that a database gave as text.
- * @throws RangeError over 2^53, where a number would be another one
- */
+/** Parses an integer that a database returned as text. @throws RangeError above 2^53, where it would lose precision */
 export const readInteger = (text: string): number => {
   const value = Number(text)
   if (!Number.isSafeInteger(value)) throw new RangeError(`the stored integer ${text} is beyond 2^53`)

@@ -1,4 +1,4 @@
-/** Works on many items, `width` at a time; answers in their order. */
+/** Maps items with at most `width` running at once. Results keep the order of the items. */
 export const eachBounded = async <In, Out>(items: readonly In[], width: number, work: (item: In) => Promise<Out>): Promise<Out[]> => {
   const answers: Out[] = []
   let next = 0

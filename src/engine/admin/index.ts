@@ -1,6 +1,6 @@
 /**
- * What operators and administrators do and read, one file per aggregate. Each function is one request: it checks the role, does its work in one
- * transaction with the event that tells of it, and answers a view of `model/wire/index.ts`. Leases as their holders see them are in `../leases`.
+ * Requests of operators and administrators. Each function checks the role, writes its change and its event in one transaction, and returns
+ * a view from `model/wire`. The requests of lease holders are in `../leases`.
  */
 export { readAudit } from './audit/records.ts'
 export { verifyAudit, type VerifyInput } from './audit/verify.ts'

@@ -1,6 +1,6 @@
 /**
- * What becomes of events besides the feed: each is logged once its transaction has committed, and where none are to be stored that is all that is left of it
- * (orphans R86). The events of a deletion are stored at any setting.
+ * Logs each event after its transaction commits. If event storage is off, the log is the only record, except for deletion events, which are
+ * always stored.
  */
 import { isLasting } from '../../model/codes.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
@@ -12,7 +12,7 @@ const levels = { info: 'info', warning: 'warn', error: 'error' } as const
 const logEvent = (log: Log, event: NewEvent, stored: boolean): void => {
   const { code, project, actor, targets } = event
   const fields = { event: code, project, actor, targets: targets.map(({ type, id }) => `${type} ${id}`) }
-  // What the feed has and asks for nobody would only double it.
+  // A stored info event would only duplicate the feed, so it is logged at debug level.
   log[event.level === 'info' && stored ? 'debug' : levels[event.level]](fields, event.message)
 }
 
@@ -48,7 +48,7 @@ class EventLoggingStore implements Store {
   async write<T>(body: (tx: Tx) => Promise<T>): Promise<T> {
     let written: NewEvent[] = []
     const value = await this.#store.write((tx) => {
-      // A body may run again from its beginning.
+      // The transaction may be retried from the start.
       written = []
       return body({ ...tx, feed: { stores: this.#stores, written: (events) => void written.push(...events) } })
     })

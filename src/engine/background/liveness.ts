@@ -1,6 +1,7 @@
 /**
- * Downtime is not idleness (decisions 1). An alive mark is stored every 10 s; idle deadlines that fell into a time without marks are moved before the
- * API answers and before expiry runs, whether the process was down, stopped or suspended. A clock that runs away pauses expiry.
+ * Keeps downtime from counting as idle time. The replica records a heartbeat every 10 s. Idle deadlines that fell into a gap between
+ * heartbeats are extended before the API responds and before expiry runs, whether the process was down, stopped or suspended. A clock jump
+ * pauses expiry.
  */
 import { forgiveness } from '../../model/clocks.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -18,17 +19,17 @@ const gapMs = 60_000
 const jumpMs = 300_000
 
 export interface Liveness extends Pick<Periodic, 'runDue'> {
-  /** Registers this process and forgives the downtime before it. */
+  /** Registers this process, and extends the idle deadlines that fell into the preceding downtime. */
   start(): Promise<void>
   stop(): Promise<void>
-  /** Resolves at once while marks are fresh; after a stall it marks first. */
+  /** After a stall, records a heartbeat and extends idle deadlines. Undefined if there was no stall. */
   catchUp(): Promise<void> | undefined
   /**
-   * Why expiry stands still, or null.
-   * @param now the database's time, if just read: a clock that jumped is then noticed before anything is done by it, not at the next mark
+   * Why expiry is paused, or null.
+   * @param now the database's time, if just read, so that a clock jump is noticed before the next heartbeat
    */
   paused(now?: number): string | null
-  /** Reference clock minus the clock by which we work, in ms. */
+  /** The wall clock minus the database's clock, in ms. */
   skewMs(): number
 }
 
@@ -43,7 +44,7 @@ const extendDeadlines = async (tx: Tx, last: number | null, self: Self): Promise
   ])
 }
 
-/** @param watch false: only the marks of start and stop; for tests that move the clock themselves */
+/** @param watch false: record heartbeats only at start and stop, for tests that move the clock */
 export const createLiveness = (store: Store, self: Self, log: Log, watch: boolean): Liveness => {
   let markedAt = performance.now()
   let ownMark: number | null = null
@@ -52,7 +53,7 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
   let skew = 0
   const outages = (): number => store.outages?.() ?? 0
   let handledOutages = outages()
-  // On SQLite we work by the monotonic clock and watch the wall clock; on PostgreSQL we work by its clock and watch that.
+  // The reference is the clock that can jump: the wall clock on SQLite, whose time is monotonic, and the server's clock on PostgreSQL.
   const reference = async (): Promise<number> => (store.dialect === 'sqlite' ? Date.now() : store.now())
   let start = { reference: 0, monotonic: 0 }
 
@@ -61,7 +62,10 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
   const jumpText = (ahead: number): string =>
     `the ${store.dialect === 'sqlite' ? 'wall' : "database's"} clock ran ${Math.round(ahead / 1000)} s ahead of the monotonic one`
 
-  /** Says once that a clock jumped, or that the clocks agree again. @returns why expiry stands still, to be believed once this is committed */
+  /**
+   * Emits an event when a clock jumps or agrees again.
+   * @returns why expiry is paused, which applies once the transaction commits
+   */
   const watchClocks = async (tx: Tx): Promise<string | null> => {
     skew = Date.now() - tx.now
     const ahead = aheadMs(tx.now)

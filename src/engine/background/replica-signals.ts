@@ -1,6 +1,6 @@
 /**
- * What one replica's signals tell the others: which pipelines may have work, and which leases changed. Told in groups, a few milliseconds after the first, so
- * that a busy replica costs the database a few statements a second; what is lost on the way is found by the pipelines' ticks and by polling.
+ * Relays signals between replicas: which pipelines may have work, and which leases changed. Signals are batched for a few ms to limit the
+ * database load. Polling covers any that are lost.
  */
 import { errorText } from '../../lib/redact.ts'
 import type { News } from '../../store/store.ts'
@@ -8,7 +8,7 @@ import type { Log } from '../context.ts'
 import { pipelineNames, type PipelineName, type Signals } from '../signals.ts'
 
 const batchMs = 10
-/** Below the 8,000 bytes that a notification may have. Of more leases nobody is told: whoever waits for one looks again by itself. */
+/** Keeps a notification below its limit of 8,000 bytes. Waiters for further leases find the change by polling. */
 const mostLeases = 200
 
 interface SignalBatch {
@@ -20,7 +20,7 @@ interface SignalBatch {
 const isText = (value: unknown): value is string => typeof value === 'string'
 const isPipeline = (value: unknown): value is PipelineName => (pipelineNames as readonly unknown[]).includes(value)
 
-/** Of whatever version the teller is: what is not understood is left out. */
+/** The sender may run another version, so unknown values are ignored. */
 const read = (text: string): SignalBatch | null => {
   try {
     const { from, wake, changed } = JSON.parse(text) as Record<string, unknown>

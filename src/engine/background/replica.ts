@@ -1,4 +1,4 @@
-/** This process among those that work on the database: who it is, its alive mark, and which others are known to be dead. */
+/** Identifies this replica, and detects others that are verifiably dead. */
 import { hostname, uptime } from 'node:os'
 import { bootId, findMachineId, pidNamespaceInode, processAlive, processStart } from '../../lib/host.ts'
 import type { ReplicaSettings } from '../../model/settings/replica.ts'
@@ -11,7 +11,7 @@ import type { RetainPolicy } from './retention.ts'
 
 export type Self = Omit<ReplicaRow, 'started_at' | 'alive_at' | 'stopped_at' | 'skew_ms'>
 
-/** Facts that make this process itself. Where the host does not say them, others only ever wait for its locks to end. */
+/** The identity of this process. If the host does not provide it, other replicas can only wait for its locks to expire. */
 export const describeSelf = (id: string, version: string, settings: ReplicaSettings): Self => ({
   id,
   host: hostname(),
@@ -27,7 +27,7 @@ export const describeSelf = (id: string, version: string, settings: ReplicaSetti
 
 const dayMs = 86_400_000
 
-/** What all replicas of a database should have alike. */
+/** The settings that all replicas of a database should share. */
 export const sharedSettings = (context: EngineContext, eventsTtlMs: number, retain: RetainPolicy): ReplicaSettings => ({
   fourEyes: context.fourEyes,
   limitPerSweep: context.limits.perSweep,
@@ -54,15 +54,15 @@ export const sharedSettings = (context: EngineContext, eventsTtlMs: number, reta
   ),
 })
 
-/** Provably dead: of this machine, and either of an earlier boot or no longer among the processes that we can see. */
+/** The replica ran on this machine, and either in an earlier boot or as a process that no longer exists. */
 const isDead = (self: Self, other: ReplicaRow, now: number): boolean => {
   if (other.id === self.id || other.machine_id !== self.machine_id) return false
-  // Machines from one image may share their id: what has spoken since we booted runs on another one.
+  // Machines from one image may share an id. A heartbeat after this machine's boot must come from another machine.
   if (other.boot_id !== self.boot_id) return other.alive_at < now - uptime() * 1000
   return other.pid_namespace === self.pid_namespace && !processAlive(other.pid, other.pid_start)
 }
 
-/** Rows of a replica that is known to be dead are taken over at once; those of others when their locks end. */
+/** Releases the locks of verifiably dead replicas at once. Other locks must expire. */
 export const releaseDeadReplicas = async (tx: Tx, self: Self): Promise<string[]> => {
   const dead = (await runningReplicas(tx)).filter((row) => isDead(self, row, tx.now)).map((row) => row.id)
   await markStopped(tx, dead)

@@ -1,6 +1,6 @@
 /**
- * What is over goes after its time, in small pages: events (orphans R86), the rows of what has ended and is proved gone, resolved findings, certificates that no
- * removal stands on. Audit records, removals, attempts, the ledger and the events of a deletion are kept for ever; who reads them later has to find the whole chain.
+ * Deletes old data in small pages: events, leases and instances whose deletion is verified, resolved findings, and sweep reports that no
+ * removal refers to. Audit records, removals, attempts, the ledger and deletion events are kept forever, so the audit trail stays complete.
  */
 import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
@@ -26,9 +26,9 @@ const defaultMs = defaultRetainDays * 86_400_000
 export const defaultRetain: RetainPolicy = { leasesMs: defaultMs, findingsMs: defaultMs, sweepsMs: defaultMs }
 
 /**
- * Removes what is older than the time to live, page by page.
- * @param after what an earlier pass answered: it has been looked at
- * @returns where this pass ended
+ * Deletes expired events, page by page.
+ * @param after the cursor from the previous run
+ * @returns the new cursor
  */
 export const expireEvents = async (
   context: Pick<EngineContext, 'store'>,
@@ -45,8 +45,8 @@ export const expireEvents = async (
 }
 
 /**
- * Lets go of what is older than the policy says. Each page is a transaction of its own, and what stands in the way of one row holds up no other.
- * @returns how much went
+ * Compacts or deletes rows older than the policy allows. Each page is one transaction, and a row that must stay delays no other.
+ * @returns the numbers of deleted rows
  */
 export const compactOld = async (
   { store }: Pick<EngineContext, 'store'>,

@@ -1,7 +1,7 @@
 /**
- * The sealer: gives committed audit records their number and hash, within seconds. Any number of replicas may run one; the chain's row names the replica
- * that does it, another takes over a few seconds after that one's last word, and its fence makes sure that of two at once exactly one writes (I3).
- * No deletion waits for it: what a deletion needs is its committed intent.
+ * Adds committed audit records to the hash chain, within seconds. Every replica runs a sealer. The chain's row names the active one,
+ * another takes over when its lock expires, and the fence lets only one write at a time (I3). Deletions wait only for their committed
+ * intent, not for sealing.
  */
 import { errorText } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
@@ -14,9 +14,9 @@ import { periodic, type Periodic } from '../periodic.ts'
 
 const everyMs = 1_000
 const longestPauseMs = 30_000
-/** So many are read, hashed and written without yielding: a few ms. */
+/** Records per batch. A batch takes a few ms without yielding. */
 const batch = 250
-/** A sealer that says nothing for so long is followed by another. */
+/** Another replica takes over after this long without a write. */
 const lockMs = 5_000
 
 export interface Batch {
@@ -24,10 +24,10 @@ export interface Batch {
   seals: Seal[]
 }
 
-/** What is to be sealed now, worked out outside of any transaction. Null: nothing, or another replica is at it. */
+/** Computes the next batch outside any transaction. Null: nothing is unsealed, or another replica is sealing. */
 export const prepareSeals = (store: Store, owner: string, limit = batch): Promise<Batch | null> =>
   store.read(async (session) => {
-    // The row before the records: whatever is sealed in between moves its fence.
+    // Read the row before the records, so that any sealing in between invalidates the fence.
     const row = await chainRow(session)
     const records = await unsealedRecords(session, limit)
     if (records.length === 0) return null
@@ -40,10 +40,7 @@ export const prepareSeals = (store: Store, owner: string, limit = batch): Promis
 export const applySeals = (store: Store, { lock, seals }: Batch, owner: string): Promise<boolean> =>
   store.write((tx) => writeSeals(tx, lock, seals, owner, tx.now + lockMs))
 
-/**
- * Seals what is committed, batch by batch.
- * @returns how many records it sealed
- */
+/** @returns the number of sealed records */
 export const sealAll = async (store: Store, owner: string, shouldContinue: () => boolean = () => true): Promise<number> => {
   let sealed = 0
   while (shouldContinue()) {

@@ -31,7 +31,7 @@ export const admit = async ({ budgets }: { budgets: Budgets }, provider: Counted
 const longestWaitInPlaceMs = 2_000
 
 /**
- * Admits a delete whose reads were just made. It sits out a short wait, because a step that is put off must repeat those reads.
+ * Admits a delete whose reads were just made. It sleeps through a short wait, because a deferred step must repeat those reads.
  * @throws WaitsForBudget
  */
 export const admitDelete = async (context: { budgets: Budgets; store: Store }, provider: Counted, where: Where): Promise<void> => {

@@ -1,6 +1,6 @@
 /**
- * The rate budgets of accounts as one replica uses them: it takes what a second may need at once, so a call costs no write of its own, and where nothing limits
- * an account it costs one small read a second. Replicas share what the database holds, and so what any of them learns.
+ * One replica's use of the accounts' rate budgets. It reserves a second's worth of calls at once, so a call needs no write, and an
+ * unlimited account costs one small read per second. The budgets are in the database, so replicas share the limits that any of them learns.
  */
 import {
   burstOf,
@@ -20,11 +20,11 @@ import type { Store } from '../../store/store.ts'
 import { WaitsForBudget } from './deferral.ts'
 
 const freshMs = 1_000
-/** A granted call that was not made for so long goes back. */
+/** Reserved calls that are unused for this long are returned. */
 const keepMs = 2_000
 const observedSeconds = 5
 const mostCounted = 10_000
-/** Most waiters of one account are told the same moment: so far apart they come back. */
+/** Jitter for waiters that would otherwise all retry at the same time. */
 const spreadMs = 1_000
 const longestQueueMs = 60_000
 const longestGroupedQueueMs = 3_600_000
@@ -40,13 +40,13 @@ export interface Account {
 
 export interface Budgets {
   /**
-   * Asked before a step that will call: it takes one call of the class.
+   * Takes one call of the class, before a step that will call the provider.
    * @throws WaitsForBudget
    */
   admit(account: Account, demand: Demand): Promise<void>
   /**
-   * A call that is made now, by a step that was let in: beyond what it took, on credit.
-   * @throws WaitsForBudget while the provider wants to be left alone
+   * Counts a call of an admitted step. Calls beyond the admitted one overdraw the budget.
+   * @throws WaitsForBudget while the provider has asked to back off
    */
   charge(account: Account, demand: Demand): void
   /**
@@ -55,9 +55,9 @@ export interface Budgets {
    * @returns ms to pause before it; 0: it is within its rate
    */
   pace(account: Account, demand: Demand, isAdmitted?: boolean): Promise<number>
-  /** @returns the database's time in ms when calls of this class go on; null: they go on now */
+  /** Records the provider's rate report. @returns the database's time in ms when calls of this class may resume; null: now */
   heard(account: Account, operation: OperationClass, report: RateReport): Promise<number | null>
-  /** Takes note of how many requests the service has left for the account. */
+  /** Records how many requests the service has left for the account. */
   remaining(account: Account, requests: number): Promise<void>
 }
 
@@ -68,16 +68,16 @@ interface Local {
   budget: Budget
   /** By the monotonic clock; -Infinity: never. */
   readAt: number
-  /** What the database's clock read then. */
+  /** The database's time at `readAt`. */
   now: number
-  /** Granted and not made yet; below 0: made on credit. */
+  /** Reserved and unused calls; negative when overdrawn. */
   reserved: PerDemand<number>
   reservedSince: PerDemand<number>
-  /** Taken by steps that were let in, and not made yet. */
+  /** Calls that admitted steps have taken and not made yet. */
   taken: PerDemand<number>
   /** The database's time. */
   waitsUntil: PerDemand<number>
-  /** When the next step that is turned away should come back, in the database's time. */
+  /** When the next refused step should retry, in the database's time. */
   nextSlot: PerDemand<number>
   made: PerDemand<number[]>
   turn: Promise<unknown>
@@ -96,7 +96,7 @@ const newLocal = (): Local => ({
   turn: Promise.resolve(),
 })
 
-/** @param limitOf the setting of a provider: calls a second in one account; null: none */
+/** @param limitOf a provider's configured calls per second and account; null: no limit */
 export const createBudgets = (store: Store, limitOf: (provider: string) => number | null): Budgets => {
   const locals = new Map<string, Local>()
   const localOf = ({ provider, scope }: Account): Local => {
@@ -105,7 +105,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     locals.set(key, known)
     return known
   }
-  /** One after the other for each account, so that many callers share one reservation. */
+  /** Serializes work per account, so that many callers share one reservation. */
   const inTurn = <T>(local: Local, work: () => Promise<T>): Promise<T> => {
     const result = local.turn.then(work)
     local.turn = result.catch(() => {})
@@ -178,7 +178,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
 
   const count = (local: Local, demand: Demand): void => {
     const made = local.made[classOf(demand)]
-    // The newer half shows the rate as well.
+    // The newer half is enough to measure the rate.
     if (made.length >= mostCounted) made.splice(0, mostCounted / 2)
     made.push(performance.now())
   }
@@ -190,7 +190,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
       const taken = await inTurn(local, () => take(local, account, demand)).catch((error: unknown) => {
         throw error instanceof WaitsForBudget ? queued(local, account, demand, error.until) : error
       })
-      // A step that was let in may find that it has nothing to call: what it took is the next one's, within bounds.
+      // An admitted step may make no call. Its call then passes to the next step, up to the burst size.
       const rate = local.budget[classOf(demand)]?.rate ?? limitOf(account.provider)
       if (taken) local.taken[demand] = Math.min(burstOf(rate ?? 0), local.taken[demand] + 1)
     },
@@ -202,7 +202,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
         return
       }
       const blocked = local.budget[classOf(demand)]?.blockedUntil ?? 0
-      // By the database's clock as it was read, moved on by the monotonic one.
+      // Estimate the database's time from the last read and the monotonic clock.
       if (blocked > local.now + (performance.now() - local.readAt)) throw new WaitsForBudget(blocked)
       if (limits(local, account, demand)) local.reserved[demand]--
     },
@@ -236,7 +236,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     async heard(account, operation, report) {
       const local = localOf(account)
       const now = await store.now()
-      // Most answers have room left and teach nothing.
+      // Most responses do not change the budget, so skip the write.
       if (!report.throttled && learn(local.budget, operation, report, observed(local, operation), now) === local.budget) return null
       return inTurn(local, async () => {
         const answer = await store.write(async (tx) => {

@@ -1,4 +1,4 @@
-/** A step that its account's rate has no room for: it is put off, fails nothing and counts as no try. */
+/** Thrown when a step exceeds its account's rate budget. The step is deferred, which counts as neither a failure nor a try. */
 import { waitText } from '../../model/budget.ts'
 
 export class WaitsForBudget extends Error {
@@ -12,7 +12,7 @@ export class WaitsForBudget extends Error {
   }
 }
 
-/** Where a provider's failure becomes an answer: what only waits is no failure. */
+/** For `catch` blocks that turn a provider's error into a result: a deferral is not a failure. */
 export const rethrowIfDeferred = (error: unknown): void => {
   if (error instanceof WaitsForBudget) throw error
 }

@@ -1,4 +1,7 @@
-/** `claims adopt`: a person takes over a direct box that has no usable claim here. The evidence is read again after the question, and must be the same. */
+/**
+ * `claims adopt`: takes over a direct box that has no usable local claim. The evidence is read again after the user confirms, and must be
+ * unchanged.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
 import { expiresAt } from '../../model/clocks.ts'
@@ -26,7 +29,7 @@ import { claimFor, findRecord, isGone, loadRecord, recordedOf, type LeaseRecord 
 type UnrecordedBox = Adoptable & { resource: ResourceIdentity }
 interface Found {
   evidence: Omit<AdoptionEvidence, 'replaces'>
-  /** Null: the database knows it, and only the claim is missing. */
+  /** Null: the database has the lease, and only the claim is missing. */
   unrecorded: UnrecordedBox | null
 }
 
@@ -105,7 +108,7 @@ const gather = async (runtime: DirectRuntime, leaseID: string, provider: string 
 export const adoptionEvidence = async (runtime: DirectRuntime, leaseID: string, provider: string | undefined): Promise<AdoptionEvidence> =>
   (await gather(runtime, leaseID, provider)).evidence
 
-/** The rows that a create would have left, with the box's own ref, token and clocks. */
+/** Inserts the rows that a create would have written, with the box's own ref, token and timeouts. */
 const insertAdopted = async (
   tx: Tx,
   runtime: DirectRuntime,
@@ -140,8 +143,8 @@ const insertAdopted = async (
 }
 
 /**
- * Writes the claim and an audit record of who answered for it. The box and its labels stay as they are.
- * @param shown what the person agreed to
+ * Writes the claim, and an audit record of who adopted the box. The box and its labels are unchanged.
+ * @param shown the evidence that the user confirmed
  * @throws LeaseholdError not_found, claim_refused
  */
 export const adoptDirect = (runtime: DirectRuntime, shown: AdoptionEvidence): Promise<Claim> =>
@@ -154,7 +157,7 @@ export const adoptDirect = (runtime: DirectRuntime, shown: AdoptionEvidence): Pr
     const place = unrecorded && (await chooseBackend(context, actor, defaultProject, shown))
     await context.store.write(async (tx) => {
       if (unrecorded && place) await insertAdopted(tx, runtime, place, shown, unrecorded)
-      // Labels may hold anything, and audit records are never deleted.
+      // Labels may contain anything, and audit records are never deleted.
       const { labels: _labels, ...facts } = shown
       await auditOperator(tx, actor, { project: defaultProject, scope: shown.scope }, { action: 'claim.adopt', ...facts })
     })

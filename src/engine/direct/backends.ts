@@ -1,4 +1,4 @@
-/** Where direct boxes can be, and which are there. Naming a provider is enough: it gets a backend with its default configuration. */
+/** The backends of direct mode, and the boxes on them. A provider without a backend gets one with its default configuration. */
 import { isLinux } from '../../lib/host.ts'
 import { errorText } from '../../lib/redact.ts'
 import { isDirect } from '../../model/direct/labels.ts'
@@ -39,7 +39,7 @@ export const unloadedBackends = async (runtime: DirectRuntime, only: string | un
     runtime.context.providers.has(provider) ? [] : gapText(name, missingProvider(provider)),
   )
 
-/** Every backend whose provider is loaded, or one provider's. A provider without one is looked at with its default configuration. */
+/** Every backend whose provider is loaded, or one provider's. A provider without a backend uses its default configuration. */
 export const placesOf = async (runtime: DirectRuntime, only: string | undefined): Promise<DirectPlace[]> => {
   // The default backend exists on every platform, but it can have boxes only on Linux.
   const rows = (await backendsOf(runtime, only)).filter(({ provider }) => isLinux || provider !== 'process')
@@ -53,11 +53,11 @@ export const placesOf = async (runtime: DirectRuntime, only: string | undefined)
   }
 }
 
-/** What one attempt made. */
+/** The resources of one attempt. */
 export interface ListedBox {
-  /** The box itself or, if that is gone, what is left of its group. */
+  /** The box itself or, if it is gone, a leftover of its group. */
   head: ListedResource
-  /** All of the group, as `provider/location/native-id`. */
+  /** All members of the group, as `provider/location/native-id`. */
   members: string[]
 }
 
@@ -66,7 +66,7 @@ export interface Listing {
   provider: Provider
   config: Record<string, unknown>
   boxes: ListedBox[]
-  /** Why it is not complete; null: it is (I5). */
+  /** Why the listing is incomplete; null: it is complete (I5). */
   gap: string | null
 }
 
@@ -103,7 +103,7 @@ const list = async (runtime: DirectRuntime, { name, problem, ...place }: DirectP
 }
 
 /**
- * The direct boxes of every backend, or of one provider's, whichever installation made them. Each box is in one listing only. Writes nothing.
+ * Lists the direct boxes of every backend or of one provider, whichever installation created them. Each box appears once. Writes nothing.
  * @throws LeaseholdError bad_request for an unknown provider
  */
 export const listDirect = async (runtime: DirectRuntime, only: string | undefined): Promise<Listing[]> => {

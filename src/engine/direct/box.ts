@@ -1,4 +1,4 @@
-/** The two things that the direct door asks of a box itself: a fresh read, and a move of its labels. */
+/** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
@@ -71,7 +71,7 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Sig
   return until !== null ? { kind: 'absence_unproved', why: tooYoung(until) } : { kind: 'absent', proof: read.proof }
 }
 
-/** Writes nothing. The account is read first: not found in another one says nothing (case leases 19). */
+/** Writes nothing. Checks the account first, because a not-found in another account proves nothing. */
 export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<Sight> =>
   observe(runtime, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
 
@@ -82,8 +82,8 @@ export const labelsNotUpdated = (leaseID: string, why: string): LeaseholdError =
   new LeaseholdError('backend_unavailable', `could not update the labels of ${leaseID}: ${redact(why)}. Run "leasehold doctor" for details`)
 
 /**
- * The box first, then the database: the labels are what its guard and `cleanup` go by (leases R98).
- * @param nowMs the time that the guard counts on from; missing: the database's
+ * Updates the box before the database, because its guard and `cleanup` decide by the labels.
+ * @param nowMs the time from which the guard counts; default: the database's
  * @throws LeaseholdError lease_ended, backend_unavailable
  */
 export const updateLabels = async (

@@ -1,6 +1,6 @@
 /**
- * `leasehold cleanup` (leases R94-R100). Claims are read before the providers are listed (case A5). Each lease is then judged under its claim's lock, by that
- * unchanged claim and a fresh read, and removed before the lock is let go.
+ * `leasehold cleanup`. Claims are read before the providers are listed, so a box created in between is not taken for an orphan. Each lease
+ * is then classified under its claim's lock, from the unchanged claim and a fresh read, and deleted before the lock is released.
  */
 import { errorText } from '../../lib/redact.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
@@ -31,7 +31,7 @@ import { findRecord, deletionBlock, isGone, leaseOfRef, recordedOf, unfinishedLe
 export interface CleanupInput {
   mode: 'report' | 'delete'
   provider?: string | undefined
-  /** How long to wait for the proof of each removal. */
+  /** How long to wait for each deletion to be verified. */
   waitMs: number | ((provider: string) => number)
 }
 
@@ -93,7 +93,7 @@ const order = async (
   if (isGone(record)) return
   if (claim === null || reason === 'create_interrupted') await orderRollback(runtime, record, why)
   else if (reason !== 'removal_unfinished') await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })
-  // No sweep comes after a direct removal that was given up.
+  // Direct mode has no sweeps, so a removal with exhausted retries is retried here.
   for (const row of record.removals) if (row.state === 'gave-up') await runtime.context.store.write((tx) => retryGivenUp(tx, row))
   await resume(runtime, record)
 }
@@ -106,7 +106,7 @@ const outcomeOf = (record: LeaseRecord): Pick<CleanupRow, 'outcome' | 'error'> =
   return { outcome: 'failed', error: `${why}; see "leasehold admin removals show ${stopped.id}"` }
 }
 
-/** Null: there is nothing to say of it any more. */
+/** Null: the lease has nothing to report. */
 const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(CleanupVerdict & Partial<CleanupRow>) | null> => {
   const { runtime } = run
   const read = file.read()
@@ -141,13 +141,13 @@ const cleanOne = async (run: CleanupRun, leaseID: string): Promise<CleanupRow[]>
   return [{ ...blank, leaseID, slug, provider, cloudID, ...result }]
 }
 
-/** Boxes that no lease of this database made, whatever their labels say. */
+/** Boxes that no lease of this database created, whatever their labels say. */
 const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, reported: readonly CleanupRow[]): Promise<CleanupRow[]> => {
   const rows: CleanupRow[] = []
   for (const { provider, boxes } of listings) {
     for (const box of boxes) {
       const { labels, tags, resource, guard = null } = box.head
-      // A box that another command removed during the listing shows no labels, and is ours all the same.
+      // A box that another command deleted during the listing shows no labels, but still belongs to a known lease.
       const named =
         labels?.['lease'] ??
         (await leaseOfRef(runtime, tags.ref)) ??
@@ -175,7 +175,7 @@ const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, report
 }
 
 /**
- * One failure does not stop the rest (leases R99). In `report` mode no box, claim or lease is changed.
+ * A failure on one lease does not stop the others. `report` mode changes no box, claim or lease.
  * @throws LeaseholdError bad_request for an unknown provider
  */
 export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput): Promise<CleanupReport> => {

@@ -1,6 +1,6 @@
 /**
- * Makes a direct lease under its claim's lock: the rows, a `provisioning` claim, the box, the identity in the claim, the labels, a `ready` claim. Whoever finds a
- * `provisioning` claim unlocked therefore knows that its creator is gone (leases R112, R114).
+ * Creates a direct lease under its claim's lock, in this order: the rows, a `provisioning` claim, the box, its identity in the claim, its
+ * labels, a `ready` claim. An unlocked `provisioning` claim therefore means that its creator has died.
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -30,7 +30,7 @@ const rollbackWaitMs = 20_000
 /** For cloud machines, unless the user has interrupted the command. */
 const slowRollbackWaitMs = 300_000
 
-/** An id of the caller's own may have been used before. That gives no authority which its claim does not give. */
+/** A caller-chosen id may have been used before. Reusing it requires the existing claim. */
 const earlierClaim = async (runtime: DirectRuntime, file: LockedClaim): Promise<Claim | null> => {
   const record = await findRecord(runtime, file.leaseID)
   const read = file.read()
@@ -79,7 +79,7 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
   try {
     const reserved = await loadRecord(runtime, file.leaseID)
     claim ??= file.write(null, claimFor(runtime, reserved, 'provisioning', await store.now()))
-    // A coordinator would wait for the account to come back; a person is told at once.
+    // A coordinator would wait for the account to become reachable; a command fails at once.
     const unreached = await outOfReach(runtime, reserved)
     if (unreached !== null) throw new Error(unreached.why)
     const record = await untilProvisioned(runtime, reserved, signal)
@@ -96,8 +96,8 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
 }
 
 /**
- * @param input with a `leaseID` the same create may be repeated, and goes on where it was interrupted (leases R11)
- * @param signal ends the create; what it made is taken back
+ * @param input with a `leaseID`, the create can be repeated and resumes where it was interrupted
+ * @param signal aborts the create and deletes its resources
  * @throws LeaseholdError create_failed, claim_refused, lease_ended, and those of `createLease`
  */
 export const createDirect = async (

@@ -1,4 +1,4 @@
-/** `doctor` without a coordinator: credentials, permissions, and what claims and boxes say of each other. It changes no box, claim or lease. */
+/** `doctor` without a coordinator: checks credentials, permissions, and that claims and boxes agree. It changes no box, claim or lease. */
 import { redact } from '../../lib/redact.ts'
 import { directChecks } from '../../model/direct/doctor.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'

@@ -1,4 +1,4 @@
-/** The end of a direct lease. The box goes by the one removal path; the claim goes after the proof, inside the lock (leases R92, R111). */
+/** Ends a direct lease through the normal removal path. The claim is deleted under its lock, after the deletion is verified. */
 import { claimTime, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -16,7 +16,7 @@ import { withClaim, type DirectRuntime } from './runtime.ts'
 import { runSteps, resume } from './run-steps.ts'
 import { isGone, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
-/** Works on what was ordered. Without a proof the claim stays. */
+/** Runs the ordered removals. The claim remains unless the deletion is verified. */
 export const finish = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim | null, waitMs: number): Promise<LeaseRecord> => {
   const record = await runSteps(runtime, file.leaseID, { waitMs })
   if (claim !== null && isGone(record)) file.remove(claim)
@@ -24,8 +24,8 @@ export const finish = async (runtime: DirectRuntime, file: LockedClaim, claim: C
 }
 
 /**
- * An expiry that was ordered before and did not go through now stands on this order, but evidence that the audit already holds is never rewritten.
- * @param direct missing: its holder asks, so its labels no longer protect it
+ * Gives an unfinished expiry the cause of this new order. Evidence that is already in the audit log is never rewritten.
+ * @param direct missing: the holder released the lease, so its labels no longer protect the box
  */
 const reorder = async ({ context, actor }: DirectRuntime, { removals }: LeaseRecord, direct?: DirectEvidence): Promise<void> => {
   const evidence = evidenceOf({ actor: actor.name, ...(direct ? { direct } : {}) })
@@ -38,7 +38,7 @@ const reorder = async ({ context, actor }: DirectRuntime, { removals }: LeaseRec
   }
 }
 
-/** Its clock gave it up, or its box is gone. */
+/** Orders the removal of a box that has expired or is gone. */
 export const orderExpiry = async (runtime: DirectRuntime, record: LeaseRecord, direct: DirectEvidence): Promise<void> => {
   const { instance, lease, attempt } = record
   await reorder(runtime, record, direct)
@@ -47,7 +47,7 @@ export const orderExpiry = async (runtime: DirectRuntime, record: LeaseRecord, d
   )
 }
 
-/** Nobody was given the box: the lease fails, and whatever its create made is looked up and taken back (decisions 3). */
+/** Fails a lease whose box was never handed out. Any resources of its create are looked up and deleted. */
 export const orderRollback = ({ context, actor }: DirectRuntime, { instance, lease, attempt }: LeaseRecord, why: string): Promise<void> =>
   context.store.write(async (tx) => {
     const work = await loadProvision(tx, instance.id, tx.now)
@@ -56,7 +56,7 @@ export const orderRollback = ({ context, actor }: DirectRuntime, { instance, lea
   })
 
 export interface DirectRelease {
-  /** Missing: unless it is kept. */
+  /** Default: true unless the box is kept. */
   delete?: boolean
   /** Also if another repository has claimed it. */
   reclaim?: boolean
@@ -80,7 +80,7 @@ const claimedHere = async (runtime: DirectRuntime, file: LockedClaim, claim: Cla
 }
 
 /**
- * leases R92. Does at once all that needs no waiting; `continueDirect` does the rest.
+ * Runs every step that needs no waiting; `continueDirect` runs the rest.
  * @throws LeaseholdError not_found, claim_refused, lease_not_ready, and those of `releaseLease`
  */
 export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: DirectRelease): Promise<LeaseView> =>
@@ -108,7 +108,7 @@ export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: Di
     return viewDirect(runtime, leaseID)
   })
 
-/** Takes the steps that have come due of a removal that this command ordered. */
+/** Runs the due steps of a removal that this command ordered. */
 export const continueDirect = (runtime: DirectRuntime, leaseID: string): Promise<void> =>
   withClaim(runtime, leaseID, async (file) => {
     const record = await loadRecord(runtime, leaseID)

@@ -1,4 +1,4 @@
-/** Says that a direct lease is in use: its labels move, and its claim gets a new revision (leases R98, R110). */
+/** Renews a direct lease: updates the box's labels, and writes a new revision of the claim. */
 import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
 import { decideTouch, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -14,7 +14,7 @@ import { deletionBlock, loadRecord, requireClaim, viewDirect, type LeaseRecord }
 
 export interface DirectHeartbeat extends Touch {
   expectedProvider?: string
-  /** It is to be used from this repository. Missing: a heartbeat, which may come from anywhere. */
+  /** The lease is about to be used from this repository. Missing: a plain heartbeat, which may come from anywhere. */
   intent?: 'use' | 'reclaim'
 }
 
@@ -27,8 +27,9 @@ const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = leas
 }
 
 /**
- * @returns the lease; its `accessWarning` tells of a guard that is not armed
- * @throws LeaseholdError not_found, claim_refused, provider_mismatch, lease_not_ready, lease_ended, lease_expired, cleanup_in_progress, backend_unavailable
+ * @returns the lease; its `accessWarning` reports a guard that is not armed
+ * @throws LeaseholdError not_found, claim_refused, provider_mismatch, lease_not_ready, lease_ended, lease_expired, cleanup_in_progress,
+ * backend_unavailable
  */
 export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: DirectHeartbeat): Promise<LeaseView> =>
   withClaim(runtime, leaseID, async (file) => {
@@ -48,7 +49,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
       throw labelsNotUpdated(leaseID, 'why' in observed ? observed.why : 'the labels cannot be read')
     const time = await timeOf(runtime)
     const now = time.recorded
-    // One run's end does not make the box idle while another goes on.
+    // The box is not idle while another run is still using it.
     const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
     const decision = decideTouch(leaseFacts(record.lease), observed.labels, touch, time)
     const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
@@ -61,7 +62,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     await updateLabels(runtime, record, decision.to, decision.to.lastTouchedAt)
     const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
     file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
-    // Other boxes have no address to refresh, and the touch has just shown that they run.
+    // Other boxes have no address to refresh, and the label update has just shown that they run.
     if (isRemote(providerOf(runtime.context, record.lease.provider)) || record.lease.access_warning !== null)
       await runtime.refreshAccess(record.lease, record.attempt)
     const view = await viewDirect(runtime, leaseID)

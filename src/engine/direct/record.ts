@@ -1,4 +1,4 @@
-/** What the database knows of one direct lease, and the claim that says the same. */
+/** The database records of one direct lease, and the claim that must match them. */
 import { claimTime, directAddress, isDirectClaim, isReady, sharedSlug, type Claim } from '../../model/direct/claim-file.ts'
 import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -22,7 +22,7 @@ export interface LeaseRecord {
   /** The newest. */
   attempt: AttemptRow
   attempts: AttemptRow[]
-  /** Those that are not over, also of earlier attempts. */
+  /** Unfinished removals, including those of earlier attempts. */
   removals: RemovalRow[]
   config: Record<string, unknown>
 }
@@ -64,7 +64,7 @@ export const loadRecord = async (runtime: DirectRuntime, leaseID: string): Promi
   return record
 }
 
-/** Everything that was ever tried for it is proved absent. */
+/** Every attempt is verified as absent. */
 export const isGone = ({ instance, attempts, removals }: LeaseRecord): boolean =>
   instance.state === 'terminated' && removals.length === 0 && attempts.every((one) => one.outcome === 'absent')
 
@@ -74,12 +74,12 @@ export const recordedOf = ({ lease, attempt }: LeaseRecord): Recorded => ({
   provider: lease.provider,
   providerScope: attempt.scope,
   createAttemptID: lease.request_key,
-  // What an uncertain answer named may still give way to another attempt.
+  // An identity from an uncertain response may still be replaced by that of another attempt.
   cloudID: attempt.outcome === 'open' ? null : attempt.native_id,
   cloudImmutableID: attempt.outcome === 'open' ? null : attempt.immutable_id,
 })
 
-/** A new claim from this repository, with the exact identity and the route to it (leases R113). */
+/** A new claim for this repository, with the box's exact identity, backend and location. */
 export const claimFor = (
   runtime: DirectRuntime,
   record: LeaseRecord,
@@ -103,7 +103,7 @@ export const requireClaim = (file: LockedClaim, record: LeaseRecord): Claim => {
 }
 
 /**
- * leases R116. Claims are asked first: a direct box can outlive its expiry, and keeps its slug for as long.
+ * Resolves an id or slug. Claims come first, because a direct box keeps its slug while it outlives its expiry.
  * @throws LeaseholdError not_found, bad_request for a slug that several claims have
  */
 export const resolveDirect = async (runtime: DirectRuntime, key: string): Promise<string> => {
@@ -127,7 +127,7 @@ export const unfinishedLeases = ({ context }: DirectRuntime): Promise<Pick<Lease
       .execute(),
   )
 
-/** leases R112: a lease is not ready before its claim is. */
+/** Shows an active lease as provisioning until its claim is ready. */
 export const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
   if (lease.state !== 'active') return lease
   const read = runtime.claims.read(lease.id)
@@ -141,8 +141,8 @@ export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promi
 }
 
 /**
- * The hold, freeze or stop that its removal would meet; null: none.
- * @param members the rest of its group, as `provider/location/native-id`
+ * The hold, freeze or stop that would block the lease's removal, or null.
+ * @param members the other members of its group, as `provider/location/native-id`
  */
 export const deletionBlock = async (
   { context }: DirectRuntime,

@@ -24,7 +24,7 @@ const step = async (runtime: DirectRuntime, { table, id }: Due, interrupt?: Abor
   const { store, replicaId } = runtime.context
   const locked = await store.write((tx) => lockRow(tx, table, id, replicaId, lockMs))
   if (!locked) return
-  // The claim's lock is the kernel's and does not run out, so this one can't be lost. It is renewed for those who read the row.
+  // The claim's kernel lock never expires, so this row lock cannot be lost. It is renewed only for readers of the row.
   const lock: RowLock = { ...locked, signal: new AbortController().signal, interrupt }
   const renewal = setInterval(() => void store.write((tx) => extendLocks(tx, table, [lock], replicaId, lockMs)).catch(() => {}), renewMs)
   try {
@@ -38,15 +38,15 @@ const step = async (runtime: DirectRuntime, { table, id }: Due, interrupt?: Abor
 }
 
 export interface RunOptions {
-  /** How long to wait for steps that are not due yet, such as the next look for a proof. */
+  /** How long to wait for steps that are not due yet, such as the next check of a deletion. */
   waitMs: number
   /** Ends the work between two steps. A call in flight is finished and recorded. */
   signal?: AbortSignal
-  /** Asked before each step; true ends the work. */
+  /** Called before each step; true ends the work. */
   until?: (record: LeaseRecord) => boolean
 }
 
-/** A step that only asks for itself again at once must not keep a command for ever. */
+/** Bounds a step that keeps making itself due again. */
 const overtimeMs = 600_000
 
 /** @returns the record once nothing more is due in time */
@@ -63,7 +63,7 @@ export const runSteps = async (runtime: DirectRuntime, leaseID: string, { waitMs
   }
 }
 
-/** Somebody asks again: what was put off until later is due now. */
+/** Makes the lease's deferred steps due now. */
 export const resume = async (runtime: DirectRuntime, record: LeaseRecord): Promise<void> => {
   await releaseDeadCommands(runtime)
   await runtime.context.store.write(async (tx) => {

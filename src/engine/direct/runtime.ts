@@ -1,6 +1,6 @@
 /**
- * The direct door: the engine inside one command, without a coordinator. No pipeline runs in the background. A command takes the lock of one claim and runs the
- * usual steps of provisioning and removal for that lease alone, so any number of commands can share the database.
+ * Direct mode: the engine inside one command, without a coordinator or background pipelines. A command locks one claim and runs the normal
+ * provision and removal steps for that lease only, so any number of commands can share the database.
  */
 import { directAddress } from '../../model/direct/claim-file.ts'
 import { directLabels } from '../../model/direct/labels.ts'
@@ -25,7 +25,7 @@ import { createLocationCheck } from '../installation/location-check.ts'
 
 export interface RuntimeOptions {
   claims: ClaimStore
-  /** Whoever may open the data folder may do everything; this is the name for the records. */
+  /** The name for events and audit records. Access to the data folder grants every permission. */
   user: string
   /** The repository that the command runs in. */
   repoRoot: string
@@ -51,11 +51,11 @@ const asDirect =
     const { id: leaseId, slug, provider } = lease
     const user = JSON.parse(lease.labels) as Record<string, string>
     const labels = directLabels({ ...leaseFacts(lease), state: 'provisioning', leaseId, slug, provider }, user)
-    // There is no server that would take a lease's token.
+    // No server exists that would accept a lease token.
     return { ...request, labels, secretEnvironment: {}, direct: { guard, nowMs } }
   }
 
-/** @param engine not started, and never to be: its pipelines would work on leases without their claims */
+/** @param engine must never be started: its pipelines would work on leases without locking their claims */
 export const openRuntime = async ({ context, self }: Engine, { claims, user, repoRoot, guard }: RuntimeOptions): Promise<DirectRuntime> => {
   const { store, installation, log } = context
   await store.write(async (tx) => {
@@ -86,7 +86,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
 const lockWaitMs = 90_000
 
 /**
- * Everything that changes a direct lease runs in here (leases R114).
+ * Every change to a direct lease runs under this lock.
  * @throws LeaseholdError claim_refused when another command keeps the lock
  */
 export const withClaim = async <T>(runtime: DirectRuntime, leaseID: string, work: (file: LockedClaim) => Promise<T>): Promise<T> => {
@@ -101,7 +101,7 @@ export const withClaim = async <T>(runtime: DirectRuntime, leaseID: string, work
   }
 }
 
-/** A create whose caller is known to be dead can't be under way any more, so nobody need wait for its deadline. */
+/** The create call of a dead command cannot be running any more, so its deadline need not be awaited. */
 export const releaseDeadCommands = (runtime: DirectRuntime): Promise<string[]> =>
   runtime.context.store.write((tx) => releaseDeadReplicas(tx, runtime.self))
 

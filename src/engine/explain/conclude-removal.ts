@@ -57,7 +57,7 @@ const givenUpOutlook = (removal: RemovalRow, mode: SweepMode): Outlook => {
 
 export const final = 'nothing: this state is final. If a resource with this ref appears later, a sweep will evaluate it'
 
-/** The rate of its account has no room for its call. */
+/** The call is waiting for its account's rate limit. */
 export const waiting = (until: number): HeldBack => ({ what: waitText(until), until })
 
 const lastFailure = (removal: RemovalRow): HeldBack => ({
@@ -122,7 +122,7 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[],
   if (removal.state === 'gave-up') return concludeGivenUp(removal, stops, mode)
   const forbidden =
     isFound(removal.cause) && mode !== 'delete' ? [{ what: `sweep mode "${mode}", which deletes nothing`, until: null }] : []
-  // A label that its last read showed is known to nobody else.
+  // A protecting label from the removal's last read is recorded only in `held_by`.
   const label = removal.held_by !== null && stops.length === 0 && forbidden.length === 0 ? [{ what: removal.held_by, until: null }] : []
   const heldBack = [...stops, ...label, ...forbidden, ...(removal.failures > 0 && removal.error !== null ? [lastFailure(removal)] : [])]
   if (stops.length > 0 || label.length > 0 || forbidden.length > 0) {

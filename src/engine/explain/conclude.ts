@@ -15,7 +15,7 @@ import type { Owner } from './owner.ts'
 import { absentText, endOfLife } from './owner-tree.ts'
 import type { Conclusion } from './types.ts'
 
-/** After a fork its end is the other installation's matter, and no word of this database is a ground to touch it (decisions 6). */
+/** After a fork, the resource belongs to the other installation, and no record in this database justifies deleting it. */
 export const concludeForked = (leftTo: string): Conclusion => ({
   verdict: 'foreign',
   reason: 'foreign.former-installation',
@@ -148,7 +148,7 @@ const concludePending = (owner: Owner, now: number): Conclusion => {
   }
 }
 
-/** Its rows were let go of after their time, which is done only with what was proved gone. */
+/** Only instances whose deletion was verified are compacted. */
 const concludeCompacted = (row: CompactedRow): Conclusion => {
   const what =
     row.lease_id === null ? `instance ${row.instance_id}` : `lease ${row.lease_id} (${row.slug}) of ${row.owner ?? 'an unknown owner'}`
@@ -162,7 +162,7 @@ const concludeCompacted = (row: CompactedRow): Conclusion => {
   }
 }
 
-/** @param stops what stops removals of it */
+/** @param stops the holds, freezes and stops that block its removals */
 export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: SweepMode, now: number): Conclusion => {
   const { instance, lease } = owner
   const open = owner.removals.findLast((one) => isOpenRemoval(one.state)) ?? owner.removals.findLast((one) => one.state === 'gave-up')
@@ -224,7 +224,7 @@ export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: Sw
   }
 }
 
-/** One attempt by itself. Null: what its instance is, it is. */
+/** Explains one attempt. Null: the attempt is bound, so the instance's conclusion applies. */
 export const concludeAttempt = (
   owner: Owner,
   attempt: AttemptRow,

@@ -1,4 +1,4 @@
-/** Which sweeps have seen something, what they could not see, and under which settings a sweep acts. */
+/** Explains which sweeps saw a resource, what they could not list, and which sweep settings apply. */
 import { briefDuration } from '../../lib/duration.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
 import { marginMs, type SweepSettings } from '../../model/settings/sweep.ts'
@@ -19,7 +19,7 @@ const newestOf = async (session: Session, project: string | null, backend: strin
   return row
 }
 
-/** Of a listing that had cells, each says by itself what it could not see. */
+/** If the report has cells, each carries its own error. */
 const raisedError = (report: SweepReport): string | null => (report.cells.length === 0 ? report.error : null)
 
 type Cell = SweepReport['cells'][number]
@@ -27,7 +27,7 @@ const isComplete = (cell: Cell): boolean => cell.state === 'complete'
 
 const whyText = (cell: Cell): string => (cell.state === 'denied' ? `permission ${cell.why} is missing` : (cell.why ?? 'no reason given'))
 
-/** What could not be listed; where everything was, one line that says so. */
+/** One node for each incomplete cell, or a single node if the listing was complete. */
 const coverageNodes = (report: SweepReport, location: string | null): ExplanationNode[] => {
   const at = report.endedAt
   const cells = report.cells.filter((cell) => location === null || cell.location === location)
@@ -46,7 +46,10 @@ const coverageNodes = (report: SweepReport, location: string | null): Explanatio
   return nodes
 }
 
-/** The sweep that judged it last, and the newest one where that is another: what that could not see neither counts nor resets (orphans I5). */
+/**
+ * The sweep that last classified the finding, and the latest sweep if it is a different one. An incomplete listing neither advances nor
+ * resets a quarantine (I5).
+ */
 export const inventoryNodes = async (session: Session, row: FindingRow): Promise<ExplanationNode[]> => {
   if (row.sweep_id === null) return []
   const location = row.target_type === 'resource' ? (row.target_id.split('/')[1] ?? null) : null
@@ -79,7 +82,9 @@ export const settingsNode = (provider: string, { mode, intervalMs, graceMs }: Sw
     node('mode', now, `Grace period for orphans is ${briefDuration(graceMs.value)} (${graceMs.origin})`),
   ])
 
-/** What the newest sweep of its backend says of what an active instance is bound to; null: an open finding says more. */
+/**
+ * What the backend's latest sweep saw of an active instance's resource. Null if the instance is not active, or an open finding covers it.
+ */
 export const ownerSeenNode = async (session: Session, context: EngineContext, owner: Owner): Promise<ExplanationNode | null> => {
   const { instance, readAt } = owner
   if (instance === null || !['provisioning', 'idle', 'busy'].includes(instance.state)) return null

@@ -1,4 +1,4 @@
-/** A finding explained: by the verdict of the sweep that judged it, else by what it says itself; beside it what our rows say of its owner. */
+/** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
 import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
 import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain-outlook.ts'
 import { isOpenRemoval } from '../../model/removal/index.ts'
@@ -17,11 +17,11 @@ import type { MemberSnapshot } from '../member-snapshot.ts'
 import { inventoryNodes, settingsNode } from './coverage.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
 
-/** Of a resource that a sweep met. */
+/** The resources that a sweep recorded in the finding. */
 const membersOf = (row: FindingRow): MemberSnapshot[] =>
   ((JSON.parse(row.evidence) as { members?: MemberSnapshot[] }).members ?? []).filter((one) => one.kind !== undefined)
 
-/** The verdict that a finding without a sweep's judgement stands for, and what ends it. */
+/** For findings without a sweep verdict: the verdict of each code, and what resolves it. */
 const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   contradiction: { verdict: 'contradiction', change: 'a manual review of ownership; nothing is deleted before that' },
   'retained-overdue': { verdict: 'held', change: 'deleting the box: leasehold stop LEASE' },
@@ -107,7 +107,7 @@ const absenceNode = (row: FindingRow): ExplanationNode | null =>
         node('listing', row.last_complete_at, `Missing from ${row.complete_sightings} consecutive complete sweeps (latest)`),
       ])
 
-/** Of what sweeps take back. What else is resolved, is over whatever becomes of the resource. */
+/** The codes that can lead to a removal. Other findings are over once resolved, whatever happens to the resource. */
 const ofRemovals: readonly string[] = ['orphan', 'protected', 'left-behind'] satisfies FindingCode[]
 
 const concludeResolved = (row: FindingRow, owner: Owner | undefined, stops: readonly HeldBack[], mode: SweepMode): Conclusion => {

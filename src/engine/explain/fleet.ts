@@ -1,4 +1,4 @@
-/** Why a fleet has the boxes that it has, and what became of a lease whose box went back to one. */
+/** Explains a fleet's current size, and a lease whose box was returned to its fleet. */
 import { step } from '../../model/explain-outlook.ts'
 import { decideFleet, isReady, youngEnds } from '../../model/fleet.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -20,7 +20,7 @@ const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | unde
   return node('instance', row.changed_at, `instance ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${leaseText}`, [
     blocked === undefined ? null : node('instance', row.changed_at, `Set aside, so neither leased nor counted: ${blocked}`),
     retained ? node('instance', row.changed_at, `Retained until "leasehold stop ${row.lease_id}"`) : null,
-    // The clock of a retained box is moved without a word in this row.
+    // A retained box's backstop is postponed without updating `dead_at`.
     row.dead_at === null || retained ? null : node('instance', row.dead_at, 'Box expires unless renewed'),
     row.checked_at === null ? null : node('instance', row.checked_at, 'Last successful health check'),
   ])
@@ -97,7 +97,7 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
   }
 }
 
-/** Whose box it is now is not its former holder's business. */
+/** Does not show the box's current holder to the former one. */
 export const explainReturned = (lease: LeaseRow): Explained => {
   const text = `The box was wiped and returned to fleet ${lease.fleet ?? ''}. No data of the lease remains.`
   return {

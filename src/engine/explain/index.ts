@@ -1,7 +1,7 @@
 /**
- * Why something is as it is, for whatever was ever seen: the verdict, the facts that it rests on with source and age, what holds it back and until when,
- * and what would change it. Reads only. What a sweep judged is told by its finding; what has none by our own rows; a resource that neither knows is
- * looked at freshly, for operators.
+ * `explain`: the verdict on anything that Leasehold has seen, the facts behind it with source and time, what blocks it, and what would
+ * change it. Read-only. It uses a sweep's finding if there is one, else the database records, else (for operators) a fresh read from the
+ * provider.
  */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
@@ -51,7 +51,10 @@ const view = (key: string, explained: Explained, now: number): ExplanationView =
   change: explained.change,
 })
 
-/** The findings that decide about something whose instance is not active. A copy of what is gone is told beside it, and by its own key. */
+/**
+ * The findings that decide the verdict on an inactive instance, by priority. A copy of a deleted resource is only mentioned here, and
+ * explained under its own key.
+ */
 const weight: Record<string, number> = { orphan: 0, protected: 1, stuck: 2 }
 const decisive = (owner: Owner) => {
   const active = owner.instance !== null && ['provisioning', 'idle', 'busy'].includes(owner.instance.state)
@@ -164,7 +167,7 @@ export const explainKey = async (context: EngineContext, actor: Actor, key: stri
   const owned: OfOwner = { kind: 'owner', type: 'resource', ref: lookup.ref, subject: `resource ${key}` }
   const tracked = await context.store.read((session) => explainOwner(session, context, owned, now))
   if (!tracked || !visible(actor, tracked)) throw notFound(key, '')
-  // Not the resource that the attempt recorded, which our rows would have told of, but one of its group.
+  // This is a companion. The attempt's own resource would have been found in the database.
   const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
   const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])
   return view(key, { ...tracked, ...attached, tree }, await context.store.now())

@@ -13,7 +13,7 @@ const remain = (names: readonly string[]): string => `The machine is gone, but r
 
 const providerOf = (owner: Owner): string => owner.instance?.provider ?? owner.lease?.provider ?? ''
 
-/** Does the finding show what an attempt itself recorded, or only something that was made with it? */
+/** Whether the finding includes the resource that an attempt recorded, and not only its companions. */
 export const showsRecorded = (finding: FindingRow, owner: Owner): boolean => {
   const members = (JSON.parse(finding.evidence) as { members?: MemberSnapshot[] }).members ?? []
   return owner.attempts.some(
@@ -28,7 +28,7 @@ interface ProofBody {
   proof?: string
 }
 
-/** In the words of the newest proof that is recorded. */
+/** Quotes the newest verification record. */
 const proofText = (owner: Owner): string => {
   const record = owner.audit.findLast((one) => one.kind === 'proof')
   const { absent, proof } = record ? (JSON.parse(record.body) as ProofBody) : {}

@@ -1,6 +1,6 @@
 /**
- * A fresh look at one resource that no row of ours knows: a stranger, a copy that no sweep has met yet, a disk of a live machine. Lists its one location
- * and judges it as a sweep would; writes nothing.
+ * Explains a resource that the database does not know, such as an unmanaged resource, a copy that no sweep has seen, or a live machine's
+ * disk. Lists its location and classifies it as a sweep would. Writes nothing.
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -25,11 +25,11 @@ import { conclusionNode, node, type Explained } from './types.ts'
 const deadlineMs = 45_000
 
 export type LiveRead =
-  /** `ref`: what its tags name; null: none. `token`: what was fixed at the creation of something that carries no ref. */
+  /** `ref`: the ref in its tags, if any. `token`: the immutable attempt token of a resource without a ref. */
   | { kind: 'judged'; explained: Explained; ref: string | null; token?: string | null }
-  /** An active instance is bound to it, or to what it is attached to. */
+  /** An active instance is bound to the resource, or to the one that it is attached to. */
   | { kind: 'tracked'; ref: string; seen: ExplanationNode }
-  /** Nothing is known; why, for the one who asked. */
+  /** `why` is shown to the caller. */
   | { kind: 'unknown'; why: string }
 
 interface Key {
@@ -38,7 +38,7 @@ interface Key {
   nativeId: string
 }
 
-/** The provider as it is, and a note of the one resource when its listing shows it. */
+/** Wraps the provider to call `seen` when a listing shows the resource. */
 const watched = (work: SweepWork, key: Key, seen: (one: ListedResource) => void): SweepWork => {
   const { provider } = work
   const list: SweepWork['provider']['list'] = async function* (locations, config, call) {
@@ -93,7 +93,7 @@ const explainContradiction = (work: SweepWork, key: string, why: string, now: nu
   }
 }
 
-/** Listings show only what carries a ref. An exact read finds the rest, where the id that people type is the one that the provider fixed (orphans R27). */
+/** Listings show only resources with a ref. An exact read finds others, if their native id is also their immutable id. */
 const exactRead = async (work: SweepWork, key: Key, scope: ScopeId, signal: AbortSignal): Promise<FoundResource | null> => {
   for (const kind of work.provider.kinds) {
     const resource = { scope, location: key.location, kind, nativeId: key.nativeId, immutableId: key.nativeId, facts: {} }
@@ -151,14 +151,14 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   const now = await context.store.now()
   const policy = await policyOf(context, work, account.scope, now)
   const listing = await listScope(context, work, [key.location], policy, signal)
-  // One location says nothing about the counts of an account.
+  // The inventory sanity check applies to whole accounts, not to one location.
   const unreadable = [...listing.unreadable.values()].reduce((sum, ids) => sum + ids.length, 0)
   const hadTags = [...listing.resources.values()].reduce((sum, count) => sum + count, 0)
   const inventory = seal(work, listing, { expected: 0, seen: 0, explained: 0, hadTags, unreadable, letPassBy: null })
   const classified = (await classifyAll(context, listing, inventory, policy)).find(({ group }) =>
     group.members.some((member) => member.resource.location === key.location && member.resource.nativeId === key.nativeId),
   )
-  // Whose it is, is nothing for those of one project.
+  // A token for one project must not learn which other project owns the resource.
   if (classified?.verdict.reason === 'held.other-project' && actor.project !== null)
     return { kind: 'unknown', why: 'it belongs to another project of this installation' }
   if (classified) {
@@ -178,7 +178,7 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
     return { kind: 'judged', explained: explainContradiction(work, name, contradiction.why, await context.store.now()), ref: null }
   const incomplete = cellsNot(inventory, 'complete').length > 0
   const unlisted = await exactRead(work, key, account.scope, signal)
-  // What carries a ref may be another project's.
+  // A resource with a ref may belong to another project.
   if (unlisted !== null && (unlisted.tags.ref === null || actor.project === null))
     return {
       kind: 'judged',
@@ -194,7 +194,10 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   }
 }
 
-/** Only operators make the provider work. @param key `provider/location/native-id` */
+/**
+ * Only operators may trigger provider calls.
+ * @param key `provider/location/native-id`
+ */
 export const readLive = async (context: EngineContext, actor: Actor, key: string, signal: AbortSignal): Promise<LiveRead> => {
   const [, provider, location, nativeId] = /^([^/\s]+)\/([^/\s]+)\/(\S+)$/.exec(key) ?? []
   if (provider === undefined || location === undefined || nativeId === undefined || !isOperator(actor)) return { kind: 'unknown', why: '' }

@@ -1,4 +1,4 @@
-/** A resource as a listing showed it, with what a verdict on it rests on: from a finding's evidence, or from a look just now. */
+/** Explains a listed resource and the facts behind its verdict, from a finding's evidence or a fresh read. */
 import type { ExplanationNode } from '../../model/explain.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import type { MemberSnapshot } from '../member-snapshot.ts'
@@ -18,7 +18,7 @@ const fixedText = (token: string | null, attempts: Tokens): string =>
 const tagText = ({ installation, attempt }: NonNullable<MemberSnapshot['tags']>, attempts: Tokens): string =>
   `Tags (can be copied) name ${installation === null ? 'no installation' : `installation ${installation}`} and ${attempt === null ? 'no attempt' : `the token of ${attemptOf(attempt, attempts)}`}`
 
-/** @param seenAt when the listing began that showed it */
+/** @param seenAt the start of the listing that showed the resource */
 const memberNode = (one: MemberSnapshot, seenAt: number, attempts: Tokens): ExplanationNode => {
   const { createdAt, fixedAttemptToken: token, tags, attachedTo } = one
   const factNode = (fact: string): ExplanationNode => node('listing', seenAt, fact)
@@ -34,13 +34,13 @@ const memberNode = (one: MemberSnapshot, seenAt: number, attempts: Tokens): Expl
   ])
 }
 
-/** Puts them under the first fact of the listing, which names them. */
+/** Adds the members under the tree's first listing fact, which names them. */
 export const withMembers = (tree: ExplanationNode, members: readonly MemberSnapshot[], attempts: Tokens): ExplanationNode => {
   const at = tree.children.findIndex((child) => child.source === 'listing')
   const listed = tree.children[at]
   if (!listed || members.length === 0) return tree
   const nodes = members.map((one) => memberNode(one, listed.at ?? tree.at ?? 0, attempts))
-  // Of one alone the fact itself has said the name and the state.
+  // For a single member, the parent fact already gives the name and state.
   const shown = nodes.length === 1 ? (nodes[0]?.children ?? []) : nodes
   return { ...tree, children: tree.children.with(at, { ...listed, children: [...listed.children, ...shown] }) }
 }

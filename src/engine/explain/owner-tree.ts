@@ -32,7 +32,7 @@ export const leaseNode = (lease: LeaseRow): ExplanationNode => {
 const identityText = (attempt: AttemptRow): string =>
   `${attempt.kind ?? 'resource'} ${attempt.native_id} (${attempt.immutable_id ?? 'no immutable id'}) in ${attempt.location} of ${attempt.scope}`
 
-/** A look proves what was there when it was taken: what only lagged shows later. */
+/** A check proves absence only for that moment: the resource may still appear later. */
 export const absentText = (attempt: Pick<AttemptRow, 'called_at' | 'native_id'>): string => {
   if (attempt.called_at === null) return 'the provider was never called'
   if (attempt.native_id !== null) return 'the recorded resource was gone at the last check'
@@ -128,7 +128,7 @@ export const freezeNode = (freeze: FreezeRow): ExplanationNode =>
 export const findingNode = (finding: FindingRow): ExplanationNode =>
   node('finding', finding.last_seen_at, `finding ${finding.id} (${finding.code}) on ${finding.target_id}: ${finding.message}`)
 
-/** What the ledger, the instance, its attempts, its lease, its removals and its holders say. */
+/** The facts from the ledger, instance, attempts, lease, removals, findings, holds and freezes. */
 export const ownerNodes = (owner: Owner): ExplanationNode[] => {
   const { ledger, instance } = owner
   const nodes = [

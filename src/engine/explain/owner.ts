@@ -1,4 +1,4 @@
-/** Everything that our own rows say of one ref: its ledger row, instance, attempts, lease, removals, open findings, and who holds it. */
+/** Loads all records of one ref: its ledger row, instance, attempts, lease, removals, open findings and deletion blocks. */
 import type { LeaseId } from '../../model/ids.ts'
 import { isOpenRemoval, resourceKey } from '../../model/removal/index.ts'
 import { isIssuedAfter } from '../../model/stop.ts'
@@ -27,31 +27,31 @@ export interface Owner {
   /** Null: its row is gone. */
   instance: InstanceRow | null
   lease: LeaseRow | null
-  /** What is left of instance and lease after their time. */
+  /** The summary that remains after the instance and lease are compacted. */
   compacted: CompactedRow | null
   /** Oldest first. */
   attempts: AttemptRow[]
   removals: RemovalRow[]
   audit: AuditRecord[]
-  /** What happened to its attempts, as long as events are kept. */
+  /** The events of its attempts that have not expired. */
   events: Pick<EventRow, 'at' | 'code' | 'message'>[]
   /** Open ones. */
   findings: FindingRow[]
-  /** Standing ones, on it or on anything that it belongs to. */
+  /** Active holds on the resource, or on anything that it belongs to. */
   holds: HoldRow[]
   freezes: FreezeRow[]
   /** Stops that cover it, because this database may be a copy. */
   stops: StopRow[]
-  /** The installation that a fork of this database left it to; null: it is held here. */
+  /** The installation that kept the ref when this database was forked; null: it belongs to this one. */
   leftTo: string | null
 }
 
-/** `provider/location/native-id` of what an attempt recorded; null while it recorded nothing. */
+/** The attempt's resource as `provider/location/native-id`; null if none is recorded. */
 export const keyOfAttempt = (provider: string, attempt: AttemptRow): string | null =>
   attempt.native_id === null ? null : resourceKey(provider, attempt.location, attempt.native_id)
 
 const leaseOf = async (session: Session, ledger: LedgerRow, instance: InstanceRow | null): Promise<LeaseRow | null> => {
-  // A fleet's box is nobody's in between, whoever had it first.
+  // An idle fleet box has no lease, even if the ledger names the first one.
   if (instance !== null && instance.fleet !== null && instance.lease_id === null) return null
   const id = instance?.lease_id ?? (JSON.parse(ledger.parents) as { lease?: LeaseId }).lease ?? null
   return id === null ? null : ((await leaseById(session, id)) ?? null)

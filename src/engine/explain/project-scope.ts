@@ -1,4 +1,4 @@
-/** A project or an account explained: what of ours is there, who stops removals in it, and what its sweeps said last. */
+/** Explains a project or an account: its managed resources, what blocks its removals, and its latest sweeps. */
 import { counted } from '../../lib/counted.ts'
 import { isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
@@ -47,7 +47,7 @@ type Counted = { state: string; count: number | string | bigint }
 const countsText = (rows: readonly Counted[], one: string, none: string): string =>
   rows.length === 0 ? none : `${one}: ${rows.map(({ state, count }) => `${Number(count)} ${state}`).join(', ')}`
 
-/** Not counted: what has ended and is gone. */
+/** Counts by state, without terminated instances. */
 const instancesIn = (session: Session, column: 'project' | 'scope', value: string, project: string | null): Promise<Counted[]> =>
   session.db
     .selectFrom('instances')
@@ -89,7 +89,6 @@ const commonNodes = async (
 const stopsChange = (heldBack: readonly HeldBack[], otherwise: string): string =>
   heldBack.length === 0 ? otherwise : 'lifting the hold or freeze, which resumes deletions immediately'
 
-/** Is anything of it taken back, and what stops that? */
 export const explainProject = async (session: Session, context: EngineContext, row: ProjectRow, now: number): Promise<Explained> => {
   const backends = await session.db.selectFrom('backends').selectAll().where('project', '=', row.name).orderBy('name').execute()
   const scopes: readonly (string | null)[] = backends.map((one) => one.scope)
@@ -116,7 +115,10 @@ export const explainProject = async (session: Session, context: EngineContext, r
   }
 }
 
-/** Undefined: nobody has ever used an account of that name. @param actor sees only the backends of its project */
+/**
+ * Undefined if no backend or attempt has used the account.
+ * @param actor sees only the backends of its project
+ */
 export const explainScope = async (
   session: Session,
   context: EngineContext,

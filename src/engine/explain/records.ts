@@ -1,4 +1,4 @@
-/** What is neither a resource nor its owner, explained: sweeps, holds, events, backends. */
+/** Explains sweeps, holds, events and backends. */
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
 import { isoOrNull } from '../../lib/iso-time.ts'
@@ -71,7 +71,7 @@ const reportNodes = (report: SweepReport): ExplanationNode[] => {
 const cleanupOf = (session: Session, project: string, backend: string) =>
   session.db.selectFrom('cleanups').selectAll().where('id', '=', `${project}/${backend}`).executeTakeFirst()
 
-/** @param leftAloneUntil the end of its account's circuit: a row that is due earlier waits for it */
+/** @param pausedUntil when the account's circuit breaker closes; a sweep that is due earlier waits until then */
 const nextSweep = async (session: Session, project: string, backend: string, pausedUntil: number | null): Promise<string> => {
   const row = await cleanupOf(session, project, backend)
   if (!row || row.due_at === null) return 'a new sweep: leasehold sweep'

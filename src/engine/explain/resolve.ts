@@ -1,6 +1,6 @@
 /**
- * What a key names. An id is only what its prefix says; other words are looked up as a ref, a scope, the slug of a live lease, a backend, a fleet, a project, and
- * a native id, in this order.
+ * Resolves the key of `explain`. An id is looked up by its prefix. Any other key is tried as a ref, a scope, a live lease's slug, a
+ * backend, a fleet, a project and a native id, in this order.
  */
 import { sql } from 'kysely'
 import { isLeaseId, isRef } from '../../model/ids.ts'
@@ -32,7 +32,7 @@ export type Named =
   | { kind: 'event'; event: EventFacts }
   | { kind: 'backend'; row: BackendRow }
   | { kind: 'fleet'; row: FleetRow }
-  /** A lease whose box has another holder by now, or waits for one. */
+  /** A lease whose box was returned to its fleet. */
   | { kind: 'returned'; lease: LeaseRow }
   | { kind: 'project'; row: ProjectRow }
   | { kind: 'scope'; scope: string }
@@ -61,7 +61,7 @@ const ofCompacted = (row: CompactedRow | undefined): Named =>
 const ofInstance = async (session: Session, id: string): Promise<Named> => {
   const instance = await findInstance(session, id)
   if (instance) return { kind: 'owner', type: 'instance', ref: instance.ref, subject: `instance ${instance.id} (${instance.name})` }
-  // Its row may be gone: the ledger remembers it for ever.
+  // The instance may have been compacted, but the ledger keeps its ref.
   const row = await session.db.selectFrom('ledger').selectAll().where('owner_id', '=', id).executeTakeFirst()
   return row ? { kind: 'owner', type: 'instance', ref: row.ref, subject: `instance ${id} (${row.owner_name})` } : nothing
 }
@@ -101,7 +101,7 @@ const ofEvent = async (session: Session, id: string): Promise<Named> => {
   return { kind: 'event', event: { ...event, targets } }
 }
 
-/** The newest finding that holds a plan of this id. */
+/** Prefers the newest finding that names this plan. */
 const ofPlan = async (session: Session, id: string): Promise<Named> => {
   const rows = await session.db
     .selectFrom('findings')
@@ -111,7 +111,7 @@ const ofPlan = async (session: Session, id: string): Promise<Named> => {
     .execute()
   const row = rows.find((one) => (JSON.parse(one.evidence) as { plan?: string }).plan === id)
   if (row) return { kind: 'finding', row }
-  // One that a person asked for is beyond no limit, and has no finding: its backend tells what is there.
+  // A plan that was created on request has no finding, so explain its backend.
   const plan = await planById(session, id)
   const backend = plan ? await findBackend(session, plan.project, plan.backend) : undefined
   return backend ? { kind: 'backend', row: backend } : nothing
@@ -151,7 +151,7 @@ interface Recorded {
   attempt: AttemptRow
 }
 
-/** Of several attempts that recorded the name, the newest: names are used again. */
+/** The attempts that recorded this native id, newest first, because providers reuse names. */
 const recordedAs = async (session: Session, nativeId: string, key: string | null): Promise<Recorded[]> => {
   const rows = await session.db
     .selectFrom('attempts')
@@ -184,7 +184,7 @@ export const withMember = async (session: Session, nativeId: string): Promise<{ 
   })
 }
 
-/** Two accounts of one provider may have the same id: what is told of the one must not be taken for the other. */
+/** Two accounts of one provider can use the same id, and their resources must not be confused. */
 export const requireOneAccount = (key: string, met: readonly { scope: string | null; id: string }[], by = 'instance or finding'): void => {
   const names = new Map<string, string>()
   for (const { scope, id } of met) if (scope !== null) names.set(scope, id)
@@ -214,7 +214,7 @@ const ofResource = async (session: Session, actor: Actor, key: string): Promise<
   return row ? { kind: 'finding', row } : nothing
 }
 
-/** By the native id alone: only where no two resources have it. */
+/** Resolves a bare native id, if it is unique. */
 const ofNativeId = async (session: Session, actor: Actor, nativeId: string): Promise<Named> => {
   const recorded = (await recordedAs(session, nativeId, null)).filter((one) => seesProject(actor, one.attempt.project))
   const members = (await withMember(session, nativeId)).filter((one) => seesFinding(actor, one.row))
@@ -234,7 +234,7 @@ const ofFleetName = async (session: Session, actor: Actor, name: string): Promis
   return rows.length === 1 ? { kind: 'fleet', row: rows[0] as FleetRow } : nothing
 }
 
-/** Live ones only: a slug is not reserved after an end (leases R1), and other names go before that of an ended lease. */
+/** Live leases only: a slug can be reused once its lease ends, and all other names take precedence over an ended lease. */
 const ofSlug = async (session: Session, actor: Actor, slug: string, now: number): Promise<Named> => {
   const leases = await liveLeasesBySlug(session, slug, actor.project, now)
   if (leases.length > 1)
@@ -245,7 +245,7 @@ const ofSlug = async (session: Session, actor: Actor, slug: string, now: number)
   return leases[0] ? ofLease(session, leases[0]) : nothing
 }
 
-/** Where nothing else has the name: the newest lease that ever had it as its slug. A receipt is of all of them, and does not ask this. */
+/** The last resort: the newest lease that ever had this slug. Receipts do not use it, because they cover all such leases. */
 export const resolveEndedSlug = async (session: Session, actor: Actor, slug: string): Promise<Named> => {
   const ended = await newestLeaseBySlug(session, slug, actor.project)
   return ended ? ofLease(session, ended) : ofCompacted(await compactedBySlug(session, actor.project, slug))
@@ -267,7 +267,7 @@ export const resolveKey = async (session: Session, actor: Actor, key: string, no
     const fleet = await fleetById(session, key)
     return fleet ? { kind: 'fleet', row: fleet } : nothing
   }
-  // The only names with a colon.
+  // Only scopes contain a colon.
   if (/^[^:/\s]+:\S+$/.test(key)) return { kind: 'scope', scope: key }
   const slug = await ofSlug(session, actor, key, now)
   if (slug.kind !== 'nothing') return slug

@@ -1,18 +1,18 @@
-/** What an explanation is made of before it goes to the wire, and the small words that all of them share. Times in ms. */
+/** The internal form of an explanation, and shared helpers. Times are in ms. */
 import type { Outlook } from '../../model/explain-outlook.ts'
 import type { Explanation, ExplanationNode, HeldBack } from '../../model/explain.ts'
 
 export interface Explained extends Explanation {
-  /** What the key turned out to name. */
+  /** The kind of thing that the key resolved to. */
   type: string
   project: string | null
-  /** A verdict of sweeps, or `gone`, `unknown`, `ended`, or what a thing of its own kind can be (the outcome of a sweep). */
+  /** A sweep verdict, `gone`, `unknown`, `ended`, or a value specific to the type, such as a sweep's outcome. */
   verdict: string
-  /** The reason code, where a sweep judged. */
+  /** The reason code of the verdict, if it has one. */
   reason: string | null
 }
 
-/** Something concluded from our own rows. */
+/** A conclusion drawn from the database records. */
 export interface Conclusion {
   verdict: string
   reason: string | null
@@ -34,7 +34,7 @@ export const node = (
   children: children.filter((child) => child !== null),
 })
 
-/** The tree's root says the verdict, as that of a sweep does. */
+/** The root node, which states the verdict in the same format as a sweep. */
 export const conclusionNode = (
   one: Pick<Conclusion, 'verdict' | 'reason' | 'text'>,
   at: number,

@@ -1,4 +1,4 @@
-/** What sweeps judged, as their findings keep it, with everything that holds the consequence back. One place for `explain`, `sweep` and `orphans`. */
+/** The sweep verdicts stored in findings, with everything that blocks the deletion. Shared by `explain`, `sweep` and `orphans`. */
 import type { PlanDecision } from '../../model/sweep/limits.ts'
 import { explain, type Explanation, type HeldBack } from '../../model/explain.ts'
 import { isEligible, type Quarantine } from '../../model/sweep/quarantine.ts'
@@ -23,7 +23,7 @@ export interface StoredVerdict {
   judgedAt: number
 }
 
-/** Null: no sweep judged it, or in words that this binary does not know. */
+/** Null if the finding has no sweep verdict, or one that this version does not know. */
 export const storedVerdictOf = (row: FindingRow): StoredVerdict | null => {
   const evidence = JSON.parse(row.evidence) as { verdict?: Omit<Verdict, 'reason'> & { reason?: string }; judgedAt?: number }
   const { verdict, judgedAt } = evidence
@@ -34,7 +34,7 @@ export const storedVerdictOf = (row: FindingRow): StoredVerdict | null => {
 /** `provider/location/native-id` begins with the provider. */
 export const providerOfTarget = (target: string): string => target.slice(0, Math.max(0, target.indexOf('/')))
 
-/** What the plan of a certificate means for one of its orphans. Null: it is in none, or is being taken back by it. */
+/** What a report's plan means for one orphan. Null: the orphan is in no plan, or its removal has started. */
 const planFor = (plan: SweepReport['plan'] | undefined, target: string, eligible: boolean): PlanDecision | null => {
   if (plan == null || !eligible) return null
   const id = plan.id ?? ''
@@ -52,7 +52,7 @@ export interface OrphanStatus extends StoredVerdict {
   settings: SweepSettings
   plan: PlanDecision | null
   stoppedBy: string | null
-  /** The open removal of what its attempt made. */
+  /** The open removal of its attempt. */
   removal: RemovalRow | null
 }
 
@@ -64,7 +64,7 @@ export interface Subject extends StoredVerdict {
   project: string | null
   scope: string | null
   quarantine: Quarantine | null
-  /** The plan of the sweep that judged it. */
+  /** The plan of the sweep that classified it. */
   plan: SweepReport['plan'] | undefined
 }
 
@@ -120,7 +120,7 @@ export const statusesOf = async (
   })
 }
 
-/** The findings of sweeps as subjects; those that no sweep judged are left out. */
+/** Skips findings without a sweep verdict. */
 export const subjectsOf = async (session: Session, rows: readonly FindingRow[]): Promise<Subject[]> => {
   const ids = [...new Set(rows.flatMap((row) => (row.sweep_id === null ? [] : [row.sweep_id])))]
   const plans = new Map(

@@ -1,4 +1,4 @@
-/** Taking a ready box of a fleet for a lease. */
+/** Assigns a ready fleet box to a lease. */
 import { counted } from '../../lib/counted.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { looksCountMs } from '../../model/fleet.ts'
@@ -21,7 +21,7 @@ export const requireFleet = async (context: EngineContext, project: string, name
 
 export interface Assignment {
   ready: { instance: InstanceRow; cloudId: string } | undefined
-  /** For whoever asked, where none was given out although one waits. */
+  /** Set if no box was assigned although an idle one exists. */
   warning: string | null
 }
 
@@ -32,8 +32,8 @@ const blockedText = (name: string, blocked: ReadonlyMap<string, string>): string
 }
 
 /**
- * At once, without a call to the provider: what its clock says is moved behind it. None ready: undefined, and one is made for the lease alone.
- * @param ttlSeconds of the lease: a box with less life left is not given out
+ * Makes no provider call; the box's backstop is moved afterwards. If no box is ready, the caller creates one for the lease.
+ * @param ttlSeconds the lease's TTL; a box with less lifetime left is not assigned
  */
 export const takeFromFleet = async (tx: Tx, project: string, name: string, leaseId: LeaseId, ttlSeconds: number): Promise<Assignment> => {
   const fleet = { project, name }

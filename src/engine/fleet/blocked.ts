@@ -1,4 +1,4 @@
-/** Which boxes of fleets are set aside, and by what: the same for whoever takes one, counts them, or tells of them. */
+/** Finds the fleet boxes that are excluded from leasing, and why. Shared by assignment, counting and reporting. */
 import { resourceKey } from '../../model/removal/index.ts'
 import type { HoldFacts } from '../../model/removal/holds-index.ts'
 import { setAsideBy } from '../../model/set-aside.ts'
@@ -21,10 +21,10 @@ export const readObstaclesOfBoxes = async (session: Session, now: number): Promi
   return { stops: stopsAmong(all), holds }
 }
 
-/** Then only a contradiction can stand against a box. */
+/** Without stops and holds, only an ownership conflict can exclude a box. */
 export const isClear = ({ stops, holds }: BoxObstacles): boolean => stops.length + holds.length === 0
 
-/** Why, by the id of the instance; only what waits or is being wiped can be in it. */
+/** The reasons by instance id. Only boxes that are idle or being wiped can be excluded. */
 export const blockedBoxes = async (
   session: Session,
   rows: readonly InstanceRow[],

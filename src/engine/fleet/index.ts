@@ -1,6 +1,6 @@
 /**
- * Keeping boxes ready: for each fleet, what is there is counted, and what is missing is reserved for the provision pipeline, which makes it as it makes the
- * box of a lease. What is too many or too old goes by the ordered removals. Level-triggered: every look decides afresh, so nothing is lost with an event.
+ * Sizes warm pools. Missing boxes are reserved for the provision pipeline, and surplus or old ones get a removal. The pipeline is
+ * level-triggered: each run decides from the current state, so a lost signal loses no work.
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -34,7 +34,7 @@ export const fleetFacts = (row: FleetRow): FleetFacts => ({
   deleted: row.deleted_at !== null,
 })
 
-/** @param aside what is set aside, by its id */
+/** @param blocked the excluded boxes, by instance id */
 export const memberFacts = (row: InstanceRow, blocked: ReadonlyMap<string, string>): MemberFacts => ({
   id: row.id,
   state: row.state,
@@ -48,7 +48,7 @@ export const memberFacts = (row: InstanceRow, blocked: ReadonlyMap<string, strin
   aside: blocked.has(row.id),
 })
 
-/** Who took one meanwhile keeps it: only what is nobody's under its lock goes. */
+/** Checks again under the lock, because a box may have been leased meanwhile. */
 const removeIdle = async (tx: Tx, remove: FleetDecision['remove']): Promise<void> => {
   const causes = new Map(remove.map((one) => [one.id, one.cause]))
   const idle = (await lockInstances(tx, [...causes.keys()])).filter((row) => row.state === 'idle' && row.lease_id === null)
@@ -82,7 +82,7 @@ const hold = async (tx: Tx, fleet: FleetRow, why: string): Promise<void> => {
   })
 }
 
-/** Nothing is made in what drains; locked, so that it does not begin to drain meanwhile. */
+/** No boxes are created in a draining project or backend. */
 const mayCreate = async (tx: Tx, fleet: FleetRow): Promise<boolean> => {
   const project = await findProject(tx, fleet.project)
   const backend = await findBackend(tx, fleet.project, fleet.backend)
@@ -99,7 +99,7 @@ const membersOf = async (tx: Tx, fleet: FleetRow): Promise<MemberFacts[]> => {
   return [...living, ...(await endedMembers(tx, fleet, tx.now - recentMs))].map((row) => memberFacts(row, blocked))
 }
 
-/** @param place null: nobody can say where they would be made */
+/** @param place null: the backend is unavailable, so no box can be created */
 const apply = async (tx: Tx, lock: RowLock, place: Place | null): Promise<FleetDecision | null> => {
   if ((await stillLocked(tx, 'fleets', [lock])).size === 0) return null
   const fleet = await fleetById(tx, lock.id)

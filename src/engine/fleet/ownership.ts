@@ -1,4 +1,7 @@
-/** A fleet's box that a look does not show as ours any more: told, and set aside until a look shows it as what was made. Nothing takes it back by itself. */
+/**
+ * Reports a fleet box whose ownership no longer verifies, and excludes it from leasing until it verifies again. It is never deleted
+ * automatically.
+ */
 import { resourceKey } from '../../model/removal/index.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { unlocked } from '../../store/due.ts'
@@ -39,7 +42,7 @@ export const reportOwnershipConflict = (
     })
   })
 
-/** It is again, or still, what was made. */
+/** Resolves the finding, if any, after a read has verified ownership. */
 export const resolveOwnershipConflict = (context: EngineContext, work: ProvisionWork, identity: ResourceIdentity): Promise<void> =>
   work.instance.checked_at === null
     ? context.store.write((tx) => resolveAbout(tx, 'resource', [keyOf(work, identity)], 'contradiction'))

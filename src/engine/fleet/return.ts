@@ -1,4 +1,4 @@
-/** A box that its holder gives back: to its fleet by way of a wipe, or not at all. */
+/** Returns a released box to its fleet, by way of a wipe. */
 import { decideReturned } from '../../model/fleet.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
@@ -10,7 +10,7 @@ import type { EngineContext } from '../context.ts'
 import { isRemote } from '../remote-access.ts'
 import { openRemovals } from '../remove/open.ts'
 
-/** Would its fleet have it back? Nothing is changed yet. */
+/** Whether the fleet would accept the box. Changes nothing. */
 export const wouldReturn = async (context: EngineContext, tx: Tx, lease: LeaseRow): Promise<boolean> => {
   const [instance] = await instancesByIds(tx, [lease.instance_id])
   if (!instance || instance.lease_id !== lease.id || instance.state !== 'busy' || instance.attempt_id === null) return false
@@ -24,7 +24,7 @@ export const wouldReturn = async (context: EngineContext, tx: Tx, lease: LeaseRo
   return decideReturned(facts, can, instance.dead_at, tx.now) === 'wipe'
 }
 
-/** From now on it is nobody's, and not given out before its wipe is proved. Whoever works on the row loses its lock. */
+/** Starts the wipe and fences off any worker. The box is not leased again until the wipe is verified. */
 export const beginReturn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   const [instance] = await lockInstances(tx, [lease.instance_id])
   if (!instance) return
@@ -42,7 +42,7 @@ export const beginReturn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
     .execute()
 }
 
-/** Its holder wants it gone after all (leases R32), and it has not gone back yet. */
+/** The holder asks to delete the box after all, before it has returned to the pool. */
 export const stopReturn = async (tx: Tx, lease: LeaseRow, actor: string): Promise<void> => {
   const [instance] = await lockInstances(tx, [lease.instance_id])
   if (!instance || instance.lease_id !== lease.id || instance.wiping_since === null || instance.attempt_id === null) return

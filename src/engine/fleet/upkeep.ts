@@ -1,6 +1,6 @@
 /**
- * Looking after a fleet's box that is made: one that waits is read and its dead-man clock moved, one that a lease has just taken gets the clock of that
- * lease, and one that was given back is wiped.
+ * Maintains created fleet boxes. An idle box is checked and its backstop postponed, a newly leased one gets its lease's backstop, and a
+ * returned one is wiped.
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -33,11 +33,11 @@ const died = async (context: EngineContext, lock: RowLock, work: ProvisionWork):
       fresh?.instance.state === 'idle' && fresh.instance.attempt_id ? await attemptById(tx, fresh.instance.attempt_id) : undefined
     if (!fresh || !attempt) return false
     await tx.db.updateTable('instances').set(unlocked(null)).where('id', '=', fresh.instance.id).execute()
-    // It may have ended and still be there: only its absence, proved, is its end.
+    // A box that has ended may still exist, so a removal must verify its deletion.
     await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'fleet-died' }])
     return true
   })
-  // Given out or given up while it was looked at: no lock is left on it.
+  // The box was leased or ended during the check, so only release the lock.
   if (!ended) return reschedule(context, lock, work, { dueIn: 0 })
   context.signals.wake('remove')
 }
@@ -54,7 +54,7 @@ const tendIdle = async (
   const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
   if (check.kind === 'ended') return died(context, lock, work)
   if (check.kind === 'contradiction') return reportOwnershipConflict(context, lock, work, identity, check.why)
-  // Not given out once the last good look is too old, and not touched.
+  // Leave the box unchanged. It stops being leased once its last successful check is too old.
   if (check.kind === 'unknown') return reschedule(context, lock, work, { dueIn: retryMs })
   await resolveOwnershipConflict(context, work, identity)
   const moved = await rearm(context, backstopOf(lock, work, provider, identity), retainSeconds)

@@ -1,4 +1,4 @@
-/** A fresh look at a fleet's box, with the judgement that a removal makes before its call: is it, by identity, tags and keyed tag, what was made? */
+/** Reads a fleet box and verifies its identity, tags and signature, as a removal does before its delete call. */
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -15,7 +15,7 @@ export type BoxCheck =
   | { kind: 'ours'; found: FoundResource }
   /** It has ended, or is about to. */
   | { kind: 'ended'; why: string }
-  /** What is there is not, or not provably, ours (I6): nothing of it is touched. */
+  /** Ownership is not verified (I6), so the resource must not be modified. */
   | { kind: 'contradiction'; why: string }
   | { kind: 'unknown'; error: string }
 

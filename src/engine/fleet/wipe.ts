@@ -1,6 +1,6 @@
 /**
- * Between two holders: what the last one left is ended and taken away, and only a listing that shows nothing of it makes the box ready again. What fails, or
- * is not proved, is removed and never given out. The same care as for a removal: holds, a written intent, and the lock asked for once more, and before it a fresh read: what is not, or not provably, ours is not touched.
+ * Wipes a box between two holders. The box becomes ready only when a listing shows no leftovers; otherwise it is deleted. A wipe has the
+ * safeguards of a removal: a fresh read that verifies ownership, a check for holds, a recorded intent, and a last check of the lock.
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
@@ -29,7 +29,7 @@ const rereadMs = 30_000
 
 type Failed = { kind: 'failed'; why: string }
 type Verdict = { kind: 'clean'; proof: string } | Failed
-/** ms: until when it lives for certain, and when it is looked at next. */
+/** In ms: the box's guaranteed lifetime, and its next check. */
 type Life = { deadAt: number | null; dueAt: number }
 type Returned = { kind: 'clean'; proof: string } & Life
 
@@ -47,7 +47,7 @@ const recordOf = (tx: Tx, work: ProvisionWork, kind: NewAudit['kind'], intentId:
 
 type Intent = { kind: 'written'; id: string } | { kind: 'lost' } | { kind: 'held'; by: string }
 
-/** Who says "not this" of the box, or of anything that it belongs to, means its contents too. */
+/** A hold on the box, or on anything that it belongs to, also protects its contents. */
 const writeIntent = async (
   tx: Tx,
   lock: RowLock,
@@ -77,7 +77,7 @@ const writeIntent = async (
   return { kind: 'written', id: record.id }
 }
 
-/** What the provider answered, whoever has the lock now (I7). */
+/** Records the provider's response even if the lock was lost (I7). */
 const recordAnswer = (tx: Tx, work: ProvisionWork, intentId: string, answer: WipeOutcome): Promise<void> =>
   appendAudit(tx, [
     recordOf(tx, work, 'outcome', intentId, { kind: answer.kind, ...(answer.kind === 'failed' ? { why: redact(answer.why) } : {}) }),
@@ -111,8 +111,8 @@ const prove = async (provider: Provider, wipe: Wipe, work: ProvisionWork, identi
 }
 
 /**
- * What is recorded of a clock that can be moved counts no more: the answer to its last move may be lost, its holder may have set it, and the wipe may have
- * started it anew. So the box has the life that it is given here, or none that anybody gets it for.
+ * Sets the backstop again, because the recorded time is unreliable: the last update's response may be lost, and the holder or the wipe may
+ * have reset it. If the update fails, the box counts as having no lifetime left and is not leased.
  */
 const renewLife = async (context: EngineContext, clock: Backstop, recorded: number | null): Promise<Life> => {
   const now = await context.store.now()
@@ -125,7 +125,7 @@ const applyClean = async (tx: Tx, work: ProvisionWork, identity: ResourceIdentit
   const { instance, lease, fleet } = work
   await tx.db
     .updateTable('instances')
-    // Seen alive and empty just now.
+    // The wipe's verification also counts as a health check.
     .set({ ...unlocked(dueAt), state: 'idle', lease_id: null, wiping_since: null, changed_at: tx.now, checked_at: tx.now, dead_at: deadAt })
     .where('id', '=', instance.id)
     .execute()
@@ -157,7 +157,7 @@ const apply = (
 ): Promise<void> =>
   context.store.write(async (tx) => {
     const fresh = await reload(tx, lock, work)
-    // Somebody else's by now, or its holder wanted it gone: what we learned decides nothing.
+    // The lock was lost, or the holder asked for deletion, so discard the result.
     if (!fresh || fresh.instance.wiping_since === null || fresh.instance.state !== 'busy') return
     if (verdict.kind === 'clean') return applyClean(tx, fresh, identity, verdict)
     const bound = fresh.instance.attempt_id === null ? undefined : await attemptById(tx, fresh.instance.attempt_id)
@@ -179,7 +179,7 @@ export const wipeBox = async (
   }
   const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
   if (check.kind === 'contradiction') return reportOwnershipConflict(context, lock, work, identity, check.why)
-  // A failed read says nothing of the box: nobody gets it meanwhile, and it is read again.
+  // A failed read proves nothing. The box stays unavailable and is read again.
   if (check.kind === 'unknown') return reschedule(context, lock, work, { dueIn: rereadMs })
   if (check.kind === 'ended') {
     await apply(context, lock, work, identity, { kind: 'failed', why: check.why })
@@ -189,17 +189,17 @@ export const wipeBox = async (
   const clock = backstopOf(lock, work, provider, identity)
   const intent = await context.store.write((tx) => writeIntent(tx, lock, work, identity, check.found))
   if (intent.kind === 'held') {
-    // What is held stays, and its own clock must not end it meanwhile.
+    // Postpone the backstop, so that it does not destroy a protected box.
     await rearm(context, clock)
     return reschedule(context, lock, work, { dueIn: heldRecheckMs })
   }
   if (intent.kind === 'lost' || !isLockValid(lock)) return
   const answer = await clear(provider, wipe, work, identity, lock)
   await context.store.write((tx) => recordAnswer(tx, work, intent.id, answer))
-  // Only now: its intent has an outcome also where the account's rate let no call through.
+  // Rethrow only now, so that the intent has an outcome even if the rate limit deferred the call.
   rethrowIfDeferred(answer.error)
   const verdict: Verdict = answer.kind === 'wiped' ? await prove(provider, wipe, work, identity, lock) : answer
-  // A lost lock or our own end says nothing of the box: whoever has the row next begins again.
+  // A lost lock or a shutdown proves nothing about the box. The next worker restarts the wipe.
   if (!isLockValid(lock)) return
   const result = verdict.kind === 'clean' ? { ...verdict, ...(await renewLife(context, clock, work.instance.dead_at)) } : verdict
   await apply(context, lock, work, identity, result)

@@ -1,10 +1,9 @@
 /**
- * The boxes of fleets when a person says that this database goes on (decisions 6). Until then another one may have given them out, wiped and given them out again,
- * and nothing on a box says to whom: on a fleet's box nothing of a lease is ever written.
+ * Protects fleet boxes when a database is adopted. The other copy may have leased them meanwhile, and a fleet box never shows its lease.
  *
- * - What waits here goes through a wipe before anybody gets it, and where its provider has none it is removed.
- * - What a lease has here, whose holder has said nothing since, may be in other hands: it is held until the last lease that the other database could have given has
- *   ended by its own clock. A holder that beat here since had not given it back.
+ * - An idle box is wiped before it is leased, or deleted if its provider cannot wipe.
+ * - A leased box without a heartbeat since the stop may have a new holder. It gets a hold until any lease of the other copy must have
+ * expired. A heartbeat shows that the holder had not returned the box.
  */
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { capSeconds } from '../../model/clocks.ts'
@@ -17,10 +16,7 @@ import { event, instanceTarget, systemActor } from '../record.ts'
 
 const reason = 'this database was adopted, and the other copy may have leased the box since. The hold ends when any such lease has expired'
 
-/**
- * The caller has ended the stops, in this transaction.
- * @returns how many boxes are wiped, and how many held
- */
+/** The caller has ended the stops in this transaction. @returns the numbers of boxes to be wiped and put on hold */
 export const adoptFleets = async (tx: Tx, stops: readonly StopRow[]): Promise<{ wiped: number; held: number }> => {
   const silent = await silentMembers(tx, stops)
   const until = tx.now + capSeconds * 1000

@@ -1,7 +1,7 @@
 /**
- * A fork: from now on this database is another installation, which holds nothing. What it held stays as history, as somebody else's: nothing of it is moved, looked
- * for or taken back any more. What stops its removals for ever is in `readObstacles` and in the verdicts; here its rows leave the queues, and every list of what
- * is left to do.
+ * Forks the database into a new installation without resources. Existing records remain as history, and their resources are never updated,
+ * looked up or deleted. `readObstacles` and the sweep verdicts block their removal permanently; this file takes their rows out of the
+ * queues and of all lists of open work.
  */
 import { letterFirst, secret } from '../../lib/ids.ts'
 import type { InstallationId } from '../../model/ids.ts'
@@ -15,7 +15,7 @@ import { freshKey } from '../keyring.ts'
 
 const parked = { due_at: null, lock_owner: null, lock_until: null } as const
 
-/** Whoever works on one of these rows finds its fence gone on, and applies nothing. */
+/** Increments the fences, so that workers on these rows write nothing. */
 const endWork = async (tx: Tx, why: string, by: string): Promise<void> => {
   await tx.db
     .updateTable('leases')
@@ -36,7 +36,7 @@ const endWork = async (tx: Tx, why: string, by: string): Promise<void> => {
     .set((set) => ({ lock_fence: set('lock_fence', '+', 1), ...parked }))
     .where('due_at', 'is not', null)
     .execute()
-  // Nobody proved that what they made is gone: `abandoned` says so, and the rest follows from it.
+  // Their resources are not verified as deleted, which is what `abandoned` means.
   await tx.db
     .updateTable('attempts')
     .set({ outcome: 'abandoned', ended_at: tx.now, error: why })
@@ -70,15 +70,15 @@ const endWork = async (tx: Tx, why: string, by: string): Promise<void> => {
     }))
     .where('state', 'not in', ['gone', 'closed'])
     .execute()
-  // What was asked of its applications was asked of the other installation, and so is what they were seen to be.
+  // The applications' requests and status belong to the other installation.
   await forgetApplications(tx)
   await tx.db.updateTable('plans').set({ state: 'dropped', settled_at: tx.now }).where('state', 'in', ['waiting', 'approved']).execute()
   await tx.db.updateTable('findings').set({ state: 'resolved', resolved_at: tx.now }).where('state', '=', 'open').execute()
 }
 
 /**
- * The caller holds the installation's row.
- * @param by whose word it is
+ * The caller has locked the installation's row.
+ * @param by the operator's name
  */
 export const forkWithin = async (
   tx: Tx,
@@ -90,10 +90,10 @@ export const forkWithin = async (
   await endWork(tx, `this database was forked from installation ${row.installation_id}, which keeps this resource`, by)
   await updateInstallation(tx, {
     installation_id: to,
-    // Tokens of the other one's leases are none of ours.
+    // The other installation's lease tokens must not be valid here.
     secret: secret(''),
     former: JSON.stringify([...(JSON.parse(row.former) as string[]), row.installation_id]),
-    // What was made in this very millisecond is history too.
+    // Records from this same millisecond also belong to the other installation.
     held_since: tx.now + 1,
     epoch: row.epoch + 1,
     place: JSON.stringify(place),

@@ -5,12 +5,15 @@ import { ensureInstallation, lockInstallation, type InstallationRow } from '../.
 import { addKey, currentKey } from '../../store/keys.ts'
 import type { Store } from '../../store/store.ts'
 
-/** Who this database belongs to; the first one to ask decides that. Known before the engine, for providers that tell theirs from others'. */
+/**
+ * Reads the database's installation, or creates it. It is available before the engine starts, because some providers need it to recognize
+ * their resources.
+ */
 export const installationOf = (store: Store): Promise<InstallationRow> => {
   const fresh = { installation_id: letterFirst(8) as InstallationId, secret: secret('') }
   return store.write(async (tx) => {
     await ensureInstallation(tx, fresh)
-    // Two that start at once make one key.
+    // The lock makes replicas that start together create only one key.
     const row = await lockInstallation(tx)
     if (!(await currentKey(tx))) await addKey(tx, freshKey())
     return row

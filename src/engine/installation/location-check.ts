@@ -17,11 +17,11 @@ import { event, reportFinding } from '../record.ts'
 const checkEveryMs = 10_000
 
 export interface LocationCheck extends Pick<Periodic, 'runDue'> {
-  /** Counts the epoch up and looks; then looks again and again, if `watch`. */
+  /** Increments the epoch and checks the location, then repeats the check periodically if `watch` is set. */
   start(): Promise<void>
   check(): Promise<void>
   stop(): Promise<void>
-  /** Resolves once another installation's id stands in the database: this process has to begin anew. */
+  /** Resolves when the database has a different installation id. This process must then restart. */
   readonly forked: Promise<void>
 }
 
@@ -54,9 +54,9 @@ const acceptFailover = async (tx: Tx, row: InstallationRow, timelines: { from: n
   await appendEvents(tx, [event(tx, 'installation.failover-accepted', timelines, { project: null, targets })])
 }
 
-/** What stands beside the file is newer than the file, or another database's. */
+/** Detects a marker file that is newer than the database, or belongs to another one. */
 const markerProblem = (row: InstallationRow, mark: Mark | null): string | null => {
-  // A database that was never started before has no past to be behind of: what lies there is another's, of long ago.
+  // A database that was never started cannot have been restored, so any marker is a leftover of another.
   if (mark === null || row.place === null) return null
   const former = JSON.parse(row.former) as string[]
   if (mark.installation !== row.installation_id && !former.includes(mark.installation))
@@ -135,7 +135,7 @@ export const createLocationCheck = (
     async stop() {
       await task.stop()
       await checking?.catch(() => {})
-      // What was written since the last look is newer than the mark says.
+      // Update the marker, so that it covers the writes since the last check.
       await check().catch(() => {})
     },
   }

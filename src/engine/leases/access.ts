@@ -1,6 +1,6 @@
 /**
- * What a beat does for the way into a box: after the touch is durable, outside every lock, and never as a reason to refuse it (leases R25). A box that can
- * no longer be entered is a warning on the lease, which the next beat or read shows.
+ * Refreshes access to a box after a heartbeat has committed. It holds no lock and never fails the heartbeat. An unreachable box becomes a
+ * warning on the lease, shown by the next heartbeat or read.
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -16,7 +16,7 @@ import { WaitsForBudget } from '../budget/deferral.ts'
 import { isSkipped, providerOf, type EngineContext } from '../context.ts'
 import { remoteAccess } from '../remote-access.ts'
 
-/** A holder that beats faster than this asks no more of the provider. */
+/** More frequent heartbeats cause no extra provider calls. */
 const everyMs = 60_000
 const atOnce = 16
 /** How long the queue pauses for a burst of heartbeats. Under longer load it continues slowly. */
@@ -50,7 +50,7 @@ const requestAccess = async (
   }
 }
 
-/** Only the one field, and only while the lease is active and nothing takes its box back. */
+/** Writes only the warning, and only while the lease is active and has no open removal. */
 const merge = (context: EngineContext, lease: LeaseRow, warning: string | null): Promise<void> =>
   context.store.write(async (tx) => {
     if ((await removalsOfLeases(tx, [lease.id])).some((row) => !isOverRemoval(row.state))) return

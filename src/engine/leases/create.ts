@@ -1,4 +1,4 @@
-/** Reserving a lease: lease, placeholder instance, ledger row and attempt in one transaction, before any provider is called (I1, orphans R4-R8). */
+/** Reserves a lease. The lease, instance, ledger row and attempt are committed in one transaction before any provider call (I1). */
 import { createHash } from 'node:crypto'
 import { hex } from '../../lib/ids.ts'
 import { admit, anyCap } from '../../model/admission.ts'
@@ -34,7 +34,7 @@ export interface CreateInput {
   provider?: string
   backend?: string
   project?: string
-  /** A box that is ready, of this fleet; where none is, one is made. */
+  /** Takes a ready box from this fleet, or creates one if none is ready. */
   fleet?: string
   ttlSeconds?: number | null
   idleTimeoutSeconds?: number | null
@@ -49,7 +49,7 @@ export interface Created {
   lease: LeaseView
   leaseToken: string
   warnings: string[]
-  /** The lease was there already: the same request came again. */
+  /** An identical earlier request created the lease. */
   replayed: boolean
 }
 
@@ -114,7 +114,7 @@ export interface Reservation {
   leaseId: LeaseId
   requestKey: string | null
   fixed: boolean
-  /** Of an adopted box, which has one already. */
+  /** The existing ref of an adopted box. */
   ref?: Ref
 }
 
@@ -187,7 +187,7 @@ const conflict = (message: string): never => {
   throw new LeaseholdError('lease_id_conflict', message)
 }
 
-/** The lease that this very request made before, or null; refuses drift, tombstones and ids that are taken (leases R10, R11). */
+/** The lease that an identical request created, or null. Rejects a changed request, a cancelled key and an id in use. */
 const replayOf = async (
   tx: Tx,
   request: Normalised,
@@ -219,8 +219,8 @@ const replayOf = async (
 }
 
 /**
- * Locks the project against its deletion until this transaction ends: nothing is made in a project that drains.
- * @param alone also against every other create in it, so that two can't both be the last that fits
+ * Locks the project against deletion for this transaction, because a draining project accepts no leases.
+ * @param alone also exclude other creates, so that two cannot both take the last slot under a cap
  */
 const lockLivingProject = async (tx: Tx, actor: Actor, project: string, alone: boolean): Promise<CapColumns | undefined> => {
   const query = tx.db.selectFrom('projects').selectAll().where('name', '=', project)
@@ -229,7 +229,7 @@ const lockLivingProject = async (tx: Tx, actor: Actor, project: string, alone: b
   return row
 }
 
-/** A create that was answered before is answered again, however full it is by now. */
+/** Checks the admission caps. Replays skip this check. */
 const requireRoom = async (tx: Tx, { caps }: EngineContext, actor: Actor, project: string): Promise<void> => {
   const live = (await liveLeases(tx, project)).map((row) => ({
     owner: row.owner,
@@ -240,7 +240,9 @@ const requireRoom = async (tx: Tx, { caps }: EngineContext, actor: Actor, projec
   if (refusal !== null) throw refusal
 }
 
-/** As `replayOf`, and claims the request key: a cancel or the same create that comes at the same moment is seen by one of the two. */
+/**
+ * Like `replayOf`, but also claims the idempotency key, so that a concurrent cancel or duplicate is detected by one of the two requests.
+ */
 const replayOrClaim = async (
   tx: Tx,
   request: Normalised,
@@ -313,13 +315,13 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
 }
 
 /**
- * Reserves a lease; the box is made behind it (leases R4, R5). With a `createAttemptID` the same request may be sent again.
+ * Reserves a lease, whose box is created in the background. With a `createAttemptID`, the request can be retried.
  * @throws LeaseholdError bad_request, lease_id_conflict, create_canceled, backend_unavailable, not_found, cap_reached
  */
 export const createLease = (context: EngineContext, actor: Actor, input: CreateInput): Promise<Created> =>
   create(context, actor, input, false)
 
-/** The same under an id that the client chose: idempotent by the id itself (leases R11). */
+/** Like `createLease`, with a client-chosen id that also serves as the idempotency key. */
 export const putLease = (context: EngineContext, actor: Actor, id: string, input: CreateInput): Promise<Created> => {
   if (input.createAttemptID !== undefined) bad('createAttemptID: not accepted by PUT, where the lease id is the idempotency key')
   if (input.leaseID !== undefined && input.leaseID !== id) bad('leaseID: differs from the id in the path')

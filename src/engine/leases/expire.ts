@@ -1,6 +1,6 @@
 /**
- * The clock of leases. `due_at` says when to look, `expires_at` when it is over: a beat moves only the latter, so the look may find that there is nothing
- * to do yet and is put off. Also moves the dead-man clock of retained boxes and opens their reminder (leases R37).
+ * Expires leases. A heartbeat moves `expires_at` but not `due_at`, so a due lease may only need rescheduling. This pipeline also postpones
+ * the backstops of retained boxes, and opens their reminders.
  */
 import { coalesce } from '../../lib/coalesce.ts'
 import { hardEnd, retainSeconds } from '../../model/clocks.ts'
@@ -49,7 +49,7 @@ const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | 
     case 'expire-provisioning':
       return now + settlePollMs
     case 'retained': {
-      // Until its clock is moved it ends with its lease's ttl: a call that fails, or a crash before it, can't wait for an hour.
+      // Until the backstop is postponed, the box ends at its lease's TTL, so a failed call or a crash must be retried well before then.
       const remainingMs = hardEnd(leaseFacts(lease)) - now
       if (remainingMs > 0) return now + Math.min(rearmAgainMs, Math.max(rearmSoonestMs, Math.floor(remainingMs / 2)))
       return decision.overdue || lease.retain_until === null ? now + rearmEveryMs : Math.min(now + rearmEveryMs, lease.retain_until)
@@ -60,7 +60,7 @@ const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | 
   }
 }
 
-/** Once for each idle period: a beat moves the end, and the new one has not been told. */
+/** Warns once per idle period. A heartbeat moves the expiry, which allows a new warning. */
 const warnIdle = async (tx: Tx, decided: readonly Outcome[]): Promise<void> => {
   const warned = decided.flatMap(({ decision, lease }) => (decision.kind === 'warn-idle' && lease ? [{ decision, lease }] : []))
   await updateEach(
@@ -123,7 +123,7 @@ const applyDue = async (tx: Tx, rows: readonly Locked[], mine: Iterable<string>)
     columns,
     decided.flatMap(({ decision, lease }) => {
       if (!lease) return []
-      // An active lease without a recorded box can't be: should it be, it is looked at for ever rather than forgotten.
+      // An active lease should always have a recorded box. If not, keep polling it instead of forgetting it.
       const forgotten = decision.kind === 'expire' && !settled.has(lease.id)
       const dueAt = forgotten ? tx.now + unboundPollMs : nextDue(decision, lease, tx.now)
       return [[lease.id, dueAt, null, null, fences.get(lease.id) ?? lease.lock_fence]]
@@ -132,7 +132,7 @@ const applyDue = async (tx: Tx, rows: readonly Locked[], mine: Iterable<string>)
   return decided
 }
 
-/** Its box is gone, by whatever hands: there is nothing to be reminded of. */
+/** The retained box is gone, so no reminder is needed. */
 const nothingRetained = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   await tx.db
     .updateTable('leases')
@@ -143,7 +143,7 @@ const nothingRetained = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
 }
 
-/** Its clock is moved, so the next look is in no hurry; unless somebody has had the row since. */
+/** Schedules the next hourly run after the backstop has moved, unless another writer has changed the fence. */
 const scheduleNextRearm = async (tx: Tx, lease: LeaseRow, lock: RowLock): Promise<void> => {
   await tx.db
     .updateTable('leases')
@@ -154,7 +154,7 @@ const scheduleNextRearm = async (tx: Tx, lease: LeaseRow, lock: RowLock): Promis
     .execute()
 }
 
-/** Moves the dead-man clock to 24 h from now; past the reminder's time the finding opens, and repeats as findings do. */
+/** Postpones the backstop to 24 h from now. Once the reminder time has passed, also reports a finding. */
 const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean, lock: RowLock): Promise<void> => {
   const { instance, attempt, backend } = await context.store.read(async (session) => {
     const [row] = await instancesByIds(session, [lease.instance_id])

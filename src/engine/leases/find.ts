@@ -1,4 +1,4 @@
-/** Reading leases: by id or slug, with what the asker may see. Reads never touch (case G6). */
+/** Reads leases by id or slug, limited to those that the token can see. A read never renews a lease. */
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
@@ -28,7 +28,7 @@ export const leaseNotFound = (key: string): LeaseholdError =>
   )
 
 /**
- * An id never falls through to a slug (leases R116); a slug names a live, unexpired lease only.
+ * An id is never tried as a slug, and a slug matches only a live, unexpired lease.
  * @throws LeaseholdError not_found, also for leases of other projects; bad_request for a slug that two projects use
  */
 export const resolveLease = async (session: Session, actor: Actor, key: string, now: number): Promise<LeaseRow> => {
@@ -59,10 +59,7 @@ export const requireManage = (actor: Actor, lease: LeaseRow): void => {
 
 const mostReads = 3
 
-/**
- * Its parts are read one after the other; where its state changed meanwhile they may be of two moments, such as a removal that was accepted and a lease that does not
- * say so yet. Then it is read again.
- */
+/** The view takes several reads. If the lease's state changed between them, they may be inconsistent, so it is read again. */
 export const getLease = async (context: EngineContext, actor: Actor, key: string): Promise<LeaseView> => {
   const now = await context.store.now()
   return context.store.read(async (session) => {

@@ -1,4 +1,4 @@
-/** The touch of many leases at once: judged and written in one transaction (leases R19-R28). */
+/** Checks and writes a batch of heartbeats in one transaction. */
 import { LeaseholdError } from '../../model/errors.ts'
 import { compare } from '../../model/sweep/group.ts'
 import type { LeaseId } from '../../model/ids.ts'
@@ -25,8 +25,8 @@ export interface Heartbeat extends HeartbeatInput {
 export type HeartbeatResult = LeaseholdError | LeaseRow
 
 /**
- * Leases whose removal a worker holds right now. Asked only for those past their end: an end whose removal was opened is never moved later, so a lease that is not
- * past it has none.
+ * The leases whose removal is currently locked by a worker. Only expired leases are checked: an expiry is never extended once its removal
+ * is open, so the others have none.
  */
 const beingRemoved = async (tx: Tx, leases: readonly LeaseRow[], now: number): Promise<Set<string | null>> => {
   const past = leases.filter((lease) => isLive(lease.state) && isExpired(lease.expires_at, now))
@@ -39,7 +39,7 @@ const beingRemoved = async (tx: Tx, leases: readonly LeaseRow[], now: number): P
   return new Set(locked.map((row) => row.lease_id))
 }
 
-/** Checks visibility, permission, provider and state, in that order. The holder of a failed lease is told why it failed. */
+/** Checks visibility, permission, provider and state, in that order. The error for a failed lease includes its cause. */
 const checkHeartbeat = (
   heartbeat: Heartbeat,
   lease: LeaseRow | undefined,
@@ -76,8 +76,8 @@ const touch = (lease: LeaseRow, verdict: { idleSeconds: number; expiresAt: numbe
 })
 
 /**
- * The beats of leases that this process has read or written lately, without reading them again: each is judged by what is known of it, and written only where
- * nothing of that has changed since. What is not in the answer was not written, and is to be beaten by what the database says.
+ * The fast path for cached leases: checks each heartbeat against the cache, and writes only rows that still match it. Heartbeats missing
+ * from the result were not written, and must go through `applyHeartbeats`.
  */
 export const applyToKnown = async (
   tx: Tx,
@@ -88,7 +88,7 @@ export const applyToKnown = async (
   const accepted: Heartbeat[] = []
   for (const heartbeat of heartbeats) {
     const before = touched.get(heartbeat.id)?.before ?? known(heartbeat.id)
-    // An end that may come earlier than the due time is no matter for here, nor is a no, which must not rest on what may be out of date.
+    // A new idle timeout may move the due time, and a refusal must not rest on cached data, so both take the slow path.
     if (!before || before.due_at === null || heartbeat.idleTimeoutSeconds != null) continue
     if (before.last_touched_at > tx.now || isExpired(before.expires_at, tx.now)) continue
     const verdict = checkHeartbeat(heartbeat, before, false, tx.now)
@@ -107,10 +107,11 @@ export const applyToKnown = async (
       ['expires_at', 'bigint'],
       ['idle_seconds', 'bigint'],
       ['ttl_seconds', 'bigint'],
-      // The pipeline moves it when it locks the row, and takes it away when it has opened a removal: which ends the lease later, and changes nothing else here.
+      // The pipeline changes `due_at` when it locks the row and clears it when it opens a removal. No other column here changes at that
+      // point.
       ['due_at', 'bigint'],
     ],
-    // In the order of their ids: two that write the same leases never wait for each other.
+    // Sort by id, so that concurrent batches cannot deadlock.
     [...touched.values()]
       .toSorted((a, b) => compare(a.after.id, b.after.id))
       .map(({ before, after }) => [
@@ -135,10 +136,10 @@ export const applyToKnown = async (
   return answers
 }
 
-/** The beats by what the database says, each row locked. */
+/** The slow path, which locks and reads each lease. */
 export const applyHeartbeats = async (tx: Tx, heartbeats: readonly Heartbeat[]): Promise<HeartbeatResult[]> => {
   const leases = new Map((await lockLeases(tx, [...new Set(heartbeats.map((heartbeat) => heartbeat.id))])).map((row) => [row.id, row]))
-  // Judged by the time after the wait for the rows: who waited for one meanwhile must not be judged by an older clock.
+  // Read the time after waiting for the locks, so that a lease that expired meanwhile is not renewed.
   const now = await timeNow(tx)
   const removing = await beingRemoved(tx, [...leases.values()], now)
   const touched = new Set<LeaseId>()
@@ -147,7 +148,7 @@ export const applyHeartbeats = async (tx: Tx, heartbeats: readonly Heartbeat[]):
     const lease = leases.get(heartbeat.id)
     const verdict = checkHeartbeat(heartbeat, lease, removing.has(heartbeat.id), now)
     if (verdict instanceof LeaseholdError || !lease) return verdict as LeaseholdError
-    // The due time is moved later only by the pipeline; an end that comes earlier moves it at once.
+    // Only the pipeline moves the due time later, but an earlier expiry must move it now.
     if (lease.due_at !== null && verdict.expiresAt < lease.due_at) earlier.add(heartbeat.id)
     const next = touch(lease, verdict, now)
     leases.set(heartbeat.id, next)

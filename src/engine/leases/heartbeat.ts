@@ -1,4 +1,4 @@
-/** The heartbeat: grouped into one durable statement per batch, no provider call on the way (leases R19-R28). */
+/** Heartbeats. Each batch is one durable statement, and none waits for a provider call. */
 import { coalesce } from '../../lib/coalesce.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
@@ -17,24 +17,24 @@ interface InstanceRecords {
   instance: InstanceRow | undefined
   attempts: AttemptRow[]
 }
-/** What a beat knows of an active lease: as it last wrote it, and what it was made of, which never changes while it is active. */
+/** The cache entry of an active lease: the row as last written, and its instance and attempts, which do not change while it is active. */
 interface Known {
   lease: LeaseRow
   records: InstanceRecords
 }
-/** About 1 KB each: so many live leases are beaten without reading them again. */
+/** The size of the cache. An entry takes about 1 KB. */
 const mostKnown = 150_000
 
 /**
- * @returns the beat: durable when it resolves
+ * @returns a function that renews a lease, and resolves once the renewal is durable
  * @throws LeaseholdError not_found, forbidden, provider_mismatch, cleanup_in_progress, lease_ended, lease_expired
  */
 export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: string, input: HeartbeatInput) => Promise<LeaseView>) => {
   const { store, signals } = context
   const known = new Map<string, Known>()
   /**
-   * Only what a beat changes is written over, in place: a row that lives from one beat to the next is a row that the collector moves to its old space, a hundred
-   * megabytes of them in half a minute. Two batches may end out of order: what is older costs the next beat a read.
+   * Updates the cached row in place. New rows would survive into the garbage collector's old space, at about 100 MB per 30 s. If two
+   * batches finish out of order, the stale entry only costs the next heartbeat a read.
    */
   const keep = (before: Known, answer: LeaseRow): void => {
     const { lease } = before
@@ -66,7 +66,7 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
       const before = known.get(heartbeat.id)
       if (answer instanceof LeaseholdError) known.delete(heartbeat.id)
       else if (before && written) keep(before, answer)
-      // As it was read: anything may have changed.
+      // The row was read again, so any column may have changed.
       else if (before) before.lease = { ...answer }
       return answer
     })
@@ -94,7 +94,7 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
     const id = isLeaseId(key) ? key : (await store.read(async (session) => resolveLease(session, actor, key, await store.now()))).id
     const answer = await heartbeat({ ...input, actor, id })
     if (answer instanceof LeaseholdError) throw answer
-    // An earlier end may come before the next tick of the clock.
+    // The new expiry may be earlier than the pipeline's next poll.
     if (input.idleTimeoutSeconds != null) signals.wake('expire')
     const { instance, attempts } = await recordsFor(answer)
     void refreshAccess(

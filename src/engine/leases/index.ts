@@ -1,4 +1,4 @@
-/** The life of a lease as its holder sees it. Each function is one request; the pipelines do the rest. */
+/** The requests of a lease's holder. The pipelines do the rest of the work. */
 export { createLease, putLease, type Created, type CreateInput } from './create.ts'
 export { createHeartbeat } from './heartbeat.ts'
 export type { HeartbeatInput } from './heartbeat-batch.ts'

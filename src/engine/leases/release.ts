@@ -1,4 +1,4 @@
-/** Giving a lease up: the box goes, or is retained; and the cancelling of a create (leases R29-R37, R10). */
+/** Releases a lease, which deletes, retains or returns its box, and cancels creates. */
 import { retainSeconds } from '../../model/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId } from '../../model/ids.ts'
@@ -36,7 +36,7 @@ type LeaseChange = Partial<
   Pick<LeasesTable, 'state' | 'released_at' | 'ended_at' | 'release_deletes' | 'retained_at' | 'retain_until' | 'cancelled_at' | 'due_at'>
 >
 
-/** A holder's word wins over a worker that has the row: the fence moves on, and what the worker wanted to write is stale. */
+/** Increments the fence, so that the holder's request wins over any worker that has locked the row. */
 const change = async (tx: Tx, lease: LeaseRow, values: LeaseChange): Promise<void> => {
   await tx.db
     .updateTable('leases')
@@ -45,10 +45,10 @@ const change = async (tx: Tx, lease: LeaseRow, values: LeaseChange): Promise<voi
     .execute()
 }
 
-/** Orders the removal of what the lease has, or has the create settled if that is still under way (leases R33). */
+/** Orders the removal of the lease's box. If the create is still in progress, wakes the provision pipeline to settle it. */
 const orderRemoval = async (tx: Tx, lease: LeaseRow, cause: RemovalCause, actor: string): Promise<void> => {
   const [instance] = await lockInstances(tx, [lease.instance_id])
-  // Another lease's by now: nothing of this one is left in it (I10).
+  // The box now belongs to another lease (I10).
   if (!instance || (instance.lease_id !== null && instance.lease_id !== lease.id)) return
   const attempt = (await attemptsOf(tx, [instance.id])).find((one) => one.id === instance.attempt_id)
   if (attempt && instance.state !== 'provisioning') return openRemovals(tx, [{ instance, lease, attempt, cause, actor }])
@@ -66,12 +66,12 @@ export interface ReleaseInput {
   expectedProvider?: string
 }
 
-/** A fork left it to another installation: a removal of it would be held for ever, so none is opened, and no order of one is taken (decisions 6). */
+/** Rejects a lease that a fork left to another installation: its removal would be blocked forever. */
 const requireOwn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   const to = leftByFork(await readInstallation(tx), lease.created_at)
   if (to === null) return
   const [view] = await leaseViews(tx, [lease])
-  // What was proved gone before the fork is gone.
+  // A lease whose deletion was verified before the fork needs no error.
   if (!isLive(lease.state) && view?.cleanup.leftTo === null) return
   throw new LeaseholdError(
     'lease_ended',
@@ -100,7 +100,7 @@ const release = async (
     case 'refused':
       throw new LeaseholdError(decision.code, `${lease.id}: ${decision.message}`)
     case 'unchanged':
-      // Asked for again in as many words: a removal that waits for its next try, or for a person, is tried now.
+      // An explicit delete retries a removal that is backing off or waiting for review.
       if (remove === true) {
         await requireOwn(tx, lease)
         if (open) await tryNow(tx, open)
@@ -122,7 +122,7 @@ const release = async (
         due_at: tx.now,
       })
       await wakeRow(tx, 'instances', lease.instance_id)
-      // The clock of its lease may still be on its way to the box, and must not land behind the one that keeps it.
+      // An update of the backstop to the lease's TTL may be in flight, and must not overwrite the one that retains the box.
       if (lease.fleet !== null) await recheckBox(tx, lease.instance_id)
       return appendEvents(tx, [event(tx, 'lease.released', { retained: true }, about)])
     case 'remove':
@@ -133,11 +133,11 @@ const release = async (
         retain_until: null,
         due_at: null,
       })
-      // A removal that failed before is tried again at once: somebody asks for it.
+      // Retry an earlier, failed removal at once.
       if (open) await tryNow(tx, open)
       else await orderRemoval(tx, lease, cause, actor.name)
       await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
-      // A lease ends once: whoever counts ends in the feed must not meet this one again.
+      // A lease ends only once, so that consumers of the feed do not count it twice.
       return appendEvents(tx, [
         decision.endsNow ? event(tx, 'lease.released', { retained: false }, about) : event(tx, 'lease.unretained', {}, about),
       ])
@@ -152,8 +152,9 @@ const wakeAll = (context: EngineContext, leaseId: string): void => {
 }
 
 /**
- * leases R30-R33. Safe to repeat; a lease that has ended is answered as it is.
- * @throws LeaseholdError not_found, forbidden, provider_mismatch, cleanup_in_progress, lease_ended for what a fork left to another installation
+ * Idempotent: an ended lease is returned as it is.
+ * @throws LeaseholdError not_found, forbidden, provider_mismatch, cleanup_in_progress, lease_ended for a lease that a fork left to another
+ * installation
  */
 export const releaseLease = async (context: EngineContext, actor: Actor, key: string, input: ReleaseInput): Promise<LeaseView> => {
   const now = await context.store.now()
@@ -180,7 +181,8 @@ export interface CanceledCreate {
 }
 
 /**
- * leases R10: before, during or after the create. The tombstone wins over a create that arrives late; what was made goes, in the same transaction.
+ * Cancels a create before, during or after it. The tombstone rejects a create that arrives late, and the same transaction orders the
+ * removal of any box.
  * @throws LeaseholdError bad_request, not_found, forbidden, lease_id_conflict
  */
 export const cancelCreate = async (context: EngineContext, actor: Actor, id: string, createAttemptID: string): Promise<CanceledCreate> => {
@@ -203,7 +205,7 @@ export const cancelCreate = async (context: EngineContext, actor: Actor, id: str
     if (existing) {
       const row = await locked(tx, id)
       requireManage(actor, row)
-      // Retained is not gone: a cancel takes that box back too.
+      // A cancel also deletes a retained box.
       if (isLive(row.state) || row.release_deletes === 0) {
         await release(context, tx, actor, row, true, 'cancelled')
         await tx.db.updateTable('leases').set({ cancelled_at: tx.now, updated_at: tx.now }).where('id', '=', id).execute()

@@ -1,4 +1,4 @@
-/** From rows to what the wire says. */
+/** API views of leases and instances. */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
 import { cleanupState, failsOn } from '../../model/removal/index.ts'
@@ -34,7 +34,10 @@ const noCleanup: CleanupView = {
   leftTo: null,
 }
 
-/** Of what a person closed: by name what nobody proved gone, neither then nor later; null: it is over, or its provider showed nothing of it then. */
+/**
+ * The resources of a closed removal that are not verified as deleted. Null if the attempt is absent, or the provider showed none at
+ * closing.
+ */
 const mayBeLeft = (removal: RemovalRow, attempt: AttemptRow | undefined): string[] | null => {
   if (removal.state !== 'closed' || attempt?.outcome === 'absent') return null
   const left = leftTexts(removal, attempt)
@@ -72,16 +75,16 @@ const cleanupOf = (
   if (lease.returned_at !== null) return { ...noCleanup, state: 'returned' }
   if (lease.state === 'released' && instance?.lease_id === lease.id && instance.wiping_since !== null)
     return { ...noCleanup, state: 'wiping', startedAt: iso(instance.wiping_since) }
-  // No removal was needed, or none could be opened yet: the create is still being settled.
+  // No removal was needed, or the create is still being settled.
   if (isLive(lease.state) || lease.release_deletes === 0) return noCleanup
-  // A fork ended it by a person's word: nobody proved that what it made is gone, and nobody here looks.
+  // A fork ended the instance without verifying deletion, and this installation will not check.
   const left = instance?.state === 'terminated' ? attempts.find((one) => one.outcome !== 'absent') : undefined
   if (left) return { ...noCleanup, state: 'closed', error: left.error }
   if (instance?.state === 'terminated') return { ...noCleanup, state: 'gone', goneAt: isoOrNull(instance.terminated_at) }
   return { ...noCleanup, state: 'preparing' }
 }
 
-/** decisions 6: whatever this database says of what a fork left, the other one has it, and it may be in use there. */
+/** A lease from before a fork belongs to the other installation, where its box may be in use. */
 const withForkOwner = (
   lease: LeaseRow,
   attempts: readonly AttemptRow[],
@@ -94,7 +97,7 @@ const withForkOwner = (
   return { ...cleanup, state: cleanup.state === 'none' ? 'closed' : cleanup.state, mayBeLeft: null, leftTo }
 }
 
-/** The flat names of leases 2.1: there only while they say something (leases R41). */
+/** The flat `cleanup*` fields, each present only when it has a value. */
 const flat = (cleanup: CleanupView): Partial<LeaseView> => ({
   ...(cleanup.attempts > 0 ? { cleanupAttempts: cleanup.attempts } : {}),
   ...(cleanup.error !== null ? { cleanupError: cleanup.error } : {}),
@@ -177,10 +180,10 @@ export const leaseViews = async (session: Session, leases: readonly LeaseRow[]):
       )
     ).map((row) => [row.lease_id, row]),
   )
-  // What lives is this installation's: a fork ends all that is not.
+  // A fork ends all live leases, so a live lease always belongs to this installation.
   const own = leases.every((lease) => isLive(lease.state)) ? undefined : await readInstallation(session)
   const ended = leases.flatMap((lease) => (isLive(lease.state) ? [] : (instances.get(lease.instance_id) ?? [])))
-  // A box that waits in its fleet, or that another lease has, is not this one's any more.
+  // Only terminated instances count: a box that is idle in its fleet or leased again no longer belongs to this lease.
   const refs = ended.filter((row) => row.state === 'terminated').map((row) => row.ref)
   const again = await openUnderRefs(session, refs)
   return leases.map((lease) => {

@@ -1,4 +1,4 @@
-/** An attempt whose resource is known: made ready for its lease, kept for a release that said so, or taken back. */
+/** Handles an attempt whose resource is known: activates it for its lease, retains it, or deletes it. */
 import { bootPollMs } from '../../model/boot.ts'
 import { expiresAt, retainSeconds } from '../../model/clocks.ts'
 import { upkeepMs } from '../../model/fleet.ts'
@@ -48,7 +48,7 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
       state: !done ? 'provisioning' : waits ? 'idle' : 'busy',
       ...unlocked(!done ? tx.now + bootPollMs(tx.now - (attempt.called_at ?? tx.now)) : nextDue),
       ...(instance.host_zone === null ? {} : { idle_since: tx.now }),
-      // Counted from before the call, so that the box outlives it.
+      // Counted from before the call, so that the box lives at least this long.
       ...(fleet === null
         ? {}
         : { dead_at: (attempt.called_at ?? tx.now) + lifetimeMs(lease, attempt.called_at ?? tx.now), checked_at: tx.now }),

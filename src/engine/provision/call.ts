@@ -1,4 +1,4 @@
-/** Before and after the call that creates. */
+/** The transactions before and after a create call. */
 import { isLive } from '../../model/lease.ts'
 import { nextPlacement, placementText, type Placement } from '../../model/machine.ts'
 import { mostRepeats, nextLookMs, repeatDelayMs } from '../../model/provision.ts'
@@ -21,14 +21,14 @@ import { placementsOf, rejectedPlacements } from './placement.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
 
-/** How long a process takes to begin anew after a fork. */
+/** How long a process takes to restart after a fork. */
 const restartMs = 2_000
 
 type Created = Extract<CreateOutcome, { kind: 'created' }>
 
 export interface Caller {
   replicaId: string
-  /** The one that this process works for: after a fork it begins anew, and calls nothing until then. */
+  /** The installation that this process started with. After a fork it makes no calls until it restarts. */
   installation: string
   deadlineMs: number
   writesMac: boolean
@@ -79,8 +79,8 @@ export const beginCall = async (
 }
 
 /**
- * The answer of a call that was begun is written on its own attempt whoever holds the lock now (I3); and it wins over an absence that
- * was concluded meanwhile: what surfaced late is taken back (leases R44, orphans R10).
+ * Records a create's response on its attempt even if the lock was lost (I3). It overrides an absence concluded meanwhile, so that a late
+ * resource is deleted.
  */
 const recordCreated = async (tx: Tx, attempt: AttemptRow, { resource, operation }: Created): Promise<AttemptRow> => {
   await updateAttempt(tx, attempt.id, {
@@ -99,10 +99,10 @@ export const applyCreated = async (tx: Tx, lock: RowLock, work: ProvisionWork, c
   const fresh = await reload(tx, lock, work)
   const stored = (await attemptById(tx, before.id)) as AttemptRow
   const attempt = await recordCreated(tx, stored, created)
-  // A late answer: what could not be looked up needs no look any more.
+  // A late response resolves the finding about the failed lookup.
   if (stored.error !== null) await resolveAbout(tx, 'instance', [work.instance.id], 'stuck')
   if (fresh) return bind(tx, { ...fresh, attempt }, ready)
-  // Somebody else has the instance now. If it was closed as never made, this is a late arrival: it is ours by record, and it goes.
+  // The lock was lost. If the attempt was closed as absent, this resource arrived late and must be deleted.
   const [instance] = await instancesByIds(tx, [work.instance.id])
   if (!instance || stored.outcome !== 'absent') return
   await appendEvents(tx, [
@@ -147,7 +147,7 @@ export const applyRejected = async (
   await insertNextAttempt(tx, { ...fresh, attempt })
 }
 
-/** Refused for the account's rate, which proves that nothing was made: the same attempt is called again once there is room. */
+/** A throttled call created nothing, so the same attempt is called again when the budget allows. */
 export const applyThrottled = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt || fresh.attempt.outcome !== 'open') return

@@ -1,4 +1,4 @@
-/** Which backend a lease is made on, and the account behind it. */
+/** Chooses the backend for a new box, and reads its account. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -43,7 +43,7 @@ const pick = (rows: readonly BackendRow[], project: string, wanted: { backend?: 
   )
 }
 
-/** Reads the account back from the provider once, and keeps it; nothing is created in an unknown one. */
+/** Reads and stores the backend's account on first use. Nothing is created in an unknown account. */
 export const ensureScope = async (context: EngineContext, backend: BackendRow): Promise<ScopeId> => {
   if (backend.scope !== null) return backend.scope
   const provider = context.providers.get(backend.provider) ?? unavailable(`this coordinator has no provider "${backend.provider}"`)
@@ -87,7 +87,7 @@ export const requireAllowed = (
   if (refusal !== null) throw new LeaseholdError(refusal.code, refusal.message)
 }
 
-/** @throws LeaseholdError bad_request for a project or backend that is not there, backend_unavailable */
+/** @throws LeaseholdError bad_request for an unknown project or backend, backend_unavailable */
 export const chooseBackend = async (
   context: EngineContext,
   actor: Pick<Actor, 'project'>,

@@ -1,4 +1,4 @@
-/** Ends of a create that made nothing. */
+/** Ends or retries a create that produced no usable box. */
 import type { EventCode, EventPayload } from '../../model/codes.ts'
 import { isLive } from '../../model/lease.ts'
 import { mostAttempts } from '../../model/provision.ts'
@@ -25,7 +25,10 @@ export const attemptEvent = <Code extends EventCode>(
 ): NewEvent =>
   event(tx, code, payload, { project: instance.project, targets: [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)] })
 
-/** orphans R93: `terminated` only where every attempt of its ref ended absent. What is left of an earlier one is being taken back, and that proof ends it. */
+/**
+ * The instance is `terminated` only if every attempt is absent. Otherwise it is `terminating` until the removal of the leftovers is
+ * verified.
+ */
 const terminate = async (tx: Tx, work: ProvisionWork): Promise<void> => {
   const unresolved = (await attemptsOf(tx, [work.instance.id])).filter((one) => one.outcome !== 'absent')
   if (unresolved.length > 0) {
@@ -44,12 +47,12 @@ const terminate = async (tx: Tx, work: ProvisionWork): Promise<void> => {
   await closeOwners(tx, [work.instance.ref])
 }
 
-/** The lease of a create that came to nothing; one that ended before stays what it is (I9). */
+/** Fails the lease of an unsuccessful create. An ended lease keeps its state (I9). */
 export const failLease = async (tx: Tx, work: ProvisionWork, code: string, error: string): Promise<void> => {
   const { lease } = work
   if (!lease) return
   if (!isLive(lease.state)) {
-    // A release wanted to keep its box, and there is none: nothing is retained, and nobody needs reminding (leases R33, R37).
+    // A release may have asked to retain the box, but none exists, so clear the reminder.
     await tx.db
       .updateTable('leases')
       .set({ may_exist: 0, due_at: null, retained_at: null, retain_until: null })
@@ -71,7 +74,7 @@ export const failLease = async (tx: Tx, work: ProvisionWork, code: string, error
 export const closeUncalled = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh) return
-  // A worker may have begun the call between our look and this lock; then the attempt has to be looked up first.
+  // A worker may have begun the call before this lock was taken, so the attempt must be looked up first.
   if (fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null) {
     await tx.db.updateTable('instances').set(unlocked(tx.now)).where('id', '=', fresh.instance.id).execute()
     return
@@ -86,10 +89,7 @@ export const closeUncalled = async (tx: Tx, lock: RowLock, work: ProvisionWork):
   await failLease(tx, fresh, 'lease_expired', 'the lease expired before its box was created')
 }
 
-/**
- * Its account is out of reach. Nothing is concluded of what its attempt may have made, which stays open and is looked up once that is reached again; but a lease
- * whose time is over ends now (leases R5, orphans U16).
- */
+/** The account is unreachable, so the attempt stays open and is looked up later. A lease that has expired fails now. */
 export const applyOutOfReach = async (tx: Tx, lock: RowLock, work: ProvisionWork, why: string): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh) return
@@ -105,7 +105,7 @@ export const applyOutOfReach = async (tx: Tx, lock: RowLock, work: ProvisionWork
   await tx.db.updateTable('leases').set({ may_exist: 1 }).where('id', '=', fresh.lease.id).execute()
 }
 
-/** Every attempt is proved absent, and no further one is made. */
+/** Every attempt is verified as absent, and no further one is made. */
 export const failCreate = async (tx: Tx, lock: RowLock, work: ProvisionWork, code: string, error: string): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh) return
@@ -113,13 +113,13 @@ export const failCreate = async (tx: Tx, lock: RowLock, work: ProvisionWork, cod
   await failLease(tx, fresh, code, error)
 }
 
-/** One more attempt for the same ref: all before are proved absent, so nothing is made twice. */
+/** Opens another attempt for the same ref. All earlier ones are absent, so no duplicate can result. */
 export const openNextAttempt = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
   const fresh = await reload(tx, lock, work)
   if (fresh?.attempt?.outcome === 'absent') await insertNextAttempt(tx, { ...fresh, attempt: fresh.attempt })
 }
 
-/** The caller holds the instance's lock, and knows that no box of the attempt before can serve. */
+/** The caller holds the instance's lock, and knows that the previous attempt has no usable box. */
 export const insertNextAttempt = async (tx: Tx, fresh: ProvisionWork & { attempt: AttemptRow }): Promise<void> => {
   const last = fresh.attempt
   await insertOpenAttempt(tx, { ...last, number: last.number + 1 }, last.deadline_at - last.opened_at)

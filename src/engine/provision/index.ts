@@ -1,6 +1,6 @@
 /**
- * Making what was reserved. Owner, ledger row and attempt are committed before this pipeline sees them (I1); it calls the provider, records what it
- * learned, and after a crash looks the attempt up by its ref before it does anything else (orphans R7, leases R8).
+ * Creates reserved instances. The owner, ledger row and attempt are committed before this pipeline sees them (I1). It calls the provider
+ * and records the result. After a crash, it first looks the attempt up by its ref.
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
@@ -97,10 +97,10 @@ const stepOf = (provider: Provider, work: ProvisionWork, now: number): NextStep 
     : step
 }
 
-/** What a step asks of the provider, where it asks anything. */
+/** The class of provider call that each step makes, if any. */
 const callOf: Partial<Record<NextStep['kind'], OperationClass>> = { call: 'create', 'look-up': 'read', poll: 'read' }
 
-/** Changes what is asked of the provider: a direct box gets other labels and a guard. */
+/** Changes the create request: a direct box gets other labels and a guard. */
 export type CustomiseRequest = (request: CreateRequest, work: ProvisionWork, now: number) => CreateRequest
 
 type Tend = (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider) => Promise<void>
@@ -178,12 +178,12 @@ export const provisionPipeline = (
     const isHost = work.instance.host_zone !== null
     const owners = (found.found ?? []).filter((one) => one.resource.kind === (isHost ? provider.hosts?.kind : provider.ownerKind))
     const verdict = judgeLookUp(owners, work.attempt.token, work.instance.ref, context.installation.installation_id)
-    // What is found by ref and token is what it is, whatever else can't be read; where nothing is, nobody knows (I5).
+    // A match by ref and token counts even in an incomplete lookup, but no match proves nothing (I5).
     if (unclear !== null && verdict.kind !== 'one')
       return store.write((tx) => applyUnclear(tx, lock, work, unclear.why, unclear.unreadable ?? []))
     switch (verdict.kind) {
       case 'none':
-        // Something carries the ref and is not what an attempt made, or can't be told: that is no absence, and nothing is made a second time (leases R9).
+        // A resource has the ref but cannot be matched to an attempt. That is not absence, so no second one is created.
         if (found.kind === 'complete' && found.contradictions.length > 0)
           return store.write((tx) =>
             applyContradiction(tx, lock, work, found.contradictions.map((one) => `${one.nativeId}: ${one.why}`).join('; ')),
@@ -206,7 +206,7 @@ export const provisionPipeline = (
     const now = await store.now()
     const work = await store.read((session) => loadProvision(session, lock.id, now))
     if (!work) return
-    // Nothing that has ended is made again, whatever made it due (I9).
+    // A terminated instance is never created again, whatever made it due (I9).
     if (work.instance.state === 'terminated') return store.write((tx) => retryAfter(tx, lock, work, null))
     const provider = providerOf(context, work.instance.provider)
     const isHost = work.instance.host_zone !== null && work.attempt?.outcome === 'bound'
@@ -215,8 +215,7 @@ export const provisionPipeline = (
     const { attempt } = work
     const step = stepOf(provider, work, now)
     const operation = callOf[step.kind]
-    // What asks the provider nothing waits for no account: it ends in time wherever that is.
-    // What is about to be made is made in its own account or not at all.
+    // Steps without a provider call do not wait for the account. A create checks the account afresh, so that it never lands in another one.
     const as = operation === 'create' ? 'now' : 'remembered'
     const unreached = upkeep || operation !== undefined ? await reached(lock, work, provider, as) : null
     if (unreached !== null) {

@@ -1,4 +1,4 @@
-/** What the provision pipeline needs to know of one instance, and whether somebody still wants it. */
+/** Loads one instance for the provision pipeline, and decides whether its box is still wanted. */
 import { hardEnd, isExpired } from '../../model/clocks.ts'
 import { idleLifeMs } from '../../model/fleet.ts'
 import type { InstanceId } from '../../model/ids.ts'
@@ -14,14 +14,13 @@ import type { Session, Tx } from '../../store/store.ts'
 import type { RowLock } from '../pipeline.ts'
 import type { Backstop } from '../rearm.ts'
 
-/** The longest that a box made now may live: its lease's life, or 24 h after the coordinator's last word on one that waits. */
+/** The longest lifetime of a box created now: the rest of its lease's TTL, or 24 h for an idle fleet box. */
 export const lifetimeMs = (lease: LeaseRow | null, now: number): number =>
   lease ? hardEnd({ createdAt: lease.created_at, ttlSeconds: lease.ttl_seconds }) - now : idleLifeMs
 
 export interface ProvisionWork {
   instance: InstanceRow
   lease: LeaseRow | null
-  /** The one that it is of, where it is of one. */
   fleet: FleetRow | null
   /** Oldest first. */
   attempts: AttemptRow[]
@@ -83,7 +82,7 @@ export const loadProvision = async (session: Session, id: string, now: number): 
   return assemble(session, instance, lease, now)
 }
 
-/** The same, fresh and locked, for an apply; undefined when the lock is no longer ours, and then nothing is applied. */
+/** Locks and reads the rows again before a write. Undefined if the lock was lost; nothing may be written then. */
 export const reload = async (tx: Tx, lock: RowLock, known: ProvisionWork): Promise<ProvisionWork | undefined> => {
   const [lease] = known.instance.lease_id ? await lockLeases(tx, [known.instance.lease_id]) : []
   const [instance] = await lockInstances(tx, [known.instance.id as InstanceId])

@@ -1,4 +1,4 @@
-/** What a look for an attempt found: adopted, taken back, proved absent, or left alone (leases R8, R9; decisions 3). */
+/** Applies the result of looking up an attempt: adopt the box, delete it, close the attempt as absent, or retry. */
 import { nextLookMs, provedAbsent } from '../../model/provision.ts'
 import { redact } from '../../lib/redact.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
@@ -16,7 +16,7 @@ import { instanceTarget, reportFinding, resolveAbout } from '../record.ts'
 const unclearRetryMs = 5_000
 const contradictionRetryMs = 300_000
 
-/** Gives the row back under its fence, to be looked at `ms` later; null: never by itself. */
+/** Unlocks the row, if the fence still matches, and makes it due in `ms`; null: never. */
 export const retryAfter = async (tx: Tx, lock: RowLock, work: ProvisionWork, ms: number | null): Promise<void> => {
   if ((await stillLocked(tx, 'instances', [lock])).size === 0) return
   await tx.db
@@ -26,7 +26,7 @@ export const retryAfter = async (tx: Tx, lock: RowLock, work: ProvisionWork, ms:
     .execute()
 }
 
-/** Told at once: it may stay so for ever, and everything that is uncertain in the account waits for it. */
+/** Reported at once, because it may be permanent and delays every uncertain create in the account. */
 const reportUnreadable = (tx: Tx, { instance, attempt }: ProvisionWork, unreadable: readonly string[]): Promise<void> =>
   reportFinding(tx, {
     code: 'stuck',
@@ -37,7 +37,7 @@ const reportUnreadable = (tx: Tx, { instance, attempt }: ProvisionWork, unreadab
     evidence: { ref: instance.ref, attempt: attempt?.id ?? null, unreadable },
   })
 
-/** @param unreadable what may be it; empty: the look itself failed, and is made again */
+/** @param unreadable resources that may be the box; empty if the lookup itself failed */
 export const applyUnclear = async (
   tx: Tx,
   lock: RowLock,
@@ -66,7 +66,7 @@ export const applyContradiction = async (tx: Tx, lock: RowLock, work: ProvisionW
   })
 }
 
-/** What held before the provider was asked: its answer proves nothing of a later time (I5). */
+/** The state before the provider was called. Its response proves nothing about a later time (I5). */
 export interface LookupStart {
   /** ms */
   at: number

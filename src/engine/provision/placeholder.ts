@@ -1,4 +1,4 @@
-/** An instance before anything of it is made: with its ref in the ledger and its first attempt, in one transaction (I1, orphans R3-R8). */
+/** Inserts an instance, its ledger row and its first attempt in one transaction, before any resource exists (I1). */
 import { letterFirst, uuidv7Hex } from '../../lib/ids.ts'
 import type { InstanceId, LeaseId, Ref, ScopeId } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/machine.ts'
@@ -18,18 +18,18 @@ export interface Place {
 }
 
 export interface PlaceholderFor {
-  /** For people. */
+  /** The display name. */
   name: string
-  /** The lease that it is made for; null: it is made to be ready. */
+  /** Null for a fleet's idle box or a host. */
   leaseId: LeaseId | null
   fleet: string | null
-  /** Of an adopted box, which has one already. */
+  /** The existing ref of an adopted box. */
   ref?: Ref
   /** Makes it a dedicated host. */
   hostZone?: string
 }
 
-/** Whose it is, as the ledger keeps it for ever (orphans U17). */
+/** The lease and fleet, as the ledger stores them permanently. */
 const parentsOf = ({ leaseId, fleet }: PlaceholderFor): string =>
   JSON.stringify({ ...(leaseId === null ? {} : { lease: leaseId }), ...(fleet === null ? {} : { fleet }) })
 

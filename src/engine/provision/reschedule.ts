@@ -1,4 +1,4 @@
-/** A fleet's box is given back to its queue, as far as it is still what it was. */
+/** Unlocks an instance and schedules its next upkeep. */
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline.ts'
@@ -9,7 +9,7 @@ interface Change {
   checked_at?: number
 }
 
-/** Only while it is what it was: a lease that took it meanwhile has moved the fence on. */
+/** Does nothing if the fence has changed, for example because a lease took the box. */
 export const reschedule = (
   context: EngineContext,
   lock: RowLock,
@@ -20,7 +20,7 @@ export const reschedule = (
     const fresh = await reload(tx, lock, work)
     if (!fresh) return
     const { dueIn, ...values } = change
-    // Given up while it was looked at: its removal has it, and nothing brings it back to this queue (I9).
+    // A removal has taken over the instance, so it must not return to this queue (I9).
     const over = fresh.instance.state === 'terminating' || fresh.instance.state === 'terminated'
     await tx.db
       .updateTable('instances')

@@ -1,6 +1,6 @@
 /**
- * The receipt of a deletion: the evidence that it stood on, each call with its answer, the proof of absence, and where each record of it stands in the audit's
- * chain. Told from what is kept for ever: the removal, its audit records, the attempt. Reads only; calls no provider.
+ * The receipt of a deletion: its evidence, each call and response, the verification, and each record's place in the audit chain. It uses
+ * only data that is kept forever (the removal, its audit records and the attempt), writes nothing and calls no provider.
  */
 import { counted } from '../../lib/counted.ts'
 import { iso } from '../../lib/iso-time.ts'
@@ -18,13 +18,13 @@ import { receiptOf } from './removal.ts'
 import { pruneRemovalsNamed } from '../../store/prune/removals.ts'
 import { prunedReceipt } from './pruned.ts'
 
-/** More removals are not told in one receipt; each has its own by its id. */
+/** The most removals in one receipt. Others can be requested by id. */
 const mostRemovals = 50
 
 const receiptsOf = async (session: Session, { asked, all }: RequestedRemovals): Promise<ReceiptView['removals']> => {
   const shown = asked.slice(0, mostRemovals)
   const attempts = new Set(shown.map((row) => row.attempt_id))
-  // What gave up is closed by the proof of another removal of the same attempt.
+  // A removal with exhausted retries can be ended by the verification of another removal of the same attempt.
   const near = all.filter((row) => attempts.has(row.attempt_id))
   const records = await recordsOfRemovals(
     session,
@@ -51,7 +51,7 @@ const receiptsOf = async (session: Session, { asked, all }: RequestedRemovals): 
   )
 }
 
-/** Of what is shown: `audit verify` asks the same of everything. */
+/** Covers only the records shown; `audit verify` checks all. */
 const isIntact = (removals: ReceiptView['removals']): boolean =>
   removals.every((one) => {
     const records = [
@@ -72,7 +72,7 @@ const removalsSummary = (removals: ReceiptView['removals'], more: number): strin
   return `${removals.length} removals, ${deleted} of which deleted something${unclear}${rest}`
 }
 
-/** @param torn what is on record of removals that have no row any more, by the ref that it is of */
+/** @param torn the audit records of removals whose rows are missing, by ref */
 const summaryOf = (removals: ReceiptView['removals'], more: number, torn: readonly TornOfRef[]): string => {
   const summary = removalsSummary(removals, more)
   if (torn.length === 0) return summary

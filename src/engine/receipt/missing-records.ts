@@ -1,6 +1,6 @@
 /**
- * Which audit records must have been there and are not. The removal's own row remembers that it began, was taken on and was proved gone: each of that was written
- * together with a record, so where the record is not found somebody has taken it away.
+ * Finds audit records that must exist but do not. A removal's row shows when it started, was accepted and was verified. Each of those was
+ * written together with an audit record, so a missing record has been deleted.
  */
 import { iso } from '../../lib/iso-time.ts'
 import { bodyOf, type AuditRecord } from '../../store/audit.ts'
@@ -24,18 +24,18 @@ const callGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[
   return gaps
 }
 
-/** What a proof is of. */
+/** The key of the resource that a verification record is about. */
 const absentIn = (record: AuditRecord): string => {
   const body = inner(bodyOf(record), 'absent')
   return wholeKey(body as unknown as Itself)
 }
 
-/** A version that recorded no ground for a removal recorded no proof either. */
+/** Versions that recorded no evidence wrote no verification records either. */
 const proofGaps = (removal: RemovalRow, records: readonly AuditRecord[], elsewhere: readonly AuditRecord[]): string[] => {
   if (removal.evidence === null) return []
   const proofs = records.filter((record) => record.kind === 'proof')
   const proved = new Set(proofs.map(absentIn))
-  // What had gone by an earlier removal of the same attempt is proved by that one's records.
+  // A member that an earlier removal of the same attempt deleted is verified by that removal's records.
   const before = new Set(baselineOf(removal)?.before)
   const earlier = new Set(elsewhere.map(absentIn))
   const nameOf = namesIn(removal)
@@ -51,17 +51,20 @@ const proofGaps = (removal: RemovalRow, records: readonly AuditRecord[], elsewhe
   return gaps
 }
 
-/** What it proved absent once it was bound and had begun to call: what had gone before that is no member of it. */
+/** Whether the record is about a bound member. A resource verified as absent before the binding is not a member. */
 const isOfMember = (removal: RemovalRow, record: AuditRecord): boolean => {
-  // One that was gone on with before anything went is bound anew, and its row says nothing of the calls until then.
+  // A removal that resumed before any deletion binds again, so its row says nothing about earlier calls.
   if (removal.continued_at !== null && record.at < (removal.started_at ?? removal.continued_at)) return false
   const since = baselineOf(removal)?.boundAt ?? removal.started_at
   return record.kind === 'intent' || (record.kind === 'proof' && since !== null && record.at > since)
 }
 
-/** What it binds is bound before its first call, and never leaves its row: what a record is of, and the row does not name, was cut out of that. */
+/**
+ * Members are bound before the first call and never leave the row. A member that appears only in the audit records was removed from the
+ * row.
+ */
 const rowGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[] => {
-  // What a look proved gone beside the bound stands in the progress alone, by its whole key.
+  // A resource that was verified as gone without being bound appears only in the progress, by its full key.
   const named = new Set([...identitiesOf(removal).map(wholeKey), ...progressOf(removal)])
   if (removal.version !== 2 || removal.evidence === null) return []
   const about = records.filter((record) => isOfMember(removal, record))
@@ -75,7 +78,7 @@ const rowGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[]
   return [...cut.values()].map((what) => `the removal record omits ${what}, which appears in its audit records`)
 }
 
-/** @param elsewhere proofs of other removals of the same attempt */
+/** @param elsewhere verification records of other removals of the same attempt */
 export const missingRecords = (
   removal: RemovalRow,
   records: readonly AuditRecord[],

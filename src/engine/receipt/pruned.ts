@@ -51,7 +51,7 @@ const verdictOf = (state: PruneState, calls: readonly ReceiptCallView[]): Receip
   return calls.some((one) => one.answer?.kind === 'accepted') ? 'deleted' : 'gone'
 }
 
-/** A release has no instance, attempt or sweep certificate: those fields are empty. */
+/** A release has no instance, attempt or sweep report, so those fields are empty. */
 export const prunedReceipt = async (session: Session, removal: PruneRemoval): Promise<ReceiptRemovalView> => {
   const { id, state, body, clusterId, release, application } = removal
   const records = await recordsOfRemovals(session, [id])

@@ -1,4 +1,4 @@
-/** What audit records say. Written by several versions, and perhaps changed by somebody: whatever is not there is null, and nothing throws. */
+/** Reads fields of audit records, which may be from older versions or tampered with. A missing field is null, and nothing throws. */
 import { redact } from '../../lib/redact.ts'
 import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import type { ReceiptResourceView } from '../../model/wire/audit.ts'
@@ -20,7 +20,7 @@ export const resourceIn = (identity: Loose): ReceiptResourceView => ({
   immutableID: textIn(identity, 'immutableId') ?? 'unknown',
 })
 
-/** What the provider answered, in one line. */
+/** The provider's response, in one line. */
 export const detailOf = (body: Loose): string | null => {
   const text = textIn(body, 'by') ?? textIn(body, 'why') ?? textIn(body, 'permission') ?? textIn(body, 'error')
   const seconds = numberIn(body, 'afterSeconds')
@@ -33,8 +33,8 @@ export const evidenceIn = (record: AuditRecord): RemovalEvidence | null => {
 }
 
 /**
- * What the chained records repeat goes before the removal's own row, which nothing seals. One that was given up and gone on with has a ground of its own since
- * then, which only later records repeat. Null: an older version opened it.
+ * Prefers the evidence in the chained audit records to the removal's row, which is not sealed. A resumed removal has new evidence, so only
+ * later records count. Null: an older version opened the removal.
  */
 export const evidenceOf = (
   removal: Pick<RemovalRow, 'evidence' | 'continued_at' | 'begun_at' | 'opened_at'>,

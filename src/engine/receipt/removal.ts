@@ -31,13 +31,13 @@ import type { Chained } from './verify-chain.ts'
 export interface ReceiptInput {
   removal: RemovalRow
   evidence: RemovalEvidence | null
-  /** Its own, oldest first. */
+  /** The removal's own audit records, oldest first. */
   records: readonly AuditRecord[]
-  /** Proofs of other removals of the same attempt. */
+  /** Verification records of other removals of the same attempt. */
   siblingProofs: readonly AuditRecord[]
   chained: Chained
   attempt: AttemptRow | undefined
-  /** By id, the sweeps that ordered it or went on with it, where their rows are kept. */
+  /** The sweeps that ordered or resumed the removal, by id, if their rows still exist. */
   sweeps: ReadonlyMap<string, SweepRow>
 }
 
@@ -60,7 +60,7 @@ const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
 }
 const reasonText = (reason: string): string =>
   Object.hasOwn(verdictReasons, reason) ? verdictReasons[reason as keyof typeof verdictReasons].text : ''
-/** Why it was ordered, in words; empty: this version does not know the cause. */
+/** Empty if this version does not know the cause. */
 const causeText = (cause: string): string => (Object.hasOwn(causes, cause) ? causes[cause as keyof typeof causes] : reasonText(cause))
 
 const recordOf = (chained: Chained, record: AuditRecord): ReceiptRecordView => chained.get(record.id) as ReceiptRecordView
@@ -69,7 +69,7 @@ const tagsIn = (read: Record<string, unknown>, attempt: AttemptRow | undefined):
   if (read['tags'] === undefined) return null
   const tags = inner(read, 'tags')
   const token = tags['attempt']
-  // A token is told by the attempt that it is of.
+  // Show the attempt's id instead of its token.
   const named = typeof token !== 'string' ? null : token === attempt?.token ? attempt.id : 'another attempt'
   return { ref: textIn(tags, 'ref'), installation: textIn(tags, 'installation'), attempt: named }
 }
@@ -159,7 +159,7 @@ const foundView = (found: FoundEvidence, { sweeps }: ReceiptInput): ReceiptFound
 })
 
 const resourcesOf = ({ removal, attempt }: ReceiptInput): ReceiptResourceView[] => {
-  // What an earlier removal of the same attempt took away is in that one's receipt.
+  // Resources that an earlier removal of the same attempt deleted appear in that removal's receipt.
   const before = new Set(baselineOf(removal)?.before)
   const members = membersOf(removal).filter((one) => !before.has(namesIn(removal)(one)))
   if (members.length > 0) return members.map(viewOf)
@@ -193,7 +193,7 @@ const viewOf = ({ location, kind, nativeId, immutableId }: Omit<ResourceIdentity
 const isSame = (a: ReceiptResourceView, b: ReceiptResourceView): boolean =>
   a.location === b.location && a.kind === b.kind && a.immutableID === b.immutableID
 
-/** What our calls took away: asked for and taken on, or bound as going with such a one. */
+/** The resources whose delete call was accepted, and those that the provider deletes with them. */
 const deletedByCalls = (
   removal: RemovalRow,
   resources: readonly ReceiptResourceView[],
@@ -202,7 +202,7 @@ const deletedByCalls = (
   const members = boundMembers(removal)
   const asked = calls.filter(wasAccepted).map((call) => call.resource)
   const deleted = new Set(resources.filter((one) => asked.some((other) => isSame(one, other))))
-  // Also what went with one that went along itself: a set that is added to while it is walked hands out the new ones too.
+  // Cascades are transitive: iterating a Set also visits the entries added meanwhile.
   for (const one of deleted) {
     const along = members.find((member) => isSame(one, viewOf(member)))?.takesAlong ?? []
     for (const other of resources) if (along.includes(other.nativeID)) deleted.add(other)
@@ -210,7 +210,7 @@ const deletedByCalls = (
   return resources.filter((one) => deleted.has(one))
 }
 
-/** What the headline is about: never what others did, nor what is proved gone where the rest is not. */
+/** The resources that the summary names. It leaves out those that others deleted and, for an unfinished removal, those already gone. */
 const subjectsOf = (
   removal: RemovalRow,
   verdict: ReceiptVerdict,

@@ -1,4 +1,4 @@
-/** Which removals a key asks for: those of a lease, an instance, a ref, an attempt or a resource, or one by its own id. */
+/** Resolves a key to removals: those of a lease, instance, ref, attempt or resource, or a single removal by its id. */
 import { sql } from 'kysely'
 import { membersIn } from '../../model/removal/record.ts'
 import { resourceKey } from '../../model/removal/index.ts'
@@ -13,9 +13,9 @@ import { requireOneAccount, resolveKey, type Named } from '../explain/resolve.ts
 export interface RequestedRemovals {
   subject: string
   project: string | null
-  /** Of which all that was ever ordered is asked for, as far as anybody knows; none where it is one removal by its own id. */
+  /** The refs whose complete history is requested; empty for a single removal. */
   refs: readonly string[]
-  /** Every removal of the refs, the ones asked for and their siblings. */
+  /** All removals of these refs, including those that were not requested. */
   all: RemovalRow[]
   /** Newest first. */
   asked: RemovalRow[]
@@ -34,7 +34,7 @@ export const membersOf = (removal: RemovalRow): ResourceIdentity[] => membersIn<
 const newestFirst = (rows: readonly RemovalRow[]): RemovalRow[] =>
   rows.toSorted((a, b) => b.opened_at - a.opened_at || (a.id < b.id ? 1 : -1))
 
-/** By the owner, whose index there is; the ledger knows it also when its row is gone. */
+/** Uses the index on the instance id, which the ledger keeps after the instance is compacted. */
 const removalsOfOwners = async (session: Session, ledgers: readonly LedgerRow[]): Promise<RemovalRow[]> => {
   const refs = new Set(ledgers.map((row) => row.ref))
   const ids = ledgers.map((row) => row.owner_id)
@@ -50,7 +50,7 @@ const resourceOf = (key: string): Resource => {
   return { location, nativeId: rest.join('/') }
 }
 
-/** Removals that bound it although no attempt recorded it and no finding is kept any more: a scan, so only where nothing else knows the key. */
+/** Finds removals that bound a resource which no attempt or remaining finding records. This scans the table, so it is the last resort. */
 export const boundAs = async (session: Session, key: string): Promise<RemovalRow[]> => {
   const provider = key.slice(0, key.indexOf('/'))
   const { location, nativeId } = resourceOf(key)
@@ -128,9 +128,9 @@ const ofName = async (session: Session, actor: Actor, name: string): Promise<Req
 }
 
 /**
- * @param key a removal, a lease by id or slug, an instance, an attempt, a ref, a finding, `provider/location/native-id`
- * @throws LeaseholdError bad_request for a resource that is in several accounts, with what to name instead
- * @returns undefined: it names none of these; whether the asker may see it is the caller's question
+ * @param key a removal, a lease by id or slug, an instance, an attempt, a ref, a finding, or `provider/location/native-id`
+ * @returns undefined if nothing matches; the caller checks visibility
+ * @throws LeaseholdError bad_request for a resource that exists in several accounts
  */
 export const requestedRemovals = async (
   session: Session,

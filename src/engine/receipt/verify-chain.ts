@@ -1,4 +1,4 @@
-/** Does the chain hold at these records? Each is worked out anew from the one before it. That all the others hold too is the matter of `audit verify`. */
+/** Recomputes the hash of each given record from its predecessor's. `audit verify` checks the whole chain. */
 import { iso } from '../../lib/iso-time.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { chainHash, chainStart, type ChainedText } from '../../model/audit-chain.ts'

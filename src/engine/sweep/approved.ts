@@ -1,4 +1,4 @@
-/** Plans between a sweep and a person: written down to be looked through, and begun once they are approved. */
+/** Saves plans for review, and settles them once they are approved. */
 import { iso } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
 import { shortPlanId, type PlanEntry } from '../../model/sweep/limits.ts'
@@ -16,7 +16,7 @@ import { type OrphanEntry, findingsOf } from './removal-evidence.ts'
 
 const mostFacts = 12
 
-/** Whom events about a plan are about. */
+/** The targets of a plan's events. */
 export const planTargets = (row: Pick<PlanRow, 'id' | 'project' | 'backend'>): Target[] => [
   { type: 'plan', id: row.id, name: shortPlanId(row.id) },
   { type: 'backend', id: `${row.project}/${row.backend}`, name: row.backend },
@@ -49,7 +49,7 @@ export interface NewPlan {
   scope: string
   entries: readonly OrphanEntry[]
   oursInScope: number
-  /** Which limit it is beyond; null: a person asked for it. */
+  /** The limit that the plan exceeds; null: an operator requested the plan. */
   why: string | null
   madeBy: string
 }
@@ -64,12 +64,11 @@ export const writePlan = async (tx: Tx, work: SweepWork, plan: NewPlan): Promise
   )
 }
 
-/** Whose plans they are. */
 interface Planner {
   backend: { project: string; name: string; provider: string }
 }
 
-/** Writes down a plan that waits for a person. */
+/** Saves a plan that waits for approval. */
 export const writeShownPlan = async (
   tx: Tx,
   { project, name, provider }: Planner['backend'],
@@ -97,26 +96,26 @@ export const writeShownPlan = async (
   })
 }
 
-/** What was approved for this backend and is not settled yet. */
+/** The backend's approved plans that are not settled yet. */
 export const loadApproved = async (session: Session, work: Planner): Promise<ApprovedPlan[]> =>
   (await approvedPlans(session, work.backend.project, work.backend.name)).map((row) => {
     const pending = new Set(JSON.parse(row.pending) as string[])
     return { id: row.id, approvedAt: row.approved_at ?? 0, pending: entriesOf(row).filter((entry) => pending.has(entry.target)) }
   })
 
-/** Who let it begin, for those who ask when the plan is long gone. */
+/** The approval, to be copied into the removals' evidence, which outlives the plan. */
 export const approvalOf = async (session: Session, id: string): Promise<PlanApproval | null> => {
   const row = await planById(session, id)
   if (row?.approved_by == null) return null
   return { by: row.approved_by, reason: row.approval_reason ?? '', at: row.approved_at ?? 0, madeBy: row.made_by }
 }
 
-/** What a plan did not begin. A version before this one wrote the target alone. */
+/** An entry that the plan did not start. Older versions stored only the target. */
 export type Dropped = string | { target: string; by: string }
 export const droppedOf = (row: Pick<PlanRow, 'dropped'>): { target: string; by: string | null }[] =>
   (JSON.parse(row.dropped) as Dropped[]).map((one) => (typeof one === 'string' ? { target: one, by: null } : one))
 
-/** Which hold each group met in this sweep, by target. */
+/** The hold that protected each group in this sweep, by target. */
 export const holdsMet = (classified: readonly Classified[]): Map<string, string> =>
   new Map(
     classified.flatMap(({ target, verdict }): [string, string][] => {
@@ -127,7 +126,7 @@ export const holdsMet = (classified: readonly Classified[]): Map<string, string>
 
 const targetsOf = (entries: readonly PlanEntry[]): string[] => entries.map((entry) => entry.target)
 
-/** What became of approved plans with this sweep; the caller has begun what begins. */
+/** Updates the approved plans after a sweep. The caller has already started their removals. */
 export const settleGranted = async (tx: Tx, work: Planner, all: readonly Granted[], holds: ReadonlyMap<string, string>): Promise<void> => {
   for (const one of all) {
     const row = await tx.db.selectFrom('plans').selectAll().where('id', '=', one.id).executeTakeFirst()

@@ -1,6 +1,6 @@
 /**
- * What active instances are bound to, as a sweep uses it: filled in one walk before the listing, and told before each page what has changed since. A provider
- * lists in an order that has nothing to do with our refs, and a look-up for each resource would cost many times the walk.
+ * An in-memory table of the resources of active instances. It is filled in one scan before the listing, and updated before each page.
+ * Providers do not list in ref order, so a lookup per resource would cost many times the scan.
  */
 import { randomBytes } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
@@ -10,18 +10,18 @@ import type { EngineContext } from '../context.ts'
 import type { SweepWork } from './load.ts'
 
 /**
- * Between the time that a transaction writes and its commit. One that takes longer is not missed for good: it is after the watermark, so the next sweep lists
- * again and finds it done.
+ * The allowance for the time between a transaction's timestamp and its commit. A slower transaction is after the watermark, so the next
+ * sweep sees it.
  */
 const commitLagMs = 5_000
-/** So many refs are counted in one statement. */
+/** Refs counted per statement. */
 const refsAStretch = 10 * boundPageSize
 
 export interface BoundView {
   readonly table: BoundTable
-  /** What changed since the last call vouches for nothing any more: to be called after a page has arrived, before it is looked at. */
+  /** Invalidates the entries that changed since the last call. Call it after a page arrives and before classifying it. */
   refresh(): Promise<void>
-  /** Refs at which the ledger can be cut into stretches of bearable length. */
+  /** Refs that split the ledger into ranges small enough to count in one statement. */
   readonly cuts: readonly string[]
 }
 

@@ -1,4 +1,4 @@
-/** The circuit of an account: after three listings in a row that failed it is left alone for a while, whichever backends they were for (leases R60). */
+/** The circuit breaker of an account. After three consecutive failed listings, through any of its backends, its scheduled sweeps pause. */
 import { nothingListed } from '../../model/sweep/inventory.ts'
 import { circuitAfterFailure, circuitOpenUntil } from '../../model/sweep/index.ts'
 import { closeCircuit, lockCircuit, saveCircuit, type CircuitRow } from '../../store/circuits.ts'
@@ -8,13 +8,12 @@ import type { SweepWork } from './load.ts'
 import type { Inspection } from './run.ts'
 
 /**
- * Only what the provider answers to a listing counts: a deletion that fails says nothing about the account, and another account behind the credentials is
- * not this one's failure.
- * @returns until when the account's circuit is open; null: it is closed
+ * Only listing failures count. A failed deletion or credentials for another account say nothing about this account's health.
+ * @returns until when the circuit is open; null: it is closed
  */
 export const recordCircuit = async (tx: Tx, work: SweepWork, inspection: Inspection): Promise<number | null> => {
   const { provider } = work.backend
-  // Where the account was never read there is nothing to share: the row's own delay is enough.
+  // If the account was never read, the backend's own backoff is enough.
   const scope = inspection.kind === 'inspected' ? inspection.scope : work.backend.scope
   if (scope === null || inspection.kind === 'stranded') return null
   const error = inspection.kind === 'raised' ? inspection.error : nothingListed(inspection.inventory)

@@ -1,4 +1,4 @@
-/** From a listing to verdicts: groups are formed, their evidence is read in one statement for some hundreds, and each is judged by itself. */
+/** Turns a listing into verdicts: forms groups, reads their evidence in batches, and classifies each group. */
 import { giveWay } from '../../lib/turns.ts'
 import type { RefEvidence, SweepPolicy } from '../../model/sweep/evidence.ts'
 import { eachGroup, leader, type Group } from '../../model/sweep/group.ts'
@@ -22,7 +22,7 @@ export interface Classified {
   group: Group
   evidence: RefEvidence | null
   verdict: Verdict
-  /** A sign that this ledger is older than the world; null: it is none. */
+  /** Evidence that this ledger is older than the resources, as after a restore; null if there is none. */
   rewind: Rewind | null
 }
 
@@ -43,7 +43,7 @@ export const classifyAll = async (
   inventory: Inventory,
   given: SweepPolicy,
 ): Promise<Classified[]> => {
-  // Anew, after the listing: another replica may have been started, or a key made, while it went on.
+  // Read again after the listing: another replica may have started or added a key meanwhile.
   const own = await context.store.read((session) => readOwnIdentity(session, given.installation, given.own.macSince !== null))
   const policy = { ...given, own }
   const groups: Group[] = []

@@ -1,4 +1,4 @@
-/** Denied kinds are findings of their own: reported once, and over when they can be listed again (orphans R102). */
+/** Reports each kind whose listing is denied, and resolves the finding when the kind can be listed again. */
 import type { Session, Tx } from '../../store/store.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 import { unswept } from '../../store/findings.ts'
@@ -30,7 +30,7 @@ const knownKeys = async (session: Session, work: SweepWork): Promise<Set<string>
   return new Set(open.map((row) => row.target_id))
 }
 
-/** How many no earlier sweep has reported. */
+/** Counts the denied kinds that no earlier sweep has reported. */
 export const countNewlyDenied = async (session: Session, work: SweepWork, inspected: Inspected): Promise<number> => {
   const known = await knownKeys(session, work)
   return deniedKinds(work, inspected).filter(({ key }) => !known.has(key)).length

@@ -1,4 +1,4 @@
-/** A deleted backend is swept until nothing of ours is left; then its row and secrets go (orphans R34, R100, U7). */
+/** A deleted backend is swept until it has no managed resources. Its row and secrets are then deleted. */
 import { sql } from 'kysely'
 import { completeCell } from '../../model/sweep/inventory.ts'
 import { lateSurfaceMs } from '../../model/sweep/index.ts'
@@ -8,7 +8,7 @@ import type { Tx } from '../../store/store.ts'
 import type { SweepWork } from './load.ts'
 import type { Inspected } from './inspected.ts'
 
-/** Is there nothing of ours left, and is that proved? Then a deleted backend has drained (orphans R34, U7). */
+/** Whether a complete listing shows that a deleted backend has no managed resources. */
 export const isDrained = (work: SweepWork, inspected: Inspected): boolean =>
   work.backend.deleted_at !== null &&
   inspected.mayBeManaged === 0 &&
@@ -17,12 +17,12 @@ export const isDrained = (work: SweepWork, inspected: Inspected): boolean =>
   inspected.inventory.cells.every((cell) => completeCell(inspected.inventory, cell.location, cell.kind) !== null)
 
 /**
- * A listing shows what is there now. What is still being made, looked for or taken back needs the backend's configuration, and what was closed a moment ago
- * may yet surface (orphans R40).
+ * A listing is not enough: open creates, lookups and removals need the backend's configuration, and a recently closed attempt may still
+ * produce a resource.
  */
 export const nothingOpen = async (tx: Tx, work: SweepWork): Promise<boolean> => {
   const { project, name: backend } = work.backend
-  // What a fork left to another installation is not waited for.
+  // Ignore records that a fork left to another installation.
   const from = (await readInstallation(tx))?.held_since ?? 0
   const since = tx.now - lateSurfaceMs - work.marginMs
   const any = (rows: ReturnType<typeof sql>) => sql<number>`case when exists (select 1 from ${rows}) then 1 else 0 end`
@@ -34,7 +34,7 @@ export const nothingOpen = async (tx: Tx, work: SweepWork): Promise<boolean> => 
   return Number((await query.execute(tx.db)).rows[0]?.open) === 0
 }
 
-/** A drained backend's row and secrets go, and with them its schedule. */
+/** Deletes a drained backend with its secrets and sweep schedule. */
 export const dropDrained = async (tx: Tx, work: SweepWork): Promise<void> => {
   await tx.db.deleteFrom('cleanups').where('id', '=', work.cleanup.id).execute()
   await dropCells(tx, work.backend.project, work.backend.name)

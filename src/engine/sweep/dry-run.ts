@@ -1,4 +1,4 @@
-/** What a sweep would do now: the same listing, judging and planning, and nothing written. Its only calls are scope, list and read. */
+/** Lists, classifies and plans like a sweep, but writes nothing and makes only read calls. */
 import { sweepOutcome } from '../../model/sweep/index.ts'
 import type { EngineContext } from '../context.ts'
 import { reportOf, type SweepReport } from './report.ts'
@@ -14,15 +14,15 @@ import { inspect } from './run.ts'
 export interface DryRun {
   report: SweepReport
   orphans: RecordedFinding[]
-  /** What `delete` mode would begin or put off, whatever the mode is. */
+  /** What `delete` mode would start or defer, whatever the current mode. */
   plan: Planned | null
-  /** All whose quarantine has ended, and where: null where nothing was listed. */
+  /** The orphans whose quarantine has ended; null if the listing failed. */
   eligible: { entries: OrphanEntry[]; scope: string; oursInScope: number } | null
 }
 
 export const dryRun = async (context: EngineContext, work: SweepWork, signal: AbortSignal): Promise<DryRun> => {
   const inspection = await inspect(context, work, signal)
-  // A listing that raised because whoever asked went away is no failed sweep.
+  // A listing that the caller aborted is not a failed sweep.
   signal.throwIfAborted()
   const now = await context.store.now()
   const mode = work.settings.mode.value
@@ -54,7 +54,7 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
     const newlyDenied = await countNewlyDenied(session, work, inspection)
     const planned = mode === 'delete' ? plan : null
     const facts = factsOf(inspection, orphans, { eligible: eligible.length, plan: planned, newlyDenied })
-    // Nothing of the plan is under way: a dry run begins nothing.
+    // A dry run starts nothing, so the plan's removals are not in progress.
     const toBegin = planned === null ? 0 : beginsNow(planned).length
     const ended = sweepOutcome({ ...facts, deletionsInProgress: facts.deletionsInProgress - toBegin, deletionsToBegin: toBegin })
     return {

@@ -1,4 +1,4 @@
-/** Backends are enrolled for sweeps by a periodic task rather than at their creation, so that those of older replicas are found too (orphans R28-R33). */
+/** Schedules sweeps for backends. This is a periodic task, so that it also finds backends that older replicas created. */
 import type { EngineContext } from '../context.ts'
 import { errorText } from '../../lib/redact.ts'
 import { nextDue } from '../../model/sweep/index.ts'
@@ -8,7 +8,7 @@ import { periodic, type Periodic } from '../periodic.ts'
 const everyMs = 60_000
 const batch = 100
 
-/** Of projects that have issued a ref, on providers that can list and are not `off`. @returns how many are new */
+/** Enrols the backends of projects that have issued a ref, if their provider can list and is not `off`. @returns how many are new */
 export const enrolMissing = async (context: EngineContext): Promise<number> => {
   const providers = [...context.providers.values()]
     .filter((provider) => provider.list !== undefined && context.sweepSettings(provider.name).mode.value !== 'off')
@@ -50,7 +50,7 @@ const applyIntervals = (context: EngineContext): Promise<void> =>
   })
 
 export interface Enrolment extends Omit<Periodic, 'start'> {
-  /** Resolves when those that are missing now are enrolled, or the log says why not. */
+  /** Resolves after the first run. A failure of that run is logged. */
   start(): Promise<void>
 }
 

@@ -1,4 +1,4 @@
-/** Exact reads of what the ledger expects and a listing did not show: only they turn "not listed" into "not there". */
+/** Reads by id the resources that the ledger expects but a listing did not show. Only such a read turns "not listed" into "absent". */
 import { withDeadline } from '../../lib/deadline.ts'
 import { readsNeeded } from '../../model/sweep/inventory.ts'
 import type { ExactRead } from '../../model/sweep/missing.ts'
@@ -9,7 +9,7 @@ import type { SweepWork } from './load.ts'
 
 const atOnce = 8
 const mostReads = 2000
-/** A provider that hangs is not asked for ever: what was read until then counts. */
+/** The time limit for all reads. Those finished by then count. */
 const budgetMs = 120_000
 
 export type ExactReads = ReadonlyMap<string, Exclude<ExactRead, null>>
@@ -36,9 +36,9 @@ export const readExactly = async (work: SweepWork, unseen: Unseen, signal: Abort
 }
 
 /**
- * Where so much is missing that the counts are implausible, the provider is asked for each by itself: what it proves absent explains its own absence
- * (decisions, guard on counts). Ends as soon as enough is explained, or can't be any more.
- * @returns by instance; empty where the counts are plausible as they are
+ * When so much is missing that the inventory sanity check would fail, reads the resources one by one. Each verified absence explains one of
+ * them. Stops as soon as the check can pass, or can no longer pass.
+ * @returns the results by instance id; empty if the counts are already plausible
  */
 export const explainUnseen = async (work: SweepWork, expected: Expected, signal: AbortSignal): Promise<ExactReads> => {
   const reads = new Map<string, Exclude<ExactRead, null>>()

@@ -1,4 +1,7 @@
-/** What the ledger says exists on a backend, compared with what a listing has shown: the ground for the guard on counts and for "missing". */
+/**
+ * Compares a listing with the resources that the ledger expects. The result feeds the inventory sanity check and the detection of missing
+ * machines.
+ */
 import { giveWay } from '../../lib/turns.ts'
 import type { BoundResource } from '../../model/sweep/missing.ts'
 import type { InstanceState } from '../../model/wire/index.ts'
@@ -8,7 +11,7 @@ import type { Listing } from './listing.ts'
 import type { SweepWork } from './load.ts'
 
 const refsAStatement = 500
-/** More would be no list that a person reads; the guard on counts has stopped the sweep long before. */
+/** Bounds the list. The inventory sanity check stops a sweep long before this many are missing. */
 const mostUnseen = 10_000
 
 export interface Unseen extends BoundResource {
@@ -29,7 +32,7 @@ export interface Expected {
   unseen: Unseen[]
 }
 
-/** Of these refs, what the ledger says has been bound since `until` at the latest. */
+/** The active instances among these refs that were bound at or before `until`. */
 const detailsOf = async (context: EngineContext, work: SweepWork, refs: readonly string[], locations: readonly string[], until: number) =>
   context.store.read(({ db }) =>
     db
@@ -90,7 +93,7 @@ const unseenOf = (row: Details, immutableId: string): Unseen => ({
   },
 })
 
-/** Bound, not ended, and past visibility when the listing began; counted in stretches, so that no statement takes long. */
+/** Counts the active instances that must have been visible when the listing began, in ranges so that no statement takes long. */
 const countExpected = async (
   context: EngineContext,
   work: SweepWork,
@@ -110,7 +113,7 @@ const countExpected = async (
 }
 
 export const compareWithLedger = async (context: EngineContext, work: SweepWork, listing: Listing): Promise<Expected> => {
-  // One region that is down says nothing about the others (orphans R78): only what lies in a complete cell is expected.
+  // Only resources in completely listed cells are expected, so an outage in one region does not affect the others.
   const complete = listing.coverage.flatMap((cell) =>
     cell.kind === work.provider.ownerKind && cell.state.kind === 'complete' ? [cell.location] : [],
   )

@@ -1,4 +1,4 @@
-/** What a sweep leaves standing: each orphan and contradiction as one durable finding, with its quarantine (orphans U6, leases R58, R59). */
+/** Records a sweep's results: one durable finding for each orphan or contradiction, with its quarantine. */
 import { sha256 } from '../../lib/sha256.ts'
 import type { FindingCode } from '../../model/codes.ts'
 import { fingerprintText, advance, type Quarantine } from '../../model/sweep/quarantine.ts'
@@ -39,7 +39,7 @@ const codeOf = (verdict: Verdict): FindingCode | null => {
   }
 }
 
-/** What a person is to end, or to let go on, says at once who left it so, and why. */
+/** For a closed or blocked removal, the message also says who closed or blocked it, and why. */
 const messageOf = (verdict: Verdict): string => {
   const { text } = reasonOf(verdict.reason)
   const isBlocked = verdict.reason === 'protected.removal-held'
@@ -56,7 +56,7 @@ export const quarantineOf = (row: FindingRow | undefined): Quarantine | null =>
     ? null
     : { fingerprint: row.fingerprint, firstSeenAt: row.standing_since, lastSeenAt: row.last_complete_at, timesSeen: row.complete_sightings }
 
-/** The owner, from the ledger: beside its earlier events also when its row is gone (orphans R84). */
+/** The owner from the ledger, so that these events join its earlier ones even after its row is compacted. */
 const ownerTarget = (classified: Classified): Target[] =>
   classified.evidence?.ledger
     ? [{ type: 'instance', id: classified.evidence.ledger.ownerId, name: classified.evidence.ledger.ownerName }]
@@ -65,7 +65,7 @@ const ownerTarget = (classified: Classified): Target[] =>
 export interface RecordedFinding {
   classified: Classified
   quarantine: Quarantine | null
-  /** What it was fingerprinted as before differs: it was dropped from whatever waited for it. */
+  /** The fingerprint has changed, which drops the orphan from any waiting plan. */
   changed: boolean
 }
 
@@ -76,13 +76,13 @@ export interface SweepContext {
   scope: string
 }
 
-/** By a reason other than orphan it is another finding: the same resource judged anew. */
+/** Except for orphans, the fingerprint includes the reason, so a new reason counts as a change. */
 export const fingerprintOf = (work: SweepWork, classified: Classified, code: FindingCode): string =>
   sha256(fingerprintText(work.backend.provider, classified.group) + (code === 'orphan' ? '' : classified.verdict.reason))
 
 /**
- * How an inventory moves the quarantine of an orphan. A dry run asks the same, and writes nothing.
- * @param still what of it this listing does not show although it is there: one that hides a member neither counts nor resets
+ * Advances an orphan's quarantine. Writes nothing, so dry runs use it too.
+ * @param recheck members that exist but are not listed; a listing that hides one neither advances nor resets the quarantine
  */
 export const advanceOrphan = (
   work: SweepWork,
@@ -100,7 +100,10 @@ export const advanceOrphan = (
   return { classified, quarantine: moved.kind === 'ended' ? null : moved.quarantine, changed: moved.kind === 'changed' }
 }
 
-/** Could this inventory have shown what was told of? Each kind of it must be complete there; of what the provider itself told, every kind. */
+/**
+ * Whether this inventory could have shown the finding's members: each of their kinds must be complete. For a contradiction from the
+ * provider, which has no kind, all kinds must be.
+ */
 export const couldShow = ({ work, inventory }: Pick<SweepContext, 'work' | 'inventory'>, row: FindingRow): boolean => {
   const members = membersOf(row)
   const location = members[0]?.location ?? ''
@@ -122,7 +125,7 @@ const recordOne = async (
     code === 'orphan' ? advanceOrphan(work, inventory, classified, before, recheck) : { classified, quarantine: null, changed: false }
   const { quarantine } = recorded
   const listed = group.members.map(memberSnapshot)
-  // What this inventory could not show again stays told, as it was.
+  // Members that this inventory could not have shown stay in the finding.
   const blind = before !== undefined && !couldShow(sweep, before)
   const hidden = recheck?.hidden === true
   const members = [...listed, ...(blind ? uncoveredMembers(inventory, before, listed) : []), ...(recheck?.members ?? [])]
@@ -140,7 +143,7 @@ const recordOne = async (
       members,
       token: group.token,
     },
-    // An incomplete inventory neither counts nor resets: the fingerprint that stands stays with its quarantine.
+    // An incomplete inventory neither advances nor resets the quarantine, so the fingerprint is kept.
     fingerprint:
       quarantine?.fingerprint ?? (before !== undefined && (blind || hidden) ? before.fingerprint : fingerprintOf(work, classified, code)),
     sweep: {
@@ -196,8 +199,8 @@ export const remindOpen = async (tx: Tx, work: SweepWork): Promise<void> => {
 }
 
 /**
- * What earlier sweeps of this project left standing about resources of this account, through whichever of its backends: two of one account see the same
- * resource, and its quarantine is one (orphans R105).
+ * The project's open findings about resources in this account, from any of its backends. Backends of one account see the same resources,
+ * and share their quarantines.
  */
 export const openFindingsOf = (tx: Session, work: SweepWork, scope: string): Promise<FindingRow[]> =>
   tx.db
@@ -210,7 +213,7 @@ export const openFindingsOf = (tx: Session, work: SweepWork, scope: string): Pro
     .where('target_type', '=', 'resource')
     .execute()
 
-/** What the provider itself found at odds with a ref of ours, such as a process that copied one: told, never touched. */
+/** Reports a conflict that the provider found with a known ref, such as a process that copied it. The resource is never modified. */
 const recordContradiction = async (
   tx: Tx,
   sweep: SweepContext,
@@ -229,7 +232,7 @@ const recordContradiction = async (
   })
 }
 
-/** The verdict as it was, and beside what it rested on why it still stands. */
+/** Keeps the verdict, and adds to its facts why the finding is still open. */
 const withWhy = (row: FindingRow, why: string, now: number): Record<string, unknown> => {
   const before = JSON.parse(row.evidence) as { verdict?: { facts: Fact[] }; unlisted?: string }
   const facts = before.verdict?.facts.filter((one) => one.fact !== before.unlisted) ?? []
@@ -237,7 +240,7 @@ const withWhy = (row: FindingRow, why: string, now: number): Record<string, unkn
   return { ...before, ...verdict, unlisted: why }
 }
 
-/** It stands as it was told, with why it still does; its quarantine begins anew with the next listing that shows it (leases R59). */
+/** Keeps the finding of an unlisted resource open, with the reason. Its quarantine restarts with the next listing that shows it. */
 const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: Recheck): Promise<void> =>
   reportFinding(tx, {
     code: row.code as FindingCode,
@@ -258,9 +261,7 @@ const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: R
     },
   })
 
-/**
- * What is listed of it without a member that hides is judged as less than it is: it stands as it was told, and with its quarantine as that was.
- */
+/** A listing that hides a member classifies only part of the group, so the finding and its quarantine stay unchanged. */
 const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: Recheck): Promise<void> =>
   reportFinding(tx, {
     code: row.code as FindingCode,
@@ -281,7 +282,7 @@ const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: Rec
     },
   })
 
-/** Writes the findings of one sweep; the caller has checked the fence. Nothing is resolved on the word of an incomplete inventory (I5). */
+/** Writes one sweep's findings. The caller has checked the fence. An incomplete inventory resolves nothing (I5). */
 export const recordFindings = async (
   tx: Tx,
   sweep: SweepContext,
@@ -295,7 +296,7 @@ export const recordFindings = async (
   const recorded: RecordedFinding[] = []
   const stillOpen = new Set<string>()
   const reportedNow = new Set<string>()
-  // What can't be judged just now is neither over nor something else: what was told of it stands.
+  // A resource that cannot be classified now keeps its existing finding.
   const undecided = new Set(
     classified.filter(({ verdict }) => ['inFlight', 'settling', 'unseen'].includes(verdict.kind)).map((one) => one.target),
   )
@@ -315,7 +316,7 @@ export const recordFindings = async (
     const key = `${code} ${one.target}`
     stillOpen.add(key)
     const row = known.get(key)
-    // Told as something else until now: what of that is not listed goes on being told here.
+    // If the code has changed, the new finding inherits the unlisted members of the old one.
     const previous = row ?? before.find((other) => other.target_id === one.target)
     recorded.push(await recordOne(tx, sweep, one, code, row, (previous && rechecks.get(previous.id)) ?? null))
     reportedNow.add(one.target)
@@ -334,7 +335,7 @@ export const recordFindings = async (
     const recheck = reportedNow.has(row.target_id) ? null : rechecks.get(row.id)
     if (recheck) await recordUnlisted(tx, sweep, row, recheck)
   }
-  // What was told of since it was asked for is asked for by the next sweep.
+  // A finding opened after the recheck has no entry, and waits for the next sweep.
   const over = unlisted.filter((row) => reportedNow.has(row.target_id) || rechecks.get(row.id) === null)
   for (const [code, rows] of Map.groupBy(over, (row) => row.code))
     await resolveAbout(

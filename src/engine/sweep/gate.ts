@@ -1,6 +1,6 @@
 /**
- * Is there a reason to list? One small query for all cleanups that are due, and no provider call (orphans R39-R44); only where a kind was denied is the provider
- * asked whether it may be listed now (R102).
+ * Decides whether a sweep has a reason to list. It takes one small query for all due backends, and no provider call. Only a denied kind
+ * causes a probe of the provider.
  */
 import { sql } from 'kysely'
 import { circuitOpenUntil, gateOpen, reportDueAt, type GateReason, type SweepOutcome } from '../../model/sweep/index.ts'
@@ -22,16 +22,16 @@ export interface Activity {
 }
 
 export interface Gate {
-  /** None: the row is only marked as processed. */
+  /** Empty: the sweep is only rescheduled. */
   reasons: (GateReason | 'requested')[]
   /** Was anything denied at the last listing? */
   denied: boolean
-  /** ms: the account's circuit is open until then (leases R60). */
+  /** The account's circuit breaker is open until then, in ms. */
   circuitOpenUntil: number | null
 }
 
 const open = sql`from findings f where f.project = c.project and f.backend = c.backend and f.state = 'open'`
-/** Of `cleanups c` and its `backends b`: what the gate asks, in one statement for any number of rows. */
+/** The gate's inputs for any number of rows of `cleanups c`, joined to `backends b`. */
 const activity = sql`
   (select max(changed_at) from instances where project = c.project) as instances,
   (select max(created_at) from leases where project = c.project) as leases,
@@ -50,20 +50,20 @@ const read = async (session: Session, work: SweepWork): Promise<Activity> => {
   return (await query.execute(session.db)).rows[0] as Activity
 }
 
-/** A row that is due and that nobody works on. */
+/** A due row that is not locked. */
 export type DueGate = Activity &
   Pick<CleanupRow, 'id' | 'clean_at' | 'clean_mode' | 'outcome' | 'listed_at' | 'requested_at' | 'due_at' | 'lock_fence'> & {
     provider: string
   }
 
-/** The longest due first. One whose worker died is left to the lock. */
+/** The longest due first. A dead worker's row is left to the pipeline's normal fetch. */
 export const readDueGates = async (session: Session, now: number, limit: number): Promise<DueGate[]> => {
   const query = sql<DueGate>`select c.id, c.clean_at, c.clean_mode, c.outcome, c.listed_at, c.requested_at, c.due_at, c.lock_fence, b.provider, ${activity}
     where c.due_at <= ${now} and c.lock_owner is null order by c.due_at limit ${limit}`
   return (await query.execute(session.db)).rows
 }
 
-/** Where nothing else opens the gate, the caller probes what was denied. */
+/** If nothing else opens the gate, the caller probes the denied kinds. */
 export const readGate = async (session: Session, work: SweepWork, now: number): Promise<Gate> =>
   gateOf(work, await read(session, work), now)
 

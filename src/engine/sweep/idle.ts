@@ -1,6 +1,6 @@
 /**
- * Most cleanups of a large installation are idle: for all that are due, their gates are read in one statement, and those that nothing opens are moved to their
- * next time in another. That is what an idle backend costs in an interval: its part of one query, one row written, no lock, no provider call (orphans R35, R39).
+ * Reschedules idle backends, which are the majority in a large installation. One statement reads the gates of all due backends, and another
+ * reschedules those with no reason to list. This takes no lock and no provider call.
  */
 import { nextDue } from '../../model/sweep/index.ts'
 import { marginMs } from '../../model/settings/sweep.ts'
@@ -10,7 +10,7 @@ import { gateOf, readDueGates, type DueGate } from './gate.ts'
 
 const batch = 200
 
-/** Is it certain that there is nothing to do? Not where a provider has to be asked, and not where this binary can't list. */
+/** False if a denied kind needs a probe, or this process cannot list the provider. */
 const isIdle = (context: EngineContext, row: DueGate, now: number): boolean => {
   const provider = context.providers.get(row.provider)
   if (provider?.list === undefined) return false
@@ -36,7 +36,7 @@ export const settleIdle = async (context: EngineContext, now: number): Promise<'
         })),
       ),
     )
-  // None at all: what is due is a dead worker's, or has lost its backend, and the lock finds it.
+  // If none was read, the due rows belong to a dead worker or a deleted backend, and the normal fetch finds them.
   if (due.length === 0 || idle.length < due.length) return 'lock'
   return due.length === batch ? 'again' : 'done'
 }

@@ -1,6 +1,6 @@
 /**
- * The schedule of sweeps: one row per backend. A row that is due is listed only if there is a reason to; what was found is written under the row's fence, in
- * one transaction with its events (orphans R35-R41, R76-R83).
+ * The sweep pipeline, with one row per backend. A due backend is listed only if there is a reason. The results and their events are written
+ * in one transaction, under the row's fence.
  */
 import { errorText } from '../../lib/redact.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
@@ -59,11 +59,11 @@ type Values = Partial<{
   let_pass: null
 }>
 
-/** Only a sweep with a listing can have used what a person let pass, and only what was there when it began. */
+/** Unlocks and reschedules the row. An override is used up only by a sweep that listed, and only if it existed when the sweep began. */
 const reschedule = async (tx: Tx, work: SweepWork, given: Values, failures: number, circuitUntil: number | null): Promise<void> => {
   const row = await tx.db.selectFrom('cleanups').select(['requested_at', 'let_pass']).where('id', '=', work.cleanup.id).executeTakeFirst()
   const { let_pass: used, ...values } = given
-  // A request that came while this sweep was under way is not answered by it: the row is due again at once.
+  // A request that arrived during this sweep needs another one, so the row is due again at once.
   const again = row !== undefined && row.requested_at !== null && row.requested_at !== work.cleanup.requested_at
   const due = again ? tx.now : nextDue(tx.now, work.settings.intervalMs.value, failures, Math.random(), circuitUntil)
   await tx.db
@@ -78,7 +78,7 @@ interface Recorded {
   plan: Planned | null
 }
 
-/** What an inspected sweep comes to. A dry run asks the same. */
+/** The facts that decide a sweep's outcome. Dry runs use this too. */
 export const factsOf = (
   inspected: Inspected,
   recorded: readonly RecordedFinding[],
@@ -112,7 +112,7 @@ export const factsWithout = (inspection: Exclude<Inspection, Inspected>): SweepF
   inventory: null,
 })
 
-/** From the first listing on, another account behind the backend is noticed (orphans U16). */
+/** Stores the account at the first listing, so that a later change of account is detected. */
 const keepScope = async (tx: Tx, work: SweepWork, { scope, account }: Inspected): Promise<void> => {
   await rememberScope(tx, { name: scope as ScopeId, provider: work.backend.provider, description: account })
   await setBackendScope(tx, work.backend.project, work.backend.name, scope as ScopeId)
@@ -201,7 +201,7 @@ const apply = async (
   trigger: Trigger,
 ): Promise<Ended | null> =>
   context.store.write(async (tx) => {
-    // Who lost the lock writes nothing: no finding, no event, no watermark (orphans R83).
+    // A worker that lost its lock writes no finding, event or watermark (I3).
     if ((await stillLocked(tx, 'cleanups', [lock])).size === 0) return null
     const mode: SweepMode = work.settings.mode.value
     const sweepId = `sw_${uuidv7Hex(tx.now)}`
@@ -258,14 +258,14 @@ const apply = async (
 
 const closedGate: Gate = { reasons: [], denied: false, circuitOpenUntil: null }
 
-/** Only where nothing else opens the gate, and the account is not left alone, is asked for what was denied (orphans R102). */
+/** Probes the denied kinds only if nothing else opens the gate and the circuit breaker is closed. */
 const triggerOf = async (context: EngineContext, work: SweepWork, gate: Gate, signal: AbortSignal): Promise<Trigger> => {
   if (gate.reasons.length > 0 || !gate.denied || gate.circuitOpenUntil !== null) return { reasons: gate.reasons }
   const probes = await probeDenied(context, work, signal)
   return { reasons: [...probes.values()].includes('allowed') ? ['permission-appeared'] : [], probes }
 }
 
-/** orphans R53, R58, R87: an owner that is stuck, and an active one without provisioning data, are errors in the log, for as long as they stand. */
+/** Logs error-level verdicts at every sweep, such as a stuck instance or an active one without provisioning data. */
 const logErrorVerdicts = (context: EngineContext, work: SweepWork, { classified }: Inspected): void => {
   for (const { target, verdict, evidence } of classified)
     if (reasonOf(verdict.reason).level === 'error')
@@ -275,7 +275,7 @@ const logErrorVerdicts = (context: EngineContext, work: SweepWork, { classified 
       )
 }
 
-/** What can't be written down is a failed sweep like one that can't be listed: put off, not begun again at once (orphans R79). */
+/** A sweep whose results cannot be written counts as failed, so it backs off instead of restarting at once. */
 const applyOrFail = async (...given: Parameters<typeof apply>): Promise<Ended | null> => {
   const [context, lock, work, inspection] = given
   try {
@@ -309,7 +309,7 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
     const gate = work.settings.mode.value === 'off' ? closedGate : await context.store.read((session) => readGate(session, work, now))
     const trigger = await triggerOf(context, work, gate, lock.signal)
     const { reasons } = trigger
-    // A person who asks is answered also by an account that is left alone.
+    // A requested sweep runs even while the circuit breaker is open.
     const waits = gate.circuitOpenUntil !== null && !reasons.includes('requested')
     if (reasons.length === 0 || waits)
       return context.store.write(async (tx) => {

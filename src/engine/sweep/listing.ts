@@ -1,6 +1,6 @@
 /**
- * The listing of one scope, page by page. What an active instance is bound to is let go of at once, so that a scope of a million resources costs the memory
- * of its exceptions; the evidence of the rest is read after its page, in one statement. No stretch works long without yielding.
+ * Lists one scope, page by page. Resources of active instances are discarded at once, so memory grows only with the exceptions, even for a
+ * million resources. The evidence for the others is read after each page, in one statement. The loop yields often.
  */
 import { createHash } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
@@ -23,19 +23,19 @@ export interface Listing {
   endedAt: number
   locations: readonly string[]
   coverage: CoverageReport[]
-  /** Distinct as the provider gives them, by `cellKey`. */
+  /** The number of resources that the provider returned, by `cellKey`. */
   resources: Map<string, number>
   /** The hash of the last page, which covers all before it, by `cellKey`. */
   pageChains: Map<string, string>
-  /** What is not plainly tracked, to be formed into groups and judged. */
+  /** The resources that are not plainly tracked, to be grouped and classified. */
   kept: SeenResource[]
-  /** Owner resources that are plainly tracked. */
+  /** The number of plainly tracked owner resources. */
   tracked: number
-  /** What active instances are bound to; remembers which of it was seen, whatever its state. */
+  /** The resources of active instances. It also records which were listed, in any state. */
   bound: BoundView
-  /** Immutable ids of what has tags that could not be read, by `cellKey`. */
+  /** Immutable ids of the resources whose tags could not be read, by `cellKey`. */
   unreadable: Map<string, string[]>
-  /** Immutable ids of what shows not one label, by `cellKey`. */
+  /** Immutable ids of the resources without any label, by `cellKey`. */
   bare: Map<string, string[]>
   contradictions: Contradiction[]
 }
@@ -46,7 +46,7 @@ const refsOf = (part: readonly ListedResource[]): string[] => {
   return [...refs]
 }
 
-/** What nobody can say without the ledger is looked up: after its page, so that no owner that was committed before it looks absent (orphans R49). */
+/** Reads the ledger after the page has arrived, so that an owner committed before the page cannot appear to be missing. */
 const lookUp = async (context: EngineContext, listing: Listing, policy: SweepPolicy, part: readonly ListedResource[]): Promise<void> => {
   const evidence = await context.store.read((session) => boundEvidenceOf(session, refsOf(part), policy.project))
   for (const seen of part) {
@@ -76,7 +76,7 @@ const sift = async (context: EngineContext, listing: Listing, policy: SweepPolic
   if (rest.length > 0) await lookUp(context, listing, policy, rest)
 }
 
-/** What carries a ref that nobody here issued, or that is another project's, is none of ours (orphans R50, decisions 9). */
+/** Drops contradictions whose ref this installation did not issue, or issued to another project. */
 const withKnownRefs = async (
   context: EngineContext,
   policy: SweepPolicy,
@@ -89,7 +89,7 @@ const withKnownRefs = async (
   return contradictions.filter((one) => one.ref === undefined || evidence.get(one.ref)?.ledger?.project === policy.project)
 }
 
-/** @throws what the provider throws when nothing of the listing can be trusted (orphans R22) */
+/** @throws the provider's error, if no part of the listing can be trusted */
 export const listScope = async (
   context: EngineContext,
   work: SweepWork,
@@ -97,7 +97,7 @@ export const listScope = async (
   policy: SweepPolicy,
   signal: AbortSignal,
 ): Promise<Listing> => {
-  // Before the first call: the watermark covers only what was provably seen (orphans R45).
+  // Read before the first call, so that the watermark covers only what the listing must have seen.
   const startedAt = await context.store.now()
   const listing: Listing = {
     startedAt,

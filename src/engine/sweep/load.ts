@@ -1,4 +1,4 @@
-/** One cleanup with all that its sweep needs: backend, provider, settings, policy. */
+/** Loads what one sweep needs: its schedule row, backend, provider, settings and policy. */
 import { marginMs, type SweepSettings } from '../../model/settings/sweep.ts'
 import type { LimitPolicy } from '../../model/sweep/limits.ts'
 import type { SweepPolicy } from '../../model/sweep/evidence.ts'
@@ -22,7 +22,7 @@ export interface SweepWork {
 
 const canList = (provider: Provider | undefined): provider is SweepWork['provider'] => provider?.list !== undefined
 
-/** Undefined: this binary can't list it. */
+/** Undefined if this process cannot list the backend's provider. */
 export const sweepWork = (context: EngineContext, cleanup: CleanupRow, backend: BackendRow): SweepWork | undefined => {
   const provider = context.providers.get(backend.provider)
   if (!canList(provider)) return undefined
@@ -37,7 +37,7 @@ export const sweepWork = (context: EngineContext, cleanup: CleanupRow, backend: 
   }
 }
 
-/** For a look that writes nothing: as the first sweep of the backend would have it, whether it is enrolled or not. */
+/** For read-only uses: the work of a first sweep, whether or not the backend is enrolled. */
 export const unenrolledWork = (context: EngineContext, backend: BackendRow): SweepWork | undefined =>
   sweepWork(
     context,
@@ -62,7 +62,7 @@ export const unenrolledWork = (context: EngineContext, backend: BackendRow): Swe
     backend,
   )
 
-/** Undefined: there is nothing to sweep (any more), or this binary can't list it. */
+/** Undefined if the backend no longer exists, or this process cannot list its provider. */
 export const loadSweep = async (context: EngineContext, id: string): Promise<SweepWork | undefined> => {
   const { cleanup, backend } = await context.store.read(async (session) => {
     const row = await session.db.selectFrom('cleanups').selectAll().where('id', '=', id).executeTakeFirst()
@@ -71,7 +71,7 @@ export const loadSweep = async (context: EngineContext, id: string): Promise<Swe
   return cleanup && backend ? sweepWork(context, cleanup, backend) : undefined
 }
 
-/** @param scope the account as the provider itself names it now */
+/** @param scope the account that the provider currently reports */
 export const policyOf = async (context: EngineContext, work: SweepWork, scope: string, now: number): Promise<SweepPolicy> => {
   const { holds, own } = await context.store.read(async (session) => ({
     holds: await activeHolds(session, now),

@@ -1,4 +1,4 @@
-/** From eligible orphans to removals: under limits, and only what was proved (I6, I8). */
+/** Turns eligible orphans into removals, within the limits and only with verified ownership (I6, I8). */
 import { sql } from 'kysely'
 import { redact } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
@@ -24,10 +24,12 @@ import type { SweepWork } from './load.ts'
 import { findingsOf, orphanEvidence, type RemovalBasis, type OrphanEntry } from './removal-evidence.ts'
 
 const dayMs = 86_400_000
-/** A kind of removal that is so long ago that none of it is among these begins as a canary again, which is the careful side. */
+/** A kind of removal that is not among this many recent ones starts as a canary again, which is the safe default. */
 const historyLimit = 500
 
-/** For people and for comparing: no part of the fingerprint, so that a stop or a start begins no quarantine anew. */
+/**
+ * For display and comparison. States are not part of the fingerprint, so stopping or starting a machine does not restart its quarantine.
+ */
 const statesOf = ({ members }: Group): string =>
   redact(
     members
@@ -36,13 +38,17 @@ const statesOf = ({ members }: Group): string =>
       .join(', '),
   )
 
-/** Only where this inventory counts: what a tripped guard or a failed page makes doubtful is not taken back on the word of earlier ones (leases R55). */
+/**
+ * An orphan is eligible only if this inventory counts for its location. After a failed page or sanity check, earlier inventories are not
+ * enough.
+ */
 export const eligibleOrphans = (work: SweepWork, inventory: Inventory, recorded: readonly RecordedFinding[], now: number): OrphanEntry[] =>
   recorded.flatMap((one): OrphanEntry[] => {
     const { classified, quarantine } = one
     if (classified.verdict.kind !== 'orphan' || quarantine === null || !isEligible(quarantine, work.settings.graceMs.value, now)) return []
     if (!countsFor(inventory, classified.group.location, work.provider.ownerKind)) return []
-    // A listing that began no later than the last one that counted starts no quarantine afresh; what changed in it is not taken back all the same.
+    // A listing that began no later than the last counted one does not restart the quarantine, but a resource that differs in it is still
+    // not deleted.
     if (fingerprintOf(work, classified, 'orphan') !== quarantine.fingerprint) return []
     const kind = classified.group.members[0]?.resource.kind ?? ''
     return [
@@ -58,21 +64,21 @@ export const eligibleOrphans = (work: SweepWork, inventory: Inventory, recorded:
     ]
   })
 
-/** Did this inventory show the place of an entry wholly? */
+/** Whether this inventory completely covers an entry's location. */
 export const countsIn =
   (work: SweepWork, inventory: Inventory) =>
   ({ target }: PlanEntry): boolean =>
     countsFor(inventory, target.split('/')[1] ?? '', work.provider.ownerKind)
 
-/** Of the resource by which people name a group: its owner, else the first of the others (see `formGroups`). */
+/** The kind that names a group: its owner resource, or else the first of the others (see `formGroups`). */
 const leaderKind = (kinds: readonly string[], ownerKind: string): string =>
   kinds.includes(ownerKind) ? ownerKind : (kinds.toSorted(compare)[0] ?? '')
 
-/** Both in the words of the index `removals_found`. */
+/** Both expressions must match the index `removals_found`. */
 const wasFound = sql<boolean>`substr(cause, 1, 7) = 'orphan.'`
 const begunAt = sql<number>`coalesce(continued_at, begun_at, opened_at)`
 
-/** What sweeps have removed in this scope lately: for the day's limit, and for how far each kind of removal is trusted. */
+/** The recent orphan removals in this scope, for the daily limit and the canaries. */
 const history = async (
   session: Session,
   scope: string,
@@ -104,12 +110,12 @@ const history = async (
       failed: row.failures > 0 || row.first_failed_at !== null,
     })),
   )
-  // Of all, however many: a limit of a day may be larger than what is read of it (I8).
+  // Count separately, because the daily limit may exceed `historyLimit` (I8).
   const { begun } = await ofSweeps
     .select(sql<number>`count(*)`.as('begun'))
     .where(begunAt, '>', now - dayMs)
     .executeTakeFirstOrThrow()
-  // The account is asked for beside the count: as a condition it would have all of its removals read.
+  // Filter by account inside the count. In the `where` clause it would make the database read all of the account's removals.
   const mine = sql`scope = ${scope} and ${wasFound}`
   const open = await session.db
     .selectFrom('removals')
@@ -125,7 +131,7 @@ const history = async (
 const attemptOf = ({ recorded: { classified } }: OrphanEntry): AttemptId[] =>
   classified.verdict.kind === 'orphan' ? classified.verdict.proofs.slice(0, 1).map((proof) => proof.attemptId as AttemptId) : []
 
-/** Says of each whether it was dropped when it was tried last, as it stands now: only a drop leaves what a sweep found given up. */
+/** Marks orphans whose last removal, with the same fingerprint, was dropped. Only a drop leaves an orphan removal in state `gave-up`. */
 const withDropped = async (session: Session, eligible: readonly OrphanEntry[]): Promise<OrphanEntry[]> => {
   const rows = await unfinishedRemovalsOf(session, eligible.flatMap(attemptOf))
   const dropped = new Set(
@@ -138,7 +144,7 @@ const withDropped = async (session: Session, eligible: readonly OrphanEntry[]): 
 
 export interface Planned {
   decision: PlanDecision<OrphanEntry>
-  /** Approved plans, and what of each begins. */
+  /** The approved plans, each with the entries that start now. */
   granted: Granted<OrphanEntry>[]
   failing: number
   inProgress: number
@@ -149,7 +155,7 @@ export interface PlanInput {
   ownerKind: string
   eligible: readonly OrphanEntry[]
   approved: readonly ApprovedPlan[]
-  /** Did this inventory show where that entry is, wholly? */
+  /** Whether this inventory completely covers the entry's location. */
   counts: (entry: PlanEntry) => boolean
   oursInScope: number
   limits: LimitPolicy
@@ -163,13 +169,13 @@ export const planSweep = async (session: Session, input: PlanInput, now: number)
   return { ...plan, failing, inProgress }
 }
 
-/** Everything that begins now: what was approved, and what the limits let pass. */
+/** The entries that start now: those that were approved, and those within the limits. */
 export const beginsNow = (plan: Planned): OrphanEntry[] => [
   ...plan.granted.flatMap((one) => one.begin),
   ...(plan.decision.kind === 'begin' ? plan.decision.entries : []),
 ]
 
-/** Opens the removals of a plan that begins, each with the ground that it stands on; the caller has checked the fence. */
+/** Opens a plan's removals, each with its evidence. The caller has checked the fence. */
 export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], basis: RemovalBasis): Promise<void> => {
   const attemptIds = entries.flatMap(({ recorded }) =>
     recorded.classified.verdict.kind === 'orphan' ? [recorded.classified.verdict.proofs[0]?.attemptId ?? ''] : [],

@@ -1,6 +1,6 @@
 /**
- * What protected a group when an earlier sweep told of it, and can't be listed now, may protect it still (leases R68): other kinds are judged without it (orphans
- * R102), but what is known to protect is not unknown. The same holds of a member whose labels were read then and that shows not one now (case I2).
+ * Keeps a group protected if the member that protected it in an earlier sweep cannot be listed now. A denied kind does not normally block
+ * other kinds, but a known protection must not be forgotten. The same applies to a member that had labels before and shows none now.
  */
 import type { SeenResource } from '../../model/sweep/seen.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
@@ -16,7 +16,7 @@ import { membersOf, memberSnapshot, uncoveredMembers, type MemberSnapshot } from
 const storedReason = (row: FindingRow): string | undefined =>
   (JSON.parse(row.evidence) as { verdict?: { reason?: string } }).verdict?.reason
 
-/** Told once, it stays so until a label is read again: the finding keeps what was seen last, and that is no label. */
+/** The protection lasts until a label is read again, because the finding itself now records the member without labels. */
 const labelsLost = (row: FindingRow, { group }: Classified, { facts }: Verdict): Verdict | null => {
   const previous = membersOf(row)
   const hadLabels = ({ kind, nativeId }: SeenResource['resource']): boolean =>

@@ -1,4 +1,4 @@
-/** May a kind that was denied be listed now? Asked once an interval, and only where something was denied (orphans R102). */
+/** Checks once per interval whether a denied kind can be listed again. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { cellKey } from '../../model/sweep/inventory.ts'
@@ -11,10 +11,10 @@ interface Denied {
   kind: string
 }
 
-/** What the provider answered, by `cellKey`. It is asked up to the first that is allowed. */
+/** The results by `cellKey`. Probing stops at the first allowed cell. */
 export type Probes = ReadonlyMap<string, 'allowed' | 'denied'>
 
-/** Without a probe of its own the provider lists the locations in question, as far as it takes to come to what was denied there. */
+/** For providers without `mayList`: lists the locations only until the denied kinds are reached. */
 const listedNow = async (work: SweepWork, denied: readonly Denied[], signal: AbortSignal): Promise<Probes> => {
   const probes = new Map<string, 'allowed' | 'denied'>()
   const remaining = new Set(denied.map(({ location, kind }) => cellKey(location, kind)))
@@ -43,7 +43,7 @@ const mayListNow = async (work: SweepWork, denied: readonly Denied[], signal: Ab
   return probes
 }
 
-/** A probe that fails shows no permission, and is no failure of the account. */
+/** A failed probe grants nothing, and does not count as a failure of the account. */
 export const probeDenied = async (context: EngineContext, work: SweepWork, signal: AbortSignal): Promise<Probes> => {
   const { project, name: backend, scope } = work.backend
   if (scope === null) return new Map()

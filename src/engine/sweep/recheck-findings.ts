@@ -1,6 +1,7 @@
 /**
- * What was told of and is not among what this listing shows as ours: it lost its ref, bears another's, or a list hides it. Of what our own records or a fact fixed at
- * its creation name, only an exact not-found says that it is over; what runs on stays told, without anything being taken back on an old listing's word (I5).
+ * Rechecks the resources of open findings that this listing does not show as managed: they lost their ref, have another one, or are hidden
+ * from the listing. If a record or an immutable attribute proves ownership, only an exact not-found resolves the finding. A resource that
+ * still exists stays reported, but is never deleted on the evidence of an old listing (I5).
  */
 import { sql } from 'kysely'
 import { withDeadline } from '../../lib/deadline.ts'
@@ -19,22 +20,25 @@ import type { SweepWork } from './load.ts'
 import { membersOf, type MemberSnapshot, type Recheck, type Rechecks } from '../member-snapshot.ts'
 
 const atOnce = 8
-/** More are left as they are, and asked for by later sweeps. */
+/** Later sweeps check the rest. */
 const mostReads = 500
 
 type Member = Partial<MemberSnapshot> & { immutableId: string }
 
-/** By a tag that may have been written since it is nobody's of this project, and nothing tells of it. */
+/** The resource's current tags, which may have been changed, place it outside this project, and that verdict opens no finding. */
 const isUnmanaged = ({ verdict }: Classified): boolean =>
   (verdict.kind === 'foreign' || verdict.reason === 'held.other-project') && !reasonOf(verdict.reason).finding
 
 const keyOf = (one: { location?: string; kind?: string; immutableId?: string }): string =>
   `${one.location ?? ''}\n${one.kind ?? ''}\n${one.immutableId ?? ''}`
 
-/** A sweep proved these ours before it said so. */
+/** The codes of findings whose ownership a sweep has already verified. */
 const provedCodes: ReadonlySet<string> = new Set(['orphan', 'left-behind'])
 
-/** What this project's attempts recorded among these, by `keyOf`, their tokens, and what of it an active instance has. An id alone is no identity. */
+/**
+ * The keys (see `keyOf`) and tokens that this project's attempts recorded for these members, and the keys bound to active instances. An id
+ * alone is not an identity.
+ */
 const recordsOf = async (session: Session, project: string, scope: string, members: readonly Member[]) => {
   const ids = [...new Set(members.map((one) => one.immutableId))]
   if (ids.length === 0) return { keys: new Set<string>(), tokens: new Set<string>(), bound: new Set<string>() }
@@ -61,7 +65,7 @@ const isManaged = (row: FindingRow, member: Member, records: Records): boolean =
 
 const nameOf = ({ kind = 'resource', nativeId = '?' }: Member): string => `${kind} ${nativeId}`
 
-/** Null: it is not there, or another is under its name. */
+/** Null: the resource is gone, or another one has its name. */
 const readOne = async (
   work: SweepWork,
   scope: string,
@@ -92,13 +96,13 @@ const readOne = async (
   }
 }
 
-/** One that hides is enough to make this listing no ground for what becomes of the others. */
+/** One hidden member makes the listing unreliable for the whole group. */
 const together = (all: readonly Recheck[]): Recheck | null => {
   const first = all.find((one) => one.hidden) ?? all[0]
   return first === undefined ? null : { ...first, members: all.flatMap((one) => one.members) }
 }
 
-/** Asks the provider for what was told of and is not there by this listing; writes nothing. */
+/** Reads the unlisted members of open findings from the provider. Writes nothing. */
 export const recheckFindings = async (
   context: EngineContext,
   work: SweepWork,
@@ -113,11 +117,11 @@ export const recheckFindings = async (
   const open = (await context.store.read((session) => openFindingsOf(session, work, scope))).filter((row) =>
     couldShow({ work, inventory }, row),
   )
-  // What is listed with another leader is told, or tracked, there.
+  // A member that is listed in another group is reported or tracked there.
   const seen = new Set(managed.flatMap((one) => one.group.members.map(({ resource }) => keyOf(resource))))
   const membersIn = (row: FindingRow): Member[] =>
     membersOf(row).filter((one): one is Member => typeof one.immutableId === 'string' && !seen.has(keyOf(one)))
-  // Also of what is listed by its leader: a member that one listing does not show is neither gone nor untold by that.
+  // This includes groups whose leader is listed: a member missing from one listing is not thereby gone.
   const unseen = open.map((row) => ({ row, members: membersIn(row) }))
   for (const { row, members } of unseen) if (members.length === 0) rechecks.set(row.id, null)
   const missing = unseen.filter(({ members }) => members.length > 0)
@@ -141,14 +145,14 @@ export const recheckFindings = async (
       const { row, members } = asked[next++] as (typeof asked)[number]
       const listed = targets.has(row.target_id)
       if (reads + members.length > mostReads) {
-        // Nobody knows of these: as if they were hidden.
+        // Members that were not read count as hidden.
         if (listed) rechecks.set(row.id, { why: `${members.map(nameOf).join(', ')} has not been looked up yet`, hidden: true, members })
         continue
       }
       reads += members.length
       const still: Recheck[] = []
       for (const member of members) {
-        // Of what is not listed at all one is enough.
+        // If the whole group is unlisted, one remaining member is enough.
         if (!listed && still.length > 0) break
         const one = await readOne(work, scope, row.ref, member, signal)
         if (one !== null) still.push(one)

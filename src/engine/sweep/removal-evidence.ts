@@ -1,4 +1,4 @@
-/** What a removal that a sweep orders stands on, as it is kept with it: everything that its receipt tells when findings and events are long gone. */
+/** The evidence stored with an orphan removal. Its receipt needs it after findings and events have expired. */
 import { redact } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { seenThen } from '../../model/removal/fresh-protection.ts'
@@ -15,9 +15,9 @@ export interface RemovalBasis {
   scope: string
   sweepId: string
   inventory: Inventory
-  /** Which groups its provider lets be taken back; undefined: it knows none. */
+  /** The shapes of groups that the provider can delete; undefined if it declares none. */
   topology: Topology | undefined
-  /** `pl_…` and how many groups it takes back; null: no plan. */
+  /** The plan's id and number of groups; null: no plan. */
   plan: FoundEvidence['plan']
 }
 

@@ -1,4 +1,4 @@
-/** What a sweep saw and concluded, sealed with its coverage: the ground on which its removals stand. */
+/** The sweep report: what a sweep covered, saw and concluded. It is the evidence for the sweep's removals. */
 import { cellKey, nothingListed, type Guard, type Inventory } from '../../model/sweep/inventory.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import type { Ended } from '../../model/sweep/index.ts'
@@ -20,7 +20,7 @@ export interface SweepReport {
   endedAt: number
   mode: string
   reasons: readonly string[]
-  /** As in `SweepCellView`; what is optional is missing in a certificate that an older version wrote. */
+  /** As in `SweepCellView`. Reports of older versions lack the optional fields. */
   cells: {
     location: string
     kind: string

@@ -1,4 +1,4 @@
-/** One sweep of one backend: account, listing, verdicts, and then what may be written of them. A dry run is the same without the writing. */
+/** The read-only part of one backend's sweep: checks the account, lists and classifies. Dry runs use it too. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { SweepPolicy } from '../../model/sweep/evidence.ts'
@@ -20,13 +20,13 @@ import type { Inspected } from './inspected.ts'
 export type Inspection =
   | Inspected
   | { kind: 'raised'; startedAt: number; error: string }
-  /** The account behind the backend is another one than that of its boxes: no verdict at all (orphans U16, R100). */
+  /** The credentials lead to a different account than the backend's, so nothing is classified. */
   | { kind: 'stranded'; startedAt: number; reached: string }
 
-/** The longest that one whole listing may take. */
+/** The time limit for a whole listing. */
 const listingDeadlineMs = 30 * 60_000
 
-/** The configured locations, and every one ever used (orphans U8): narrowing the configuration hides nothing. */
+/** The configured locations and all that were ever used, so that narrowing the configuration hides nothing. */
 const locationsOf = async (context: EngineContext, work: SweepWork): Promise<string[]> => {
   const used = await usedLocations(context.store, work.backend.project, work.backend.name)
   const configured = work.provider.locationsOf?.(work.config) ?? work.provider.locations
@@ -63,7 +63,7 @@ const classifyListing = async (
   return { inventory, classified, vanished, rechecks, counts, expected }
 }
 
-/** Reads and judges; writes nothing. */
+/** Lists and classifies. Writes nothing. */
 export const inspect = async (context: EngineContext, work: SweepWork, signal: AbortSignal): Promise<Inspection> => {
   const startedAt = await context.store.now()
   const reached = await reachedScope(work, signal)
@@ -79,7 +79,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     rethrowIfDeferred(error)
     return { kind: 'raised', startedAt, error: errorText(error) }
   }
-  // What can't be judged is a failed sweep like one that can't be listed: with a certificate, put off, and told of.
+  // A classification error fails the sweep like a listing error: it gets a report and backs off.
   let rest: Pick<Inspected, 'inventory' | 'classified' | 'vanished' | 'rechecks' | 'counts'> & { expected: Expected }
   try {
     rest = await classifyListing(context, work, scope, listing, policy, signal)

@@ -1,4 +1,4 @@
-/** The guard on counts: what a listing should show, by the ledger, by earlier listings and by exact reads, and who lets an implausible one pass. */
+/** The inputs of the inventory sanity check: the ledger, earlier listings, exact reads and any operator override. */
 import { cellKey, countsText, letPassBy, type Expectation, type LetPass } from '../../model/sweep/inventory.ts'
 import { tagShape, type TagsNow } from '../../model/sweep/tag-shape.ts'
 import { cellsOf } from '../../store/cells.ts'
@@ -20,7 +20,7 @@ export const tagsIn = (listing: Listing, location: string, kind: string): Requir
   return { readable: (listing.resources.get(key) ?? 0) - unreadable.length - bare.length, unreadable, bare }
 }
 
-/** Cells that the provider called complete, beside what the last plausible listing of each could read (case I2). */
+/** Compares the readable tags in each complete cell with those of its last plausible listing. */
 const tagsOf = async (session: Session, work: SweepWork, scope: string, listing: Listing) => {
   const rows = await cellsOf(session, { project: work.backend.project, backend: work.backend.name, scope })
   const before = new Map(rows.map((row) => [cellKey(row.location, row.kind), row]))
@@ -62,7 +62,7 @@ const backendTarget = (work: SweepWork) => ({
   name: work.backend.name,
 })
 
-/** A person learns of implausible counts, and of exactly which: only these can be let pass. */
+/** Reports a failed check with its exact counts. An override applies only to those counts. */
 export const recordSanityCheck = async (tx: Tx, work: SweepWork, inspected: Inspected): Promise<void> => {
   const { guard } = inspected.inventory
   const target = backendTarget(work)

@@ -1,4 +1,7 @@
-/** A listing shows what this ledger has forgotten: it may be a copied or restored one, so nothing is removed in that account until a person decides (decisions 6). */
+/**
+ * A listing shows managed resources that this ledger does not know. The database may be a copy or a restore, so removals in that account
+ * stop until an operator decides.
+ */
 import { counted } from '../../lib/counted.ts'
 import type { Rewind } from '../../model/sweep/own.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -7,7 +10,7 @@ import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding } from '../record.ts'
 import type { Inspected } from './inspected.ts'
 
-/** Enough for a person to find them. */
+/** The most refs that a finding names. */
 const mostNamed = 20
 
 const whyOf = (rewinds: readonly Rewind[]): string => {

@@ -1,4 +1,4 @@
-/** decisions 2: a box that vanished is called missing after two complete inventories and an exact read, never before. */
+/** Detects vanished boxes. A box counts as missing only after two complete inventories and an exact read have not found it. */
 import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
 import { advanceAbsence, missing, type Absence } from '../../model/sweep/missing.ts'
 import { resourceKey } from '../../model/removal/index.ts'
@@ -20,7 +20,7 @@ export interface Vanished {
   unseen: Unseen
   absence: Absence | null
   proved: boolean
-  /** What it left, where it is proved gone. */
+  /** Its leftovers, once it is verified as gone. */
   left: Awaited<ReturnType<typeof readLeftovers>>
 }
 

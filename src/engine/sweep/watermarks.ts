@@ -1,4 +1,4 @@
-/** Up to when each cell was provably seen. A kind that may not be listed keeps what it had, and holds back nothing else (orphans R81, R102). */
+/** The time up to which each cell is verified. A denied kind keeps its old watermark, and does not delay the others. */
 import { cellKey, type Inventory } from '../../model/sweep/inventory.ts'
 import { nextCleanAt, type Ended } from '../../model/sweep/index.ts'
 import { mostRemembered } from '../../model/sweep/tag-shape.ts'

@@ -1,12 +1,12 @@
 import type { Migration } from './migration.ts'
 
-/** What sweeps remember from one listing to the next: how far each cell was proved, which accounts do not answer, and what a person let pass. */
+/** State kept between sweeps: the coverage of each cell, circuit breakers, and operator overrides. */
 export const coverage: Migration = {
   number: 3,
   name: 'coverage',
   mark: 'expand',
   statements: [
-    // One row for each location and kind of a backend's account: up to when it was provably seen, and how many tags could be read there.
+    // One row per location and kind of a backend's account: its watermark, and how many resources had readable tags.
     `create table cells (
       project text not null,
       backend text not null,
@@ -31,11 +31,11 @@ export const coverage: Migration = {
       error text not null,
       primary key (provider, scope)
     )`,
-    // JSON: who let which implausible counts pass, for one sweep.
+    // JSON: who overrode the inventory sanity check for one sweep, and for which counts.
     'alter table cleanups add column let_pass text',
-    // The first failure of a removal is kept when later tries go well: trust in a kind of removal begins afresh after it.
+    // Kept after a later success, because a failure restarts the canaries for that kind of removal.
     'alter table removals add column first_failed_at bigint',
-    // One that gave up stands until its absence is proved, and what it left may be found and taken back by another (orphans R91, R98).
+    // A removal with exhausted retries remains until absence is verified, and another removal may delete its leftovers.
     'drop index removals_open',
     "create unique index removals_open on removals (attempt_id) where state not in ('gone', 'gave-up')",
   ],

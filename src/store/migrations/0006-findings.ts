@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** What is about a resource is about it in its account, and told to its project: ids of two accounts may be the same, and two projects may share one. */
+/** Makes open findings unique per project and account: two accounts can use the same id, and two projects can share an account. */
 export const findings: Migration = {
   number: 6,
   name: 'findings',

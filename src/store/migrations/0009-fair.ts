@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** Looks that would else read every row: what is due of one project, while others have much more due; and whichever lease had a slug. */
+/** Indexes that avoid full scans: one project's due rows behind another's backlog, and all leases with a slug. */
 export const fair: Migration = {
   number: 9,
   name: 'fair',

@@ -1,12 +1,12 @@
 import type { Migration } from './migration.ts'
 
-/** Removals that were gone on with: when a sweep began them first stays, beside when one last did (leases R88). */
+/** Records when a removal was last resumed, separately from when a sweep first started it. */
 export const continued: Migration = {
   number: 10,
   name: 'continued',
   mark: 'expand',
   statements: [
-    // When it was last gone on with after it had been dropped or given up; null: never. The limit of a day counts it then, and its ground is of then.
+    // When it last resumed after a drop or exhausted retries; null: never. The daily limit and its evidence use this time.
     'alter table removals add column continued_at bigint',
   ],
 }

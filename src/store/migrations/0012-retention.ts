@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** What has ended long since leaves the tables that are worked on; what is said of it for ever stands in a row of its own. */
+/** Compaction: old instances and leases leave the working tables, and a permanent summary row replaces them. */
 export const retention: Migration = {
   number: 12,
   name: 'retention',
@@ -13,9 +13,9 @@ export const retention: Migration = {
     'create index instances_terminated on instances (terminated_at) where terminated_at is not null',
     "create index findings_resolved on findings (resolved_at) where state = 'resolved'",
     'create index sweeps_started on sweeps (started_at)',
-    // Which sweeps are named by a removal that they began, or went on with.
+    // Finds the sweeps that started or resumed a removal.
     'create index removals_begun on removals (scope, begun_at) where begun_at is not null',
-    // The end of which its holder was warned that it comes near (case G9).
+    // The expiry time that the holder was last warned of.
     'alter table leases add column idle_warned_for bigint',
   ],
 }

@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** Boxes that are kept ready: whose they are, how long each lives, and which are being wiped for their next holder. */
+/** Fleets (warm pools): their boxes, each box's lifetime, and wipes between holders. */
 export const fleets: Migration = {
   number: 13,
   name: 'fleets',
@@ -16,17 +16,17 @@ export const fleets: Migration = {
     'create index fleets_due_project on fleets (project, due_at) where due_at is not null',
     // The fleet that an instance is of, by its name in the project.
     'alter table instances add column fleet text',
-    // When it ends by itself, as its dead-man clock was armed last.
+    // When the box's backstop fires, as last set.
     'alter table instances add column dead_at bigint',
-    // When it was last seen alive while nobody had it.
+    // The last successful check while the box was idle.
     'alter table instances add column checked_at bigint',
-    // Given back, and not yet proved free of its former holder.
+    // Set from the box's return until its wipe is verified.
     'alter table instances add column wiping_since bigint',
-    // Leases that it has had.
+    // The number of leases that the box has served.
     'alter table instances add column served bigint not null default 0',
     'create index instances_fleet on instances (project, fleet, state, changed_at) where fleet is not null',
     'alter table leases add column fleet text',
-    // Its box went back to its fleet, wiped and proved so.
+    // When the lease's box returned to its fleet after a verified wipe.
     'alter table leases add column returned_at bigint',
   ],
 }

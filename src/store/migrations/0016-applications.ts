@@ -1,15 +1,15 @@
 import type { Migration } from './migration.ts'
 
-/** What is known of the applications that this installation deploys: written by the one process that works, and read by all. */
+/** The status of deployed applications. The active controller writes it, and all replicas read it. */
 export const applications: Migration = {
   number: 16,
   name: 'applications',
   mark: 'expand',
   statements: [
-    // One row for each controller id: which process works for it, and what it says of the app set and the Swarms.
+    // One row per controller id: the active process, and its status of the app set and the Swarms.
     `create table app_sets (
       controller_id text primary key, body text, updated_at bigint, lock_fence bigint not null default 0, lock_owner text, lock_until bigint)`,
-    // An application is in one place at a time, and `cluster_id` is what that place calls itself; null: it never answered.
+    // An application is on one Swarm at a time. `cluster_id` is that Swarm's id; null: it has never responded.
     `create table applications (
       controller_id text not null, application text not null, cluster_id text, spec text not null, spec_hash text not null,
       state text not null, commit_id text, sync text not null, health text not null, drift text not null, body text not null, plan text,

@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** Removals on Swarms, and holds of the gate that a person let pass. Findings, plans and audit of prune are in the tables that sweeps use. */
+/** Removals on Swarms, and operator overrides of the prune gate. Prune shares the findings, plans and audit tables with sweeps. */
 export const prune: Migration = {
   number: 17,
   name: 'prune',

@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** A fleet's box has many leases and outlives them: those that gave it back are compacted by themselves. */
+/** A fleet box outlives its many leases, so the leases that returned it are compacted separately. */
 export const returned: Migration = {
   number: 19,
   name: 'returned',

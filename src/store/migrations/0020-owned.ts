@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** Which releases a controller has on each Swarm, so that one which leaves the settings is not forgotten (prune 7.2). */
+/** The releases of a controller on each Swarm, so that a Swarm that is removed from the settings is not forgotten. */
 export const owned: Migration = {
   number: 20,
   name: 'owned',

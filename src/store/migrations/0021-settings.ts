@@ -1,6 +1,6 @@
 import type { Migration } from './migration.ts'
 
-/** What each replica decides by, so that two which differ are noticed. */
+/** The settings of each replica, so that differences are detected. */
 export const settings: Migration = {
   number: 21,
   name: 'settings',

@@ -1,6 +1,6 @@
 /**
- * Numbered migrations, plain SQL that both databases take. `expand` adds and lets older binaries go on; `contract` takes
- * away and raises the oldest binary allowed (decisions 7).
+ * Numbered migrations, in SQL that both databases accept. An `expand` migration lets older versions keep running; a `contract` migration
+ * raises the oldest version allowed.
  */
 import { first } from './0001-first.ts'
 import { sweeps } from './0002-sweeps.ts'

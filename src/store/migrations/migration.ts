@@ -5,6 +5,6 @@ export interface Migration {
   name: string
   mark: 'expand' | 'contract'
   statements: string[]
-  /** What only PostgreSQL has: how it stores things, never what is in them. */
+  /** Statements only for PostgreSQL. They may change storage settings, but never data. */
   postgresql?: string[]
 }

@@ -15,13 +15,12 @@ import { readInteger, storable } from '../values.ts'
 /** One key for all replicas: "leasehold" in ASCII, cut to 63 bits. */
 const migrationLock = '7810765853811303265'
 const clockText = `(${postgresClock})`
-// Serialization failure, deadlock, and a unique key that another transaction took at the same moment: the second look sees its row.
+// Serialization failure, deadlock, and a unique violation from a concurrent insert, whose row the retry will see.
 const retryable = new Set(['40001', '40P01', '23505', outdated])
 const tries = 4
 /**
- * How long a statement may go without an answer. A connection that went dead without a word (a firewall that forgot it, a machine that was unplugged) would else
- * hold whoever uses it for a quarter of an hour, and everything of this process with it. Far above what any statement takes: migrations, which may take longer, have
- * a connection of their own.
+ * The timeout for a statement's response. A silently dead connection (dropped by a firewall, or an unplugged machine) would otherwise block
+ * this process for about 15 minutes. It is far above any statement's duration; migrations use their own connection.
  */
 const statementMs = 60_000
 /** The connection got no answer, or leads to a server that became read-only. A new one may reach the new primary. */
@@ -82,7 +81,7 @@ class PostgresStore implements Store {
       const version = Number(rows[0]?.server_version_num)
       if (version < 140000) throw new Error(`PostgreSQL 14 or newer is required; ${this.description} runs ${Math.floor(version / 10000)}`)
       await client.query('begin')
-      // Whoever comes second waits as long as the first one's migrations take.
+      // A second replica waits for as long as the first one's migrations take.
       await client.query('set local lock_timeout = 0')
       await client.query('set local enable_seqscan = on')
       await client.query(`select pg_advisory_xact_lock(${migrationLock})`)
@@ -148,7 +147,7 @@ class PostgresStore implements Store {
       try {
         return await this.#writeOnce(body)
       } catch (error) {
-        // Nothing was written: the body runs anew.
+        // Nothing was committed, so the body can run again.
         if (attempt >= tries || !retryable.has((error as { code?: string }).code ?? '')) throw error
       }
     }

@@ -1,4 +1,4 @@
-/** LISTEN and NOTIFY: one connection of its own hears what other replicas tell. Whoever misses some finds it by polling. */
+/** LISTEN and NOTIFY between replicas, with a dedicated connection for listening. Polling covers any missed notification. */
 import pg from 'pg'
 import type { News } from '../store.ts'
 

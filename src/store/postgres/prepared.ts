@@ -1,10 +1,10 @@
-/** Names the statements that come again and again, so that the server parses and plans them once per connection. */
+/** Prepares frequent statements, so that the server parses and plans them once per connection. */
 import type pg from 'pg'
 
 const mostPrepared = 200
 const preparedAfter = 3
 
-/** What a prepared `select *` answers, for as long as its connection lives, once a newer replica has added a column (decisions 7). */
+/** The error of a prepared `select *` after a newer replica has added a column. It recurs for the life of the connection. */
 export const outdated = '0A000'
 const inFailedTransaction = '25P02'
 const codeOf = (error: unknown): string | undefined => (error as { code?: string }).code
@@ -24,7 +24,7 @@ const nameOf = (text: string): string | undefined => {
   return names.get(text)
 }
 
-/** @throws `outdated` within a transaction, which has failed of it and may be run anew */
+/** @throws `outdated` inside a transaction, which has then failed and can be retried */
 export const queryPrepared = async (client: pg.ClientBase, text: string, values: unknown[]): Promise<pg.QueryResult> => {
   const name = nameOf(text)
   if (name === undefined) return client.query({ text, values })
@@ -32,7 +32,7 @@ export const queryPrepared = async (client: pg.ClientBase, text: string, values:
     return await client.query({ text, values, name })
   } catch (error) {
     if (codeOf(error) !== outdated) throw error
-    // All get new names: else a transaction would fail once for each of its statements, on each connection.
+    // Rename all statements, or a transaction would fail once for each of them on each connection.
     if (names.get(text) === name) names.clear()
     return client.query({ text, values }).catch((again: unknown) => {
       throw codeOf(again) === inFailedTransaction ? error : again

@@ -1,6 +1,6 @@
 /**
- * The rows of applications and of the app set that they are from. One process at a time holds a controller id, by a lock in its row; every write of status is
- * made under that lock, in the same transaction (I3). What is asked for may be written by anybody.
+ * Applications and their app set. One process at a time locks a controller id, and every status write checks that lock in the same
+ * transaction (I3). Any replica may write a request.
  */
 import type { Selectable } from 'kysely'
 import { forUpdate } from '../bulk.ts'
@@ -10,7 +10,7 @@ import type { Session, Tx } from '../store.ts'
 export type AppSetRow = Selectable<AppSetsTable>
 export type ApplicationRow = Selectable<ApplicationsTable>
 
-/** One process's hold of a controller id. */
+/** One process's lock on a controller id. */
 export interface Holding {
   controllerId: string
   owner: string
@@ -34,7 +34,7 @@ export const takeAppSet = async (tx: Tx, controllerId: string, owner: string, un
   return row ? { controllerId, owner, fence: row.fence } : null
 }
 
-/** The same hold, for longer. @returns false: it was lost, and is not to be had again by this */
+/** Extends the lock. @returns false if it was lost; this function never takes it again */
 export const renewAppSet = async (tx: Tx, holding: Holding, until: number): Promise<boolean> => {
   const result = await tx.db
     .updateTable('app_sets')
@@ -46,7 +46,7 @@ export const renewAppSet = async (tx: Tx, holding: Holding, until: number): Prom
   return result.numUpdatedRows === 1n
 }
 
-/** At a clean end: the next process need not wait. */
+/** Releases the lock at a clean shutdown, so that the next process need not wait. */
 export const leaveAppSet = async (tx: Tx, holding: Holding): Promise<void> => {
   await tx.db
     .updateTable('app_sets')
@@ -56,7 +56,7 @@ export const leaveAppSet = async (tx: Tx, holding: Holding): Promise<void> => {
     .execute()
 }
 
-/** Locks of processes that are known to be dead end at once: of app sets, and of the controllers on their Swarms. */
+/** Releases the app set and controller locks of dead processes at once. */
 export const voidControllerLocks = async (tx: Tx, owners: readonly string[]): Promise<void> => {
   if (owners.length === 0) return
   for (const table of ['app_sets', 'controller_leases'] as const)
@@ -81,7 +81,7 @@ export const countPush = async (tx: Tx, controllerId: string): Promise<void> => 
 export const pushesOf = async (session: Session, controllerId: string): Promise<number> =>
   (await session.db.selectFrom('app_sets').select('pushes').where('controller_id', '=', controllerId).executeTakeFirst())?.pushes ?? 0
 
-/** Whether the transaction may write status: nobody can take the lock over until it has ended. */
+/** Whether this transaction may write status. No other process can take the lock until the transaction ends. */
 const hasLock = async (tx: Tx, holding: Holding): Promise<boolean> => {
   const query = tx.db
     .selectFrom('app_sets')
@@ -92,11 +92,11 @@ const hasLock = async (tx: Tx, holding: Holding): Promise<boolean> => {
   return (await forUpdate(tx, query).executeTakeFirst()) !== undefined
 }
 
-/** @returns undefined: the hold was lost, and nothing was written */
+/** @returns undefined if the lock was lost, and nothing was written */
 export const whileLocked = async <T>(tx: Tx, holding: Holding, body: () => Promise<T>): Promise<T | undefined> =>
   (await hasLock(tx, holding)) ? await body() : undefined
 
-/** Within `whileHeld`. @param body JSON */
+/** Call inside `whileLocked`. @param body JSON */
 export const saveAppSet = async (tx: Tx, { controllerId }: Holding, body: string): Promise<void> => {
   await tx.db.updateTable('app_sets').set({ body, updated_at: tx.now }).where('controller_id', '=', controllerId).execute()
 }
@@ -113,7 +113,7 @@ export const applicationRow = (session: Session, controllerId: string, applicati
     .where('application', '=', application)
     .executeTakeFirst()
 
-/** Names of applications of which somebody asked for something. */
+/** The applications with a pending request. */
 export const requestedApplications = async (session: Session, controllerId: string): Promise<{ application: string; request: string }[]> =>
   (
     await session.db
@@ -126,7 +126,7 @@ export const requestedApplications = async (session: Session, controllerId: stri
 
 export type ApplicationStatus = Omit<ApplicationRow, 'controller_id' | 'request' | 'ended' | 'updated_at'>
 
-/** Within `whileHeld`. What is asked for stays as it is. */
+/** Call inside `whileLocked`. A pending request is unchanged. */
 export const saveApplication = async (tx: Tx, { controllerId }: Holding, status: ApplicationStatus): Promise<void> => {
   const { application, ...values } = status
   await tx.db
@@ -136,12 +136,12 @@ export const saveApplication = async (tx: Tx, { controllerId }: Holding, status:
     .execute()
 }
 
-/** Within `whileHeld`. */
+/** Call inside `whileLocked`. */
 export const removeApplication = async (tx: Tx, { controllerId }: Holding, application: string): Promise<void> => {
   await tx.db.deleteFrom('applications').where('controller_id', '=', controllerId).where('application', '=', application).execute()
 }
 
-/** By whoever asks, who has the row from `lockApplication`. @param request JSON */
+/** The caller has locked the row with `lockApplication`. @param request JSON */
 export const requestSync = async (tx: Tx, controllerId: string, application: string, request: string): Promise<void> => {
   await tx.db
     .updateTable('applications')
@@ -157,7 +157,7 @@ export const lockApplication = (tx: Tx, controllerId: string, application: strin
     tx.db.selectFrom('applications').selectAll().where('controller_id', '=', controllerId).where('application', '=', application),
   ).executeTakeFirst()
 
-/** Within `whileHeld`: how a request ended; another one that came meanwhile goes on waiting. @param ended JSON */
+/** Call inside `whileLocked`. Records how a request ended; a newer request stays pending. @param ended JSON */
 export const endRequest = async (tx: Tx, { controllerId }: Holding, application: string, request: string, ended: string): Promise<void> => {
   const row = await lockApplication(tx, controllerId, application)
   if (row === undefined) return
@@ -169,7 +169,7 @@ export const endRequest = async (tx: Tx, { controllerId }: Holding, application:
     .execute()
 }
 
-/** Of every controller id: this database is another installation from now on. Whoever holds one loses it. */
+/** For a fork: clears the state of all controller ids, and releases their locks. */
 export const forgetApplications = async (tx: Tx): Promise<void> => {
   await tx.db.deleteFrom('applications').execute()
   await tx.db.deleteFrom('prune_overrides').execute()

@@ -1,4 +1,4 @@
-/** The identity of this installation as a controller, and the lock by which its replicas share it (prune 7.3; decisions 10). */
+/** The installation's identity as a controller, and the lock through which its replicas share it. */
 import type { Selectable } from 'kysely'
 import type { ControllerKeysTable, ControllerLeasesTable } from '../schema/prune.ts'
 import type { Session, Tx } from '../store.ts'
@@ -6,13 +6,13 @@ import type { Session, Tx } from '../store.ts'
 export type ControllerKeyRow = Selectable<ControllerKeysTable>
 export type ControllerLeaseRow = Selectable<ControllerLeasesTable>
 
-/** All keys that count as our own, oldest first. */
+/** All trusted keys, oldest first. */
 export const listControllerKeys = (session: Session): Promise<ControllerKeyRow[]> =>
   session.db.selectFrom('controller_keys').selectAll().orderBy('created_at').orderBy('public_key').execute()
 
 /**
- * The key that this installation signs with under that id; undefined: it has none yet. After a fork it has none either: what its database holds is the
- * original's.
+ * This installation's signing key for the controller id; undefined if it has none yet. After a fork it has none, because the stored keys
+ * belong to the original.
  */
 export const signingKey = (session: Session, controllerId: string, instanceUid: string): Promise<ControllerKeyRow | undefined> =>
   session.db
@@ -26,7 +26,7 @@ export const signingKey = (session: Session, controllerId: string, instanceUid: 
     .limit(1)
     .executeTakeFirst()
 
-/** What is known already stays as it is. */
+/** Does nothing if the key exists. */
 export const addControllerKey = async (tx: Tx, fresh: Omit<ControllerKeyRow, 'created_at'>): Promise<void> => {
   await tx.db
     .insertInto('controller_keys')
@@ -62,7 +62,7 @@ export const lockControllerLease = async (
   return row ?? null
 }
 
-/** Before the Swarm is asked to take it. @returns false: the lock was lost, and nothing was written (I3) */
+/** Call before writing the heartbeat to the Swarm. @returns false if the lock was lost, and nothing was written (I3) */
 export const recordHeartbeat = async (tx: Tx, row: ControllerLeaseRow, nonce: string, beat: number): Promise<boolean> => {
   const written = await tx.db
     .updateTable('controller_leases')
@@ -74,7 +74,7 @@ export const recordHeartbeat = async (tx: Tx, row: ControllerLeaseRow, nonce: st
   return written.numUpdatedRows === 1n
 }
 
-/** At a clean end: the next replica need not wait. */
+/** Releases the lock at a clean shutdown, so that the next replica need not wait. */
 export const unlockControllerLease = async (tx: Tx, row: ControllerLeaseRow): Promise<void> => {
   await tx.db
     .updateTable('controller_leases')

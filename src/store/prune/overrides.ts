@@ -1,4 +1,4 @@
-/** Holds of prune's gate that a person let pass (prune R30): at most one for each application. */
+/** Operator overrides of the prune gate, at most one per application. */
 import type { HoldOverride } from '../../model/prune/sweep/gate.ts'
 import type { Session, Tx } from '../store.ts'
 
@@ -17,7 +17,7 @@ export const activeOverrides = async (session: Session, controllerId: string, no
   return (await query.where('until_at', '>', now).execute()).map((row) => JSON.parse(row.body) as HoldOverride)
 }
 
-/** Once an application has been planned, a later hold of it is another one, even where it looks the same. */
+/** An override ends once its application has been planned. A later block needs a new one, even if it looks the same. */
 export const endOverrides = async (tx: Tx, controllerId: string, applications: readonly string[]): Promise<void> => {
   await tx.db.deleteFrom('prune_overrides').where('controller_id', '=', controllerId).where('application', 'in', applications).execute()
 }

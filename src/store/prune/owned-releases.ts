@@ -1,4 +1,4 @@
-/** Which releases a controller had on each Swarm when it last looked. Never proof of ownership: that is on the Swarm (prune 7.2). */
+/** The releases that a controller last saw on each Swarm. This is never proof of ownership, which is stored on the Swarm. */
 import type { OwnedSwarm } from '../../model/prune/dropped-swarms.ts'
 import type { Session, Tx } from '../store.ts'
 

@@ -1,4 +1,4 @@
-/** Removals on Swarms: the journal of prune, kept for ever (prune R29). Written only under the lock of the app set. */
+/** Removals on Swarms, kept forever. Written only under the lock of the app set. */
 import type { Selectable } from 'kysely'
 import type { PruneRemoval, PruneRemovalBody } from '../../model/prune/sweep/unit.ts'
 import type { PruneRemovalsTable } from '../schema/prune.ts'

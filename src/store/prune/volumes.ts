@@ -1,4 +1,4 @@
-/** Where releases keep data, and on which nodes a removal has dealt with it (prune 7.4). */
+/** The nodes on which releases have volumes, and which of them a removal has covered. */
 import { sql } from 'kysely'
 import type { RemovalId } from '../../model/ids.ts'
 import type { CoverageRow } from '../../model/prune/sweep/coverage.ts'
@@ -9,7 +9,7 @@ import type { Session, Tx } from '../store.ts'
 
 type NamedPlace = VolumePlace & { hostname: string | null }
 
-/** @param uids of these releases: the places of all that ever were stay in the table */
+/** @param uids the releases to read; the table keeps the rows of all past releases */
 export const placesOn = (session: Session, clusterId: string, uids: readonly string[]): Promise<NamedPlace[]> =>
   session.db
     .selectFrom('volume_places')
@@ -34,9 +34,9 @@ export interface VolumeCoverage {
   clusterId: string
   release: string
   nodes: readonly CoverageRow[]
-  /** A sentence for each volume that stays because it is not provably the release's. */
+  /** A sentence for each volume that remains because its ownership is not verified. */
   reported: readonly string[]
-  /** ms: when nodes were asked first, and last. */
+  /** When the nodes were first and last queried, in ms. */
   begunAt: number
   askedAt: number
 }

@@ -16,9 +16,9 @@ export interface AttemptsTable {
   location: string
   outcome: 'open' | 'bound' | 'absent' | 'abandoned'
   opened_at: number
-  /** Written before the provider is called: after a crash it tells "may exist" from "was never asked for". */
+  /** Written before the provider is called, so that after a crash "may exist" is distinct from "never requested". */
   called_at: number | null
-  /** The replica that called: once it is known to be dead, its call can't surface any more on this machine. */
+  /** The calling replica. Once it is known to be dead, its call on a local provider cannot create a resource any more. */
   called_by: string | null
   deadline_at: number
   ended_at: number | null
@@ -29,7 +29,7 @@ export interface AttemptsTable {
   error: string | null
   /** The key that signed its tag; null if no signed tag was written. */
   mac_key: Generated<string | null>
-  /** Looks that found nothing, in a row, and the first of them. */
+  /** The time of the first of the consecutive lookups that found nothing, and their number. */
   absent_since: number | null
   absent_count: Generated<number>
   /** JSON: the `choice` of its placement; null before the first call. */
@@ -50,7 +50,7 @@ export interface AttemptsTable {
   price_micros: Generated<number | null>
   price_currency: Generated<string | null>
   price_source: Generated<'cloud' | 'table' | null>
-  /** When to look for a price; null once that is settled. */
+  /** When to look up a price; null once that is settled. */
   price_due_at: Generated<number | null>
 }
 export interface RemovalsTable extends Due {
@@ -74,7 +74,7 @@ export interface RemovalsTable extends Due {
   state: RemovalState
   /** JSON list of ResourceIdentity, bound before the first deletion; null while preparing. */
   identity: string | null
-  /** JSON list of immutable ids whose removal is proved, in order. */
+  /** JSON list of the immutable ids whose deletion is verified, in order. */
   progress: string
   opened_at: number
   started_at: number | null
@@ -82,34 +82,34 @@ export interface RemovalsTable extends Due {
   gone_at: number | null
   /** Failures in a row. */
   failures: number
-  /** The first of all its failures; stays when a later try goes well. */
+  /** The time of the first failure. It is kept after a later success. */
   first_failed_at: number | null
   error: string | null
   failed_at: number | null
   retry_at: number | null
   held_by: string | null
-  /** Polls for proof since the request was accepted. */
+  /** Verification polls since the delete call was accepted. */
   polls: number
-  /** JSON of `RemovalEvidence`, written when it is opened; null: a version without it opened it. */
+  /** JSON of `RemovalEvidence`, written when the removal opens; null: an older version opened it. */
   evidence: string | null
-  /** JSON list of ResourceIdentity: what the sweep that ordered it judged, before anything is bound; null: none did. */
+  /** JSON list of ResourceIdentity: the members that the ordering sweep classified, before binding; null: no sweep ordered it. */
   planned: string | null
   /** JSON of `Baseline`, written with the identity where a group has several members. */
   baseline: string | null
-  /** JSON of `Stopped`: why it waits for a person; null: it does not, or its error alone says why. */
+  /** JSON of `Stopped`: why the removal needs manual review; null if it does not, or if `error` alone gives the reason. */
   stopped: string | null
-  /** JSON list of `Acknowledged`: absences that a person answers for. */
+  /** JSON list of `Acknowledged`: the absences that an operator acknowledged. */
   acknowledged: Generated<string>
   /** Consecutive quick retries of the current member, which do not count as failures. */
   tries: Generated<number>
   /** When a sweep first began it; null: none did. */
   begun_at: number | null
-  /** When it was last gone on with after it had been dropped or given up: its ground is of then, and a day's limit counts it then; null: never. */
+  /** When it last resumed after a drop or exhausted retries; null: never. Its evidence and the daily limit use this time. */
   continued_at: number | null
-  /** A person said that nothing more is to be done about it. */
+  /** When the removal was closed without verifying deletion. */
   closed_at: number | null
   closed_by: string | null
   closed_reason: string | null
-  /** It waits for its account's rate while it is due at this very moment. */
+  /** The row waits for its account's rate limit as long as `due_at` equals this time. */
   waits_until: Generated<number | null>
 }

@@ -1,44 +1,44 @@
-/** The tables of fleets, and of what was let go of; see `index.ts`. */
+/** The tables of fleets and compacted instances; see `index.ts`. */
 import type { Generated } from 'kysely'
 import type { InstanceId, LeaseId, Ref } from '../../model/ids.ts'
 import type { LeaseState } from '../../model/wire/index.ts'
 import type { Due } from './due.ts'
 
-/** Instances of a backend that are kept ready. `id` is `project/name`. */
+/** A warm pool on one backend. `id` is `project/name`. */
 export interface FleetsTable extends Due {
   id: string
   project: string
   name: string
   backend: string
-  /** How many are to be ready: made, and nobody's. */
+  /** The target number of ready, unleased boxes. */
   size: number
-  /** What each must still be able to give; one with less life left is replaced. */
+  /** The TTL that each box must still support. A box with less lifetime left is replaced. */
   ttl_seconds: number
-  /** JSON: of the boxes, not of the leases that have them. */
+  /** JSON: the labels of the boxes, not of their leases. */
   labels: string
   created_by: string
   created_at: number
-  /** When a person last said something of it. */
+  /** When an operator last changed the fleet. */
   changed_at: number
-  /** By a person: nothing is made or replaced. */
+  /** Paused by an operator: no boxes are created or replaced. */
   paused_at: number | null
-  /** By the churn breaker, until a person says otherwise (case M2). */
+  /** Stopped by the churn breaker, until an operator resumes or scales the fleet. */
   held_at: number | null
   held_why: string | null
-  /** It drains: what nobody holds is taken back, and nothing more is made. */
+  /** The fleet is draining: idle boxes are deleted, and none are created. */
   deleted_at: number | null
   /** JSON: a `MachineSpec`; null: the backend's default. */
   machine: Generated<string | null>
   /** Null: that of its backend. */
   setup: Generated<string | null>
 }
-/** An instance that ended, was proved gone, and was let go of after a time, with the lease that it was for. Kept for ever. */
+/** The permanent summary of a compacted instance and its lease. */
 export interface CompactedTable {
   ref: Ref
   project: string
   instance_id: InstanceId
   lease_id: LeaseId | null
-  /** Of the lease, or the instance's name. */
+  /** The lease's slug, or the instance's name. */
   slug: string
   owner: string | null
   provider: string

@@ -1,6 +1,6 @@
 /**
- * The tables, as Kysely sees them. One database for all doors. Times are integers in milliseconds since the epoch, booleans are
- * 0 or 1, JSON is text: what both databases store alike. `null` means "does not apply (yet)".
+ * The tables, as Kysely types. Coordinators and direct mode use the same schema. Both databases store times as integer ms since the epoch,
+ * booleans as 0 or 1, and JSON as text. `null` means "does not apply (yet)".
  */
 import type { Generated } from 'kysely'
 import type { InstanceState, LeaseState, Role } from '../../model/wire/index.ts'
@@ -26,43 +26,43 @@ import type { Due } from './due.ts'
 export interface InstallationTable {
   id: 1
   installation_id: InstallationId
-  /** From which lease tokens are derived; never leaves the database. */
+  /** Lease tokens are derived from it. It never leaves the database. */
   secret: string
   created_at: number
-  /** Counted up at each start and adoption; written into the keyed tag of what is made. */
+  /** Incremented at each start and adoption, and written into the signed tag of new resources. */
   epoch: Generated<number>
-  /** JSON of a `Place`: where it lived when a start, or a person, last found it right; null: none has looked yet. */
+  /** JSON: the database's last accepted location; null before the first start. */
   place: Generated<string | null>
-  /** Counted up while it runs; what stands beside an SQLite file is never newer than the file. */
+  /** Incremented while running. The marker file next to a SQLite database is never ahead of it. */
   mark: Generated<number>
   adopted_at: Generated<number | null>
-  /** JSON list: ids that it had before it was forked. */
+  /** JSON list: the installation ids from before each fork. */
   former: Generated<string>
-  /** ms: what was made before belongs to a former one; 0: it was never forked. */
+  /** Records created before this time belong to a former installation; 0: never forked. */
   held_since: Generated<number>
 }
-/** Keys of the keyed tag; retired ones still verify. No secret ever leaves the database. */
+/** Tag signing keys; retired ones still verify. The secrets never leave the database. */
 export interface KeysTable {
   id: string
   secret: string
   created_at: number
   retired_at: number | null
 }
-/** Why no removal begins, in one scope or in all (`*`), until a person says which database is the true one. */
+/** Stops removals in one scope or in all (`*`), until an operator says which copy of the database is authoritative. */
 export interface StopsTable {
   scope: string
   code: StopCode
   why: string
   /** JSON. */
   evidence: string
-  /** The newest epoch that was seen on what is there; null: none. */
+  /** The newest epoch seen on a listed resource; null: none. */
   epoch: number | null
   since_at: number
 }
-/** The clock that every statement works by (I4). */
+/** The clock that every statement takes its time from (I4). */
 export interface ClockTable {
   id: 1
-  /** The newest time that this database ever answered on SQLite. */
+  /** On SQLite, the latest time that any transaction has used. */
   newest: number
   /** Written by tests only. */
   offset_ms: number
@@ -121,7 +121,7 @@ export interface BackendsTable {
   scope: ScopeId | null
   is_default: number
   created_at: number
-  /** Deleted: it drains, and takes no new work (orphans R34, U7). */
+  /** A deleted backend drains, and accepts no new work. */
   deleted_at: number | null
   /** When the machines of its active leases are next checked; null before the first check. */
   check_due_at: Generated<number | null>
@@ -149,15 +149,15 @@ export interface InstancesTable extends Due {
   changed_at: number
   terminated_at: number | null
   gave_up_at: number | null
-  /** It waits for its account's rate while it is due at this very moment. */
+  /** The row waits for its account's rate limit as long as `due_at` equals this time. */
   waits_until: Generated<number | null>
-  /** The fleet of its project that it is of; null: it was made for one lease alone. */
+  /** The name of its fleet; null: it has none. */
   fleet: Generated<string | null>
-  /** ms, when it ends by itself, as its dead-man clock was armed last; null: not known. */
+  /** When the box's backstop fires, as last set; null: unknown. */
   dead_at: Generated<number | null>
-  /** ms, when it was last seen alive while nobody had it. */
+  /** The last successful check while the box was idle. */
   checked_at: Generated<number | null>
-  /** Its holder gave it back, and what is left of that one is being wiped: nobody may have it. */
+  /** Set while a returned box is being wiped. It cannot be leased meanwhile. */
   wiping_since: Generated<number | null>
   /** How many leases it has had. */
   served: Generated<number>
@@ -191,13 +191,13 @@ export interface LeasesTable extends Due {
   expires_at: number
   /** The client's `createAttemptID`, or null. */
   request_key: string | null
-  /** 1: the client chose the id by PUT, so that its create can be replayed (leases R11). */
+  /** 1: the client chose the id with PUT, so the create can be replayed. */
   fixed_id: number
   request_hash: string
   cancelled_at: number | null
   released_at: number | null
   ended_at: number | null
-  /** What a release decided: 1 the box goes, 0 it is retained; null before a release. */
+  /** 1: the release deletes the box; 0: it retains the box; null before a release. */
   release_deletes: number | null
   retained_at: number | null
   retain_until: number | null
@@ -205,18 +205,18 @@ export interface LeasesTable extends Due {
   failure_error: string | null
   may_exist: number
   access_warning: string | null
-  /** The end of which its holder was warned that it comes near (case G9); null: of none. */
+  /** The expiry time that the holder was last warned of; null: no warning yet. */
   idle_warned_for: Generated<number | null>
-  /** The fleet that it was asked of. */
+  /** The fleet that the lease was requested from. */
   fleet: Generated<string | null>
-  /** Its box went back to its fleet, wiped and proved so. */
+  /** When the box returned to its fleet after a verified wipe. */
   returned_at: Generated<number | null>
   /** The holder's SSH public key. */
   ssh_key: Generated<string | null>
   /** What it waits for while it is provisioning. */
   progress: Generated<string | null>
 }
-/** What a `createAttemptID` stands for; `canceled` is the tombstone that wins over a late arrival (leases R10). */
+/** Maps a `createAttemptID` to its lease. `canceled` is the tombstone that rejects a late create. */
 export interface CreateRequestsTable {
   project: string
   request_key: string
@@ -225,7 +225,7 @@ export interface CreateRequestsTable {
   request_hash: string | null
   created_at: number
 }
-/** Every ref ever issued; no row is ever deleted (I2, orphans R14). */
+/** Every ref ever issued. No row is ever deleted (I2). */
 export interface LedgerTable {
   ref: Ref
   project: string
@@ -255,7 +255,7 @@ export interface FreezesTable {
   created_by: string
   created_at: number
 }
-/** The feed. `seq` is given by the publisher after the commit, so that a reader never misses a late one. */
+/** The event feed. `seq` is assigned after the commit, so that a reader never misses a late one. */
 export interface EventsTable {
   id: string
   seq: number | null
@@ -273,9 +273,7 @@ export interface EventTargetsTable {
   id: string
   name: string
 }
-/**
- * Intents and outcomes of destructive calls, proofs of absence, and what operators did; append-only, kept for ever (I7). An outcome names its intent.
- */
+/** Intents and outcomes of destructive calls, verifications and operator actions. Append-only, and kept forever (I7). */
 export interface AuditTable {
   id: string
   at: number
@@ -291,7 +289,7 @@ export interface AuditTable {
   seq: number | null
   hash: string | null
 }
-/** How far the audit is chained. One row, `audit`; whoever moves it on must know its fence. */
+/** The head of the audit chain, in one row. Advancing it requires its fence. */
 export interface ChainTable {
   id: 'audit'
   seq: number
@@ -321,7 +319,7 @@ export interface Schema extends PruneTables {
   leases: LeasesTable
   create_requests: CreateRequestsTable
   compacted: CompactedTable
-  /** Those that gave a fleet's box back: many to a ref. */
+  /** Compacted leases that returned a fleet box. A ref can have many. */
   compacted_leases: CompactedTable
   ledger: LedgerTable
   attempts: AttemptsTable

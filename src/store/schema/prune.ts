@@ -1,4 +1,4 @@
-/** The tables of prune's controllers; see `index.ts`. What is deployed stands on the Swarm and not here. */
+/** The tables of the Swarm controller; see `index.ts`. The deployed state is stored on the Swarm, not here. */
 import type { Generated } from 'kysely'
 import type { Drift, Health, Sync } from '../../model/prune/application.ts'
 import type { VolumeCoverageTable, VolumePlacesTable } from './volumes.ts'
@@ -9,19 +9,19 @@ export interface ControllerKeysTable {
   public_key: string
   controller_id: string
   instance_uid: string
-  /** PKCS 8, DER, base64; null: another installation's, which a person took over from. Never leaves the database but to sign. */
+  /** PKCS 8, DER, base64, used only for signing; null for the key of an installation that was taken over. */
   private_key: string | null
   created_at: number
-  /** Who said that it may be trusted; null: it was made here. */
+  /** The operator who trusted this key; null: it was generated here. */
   pinned_by: string | null
 }
 
 export interface ControllerLeasesTable {
   cluster_id: string
   controller_id: string
-  /** Of the process that wrote to the Swarm last; null: none did. */
+  /** The nonce of the process that last wrote to the Swarm; null: none has. */
   nonce: string | null
-  /** The highest beat that any process of this database may have written there. */
+  /** The highest heartbeat number that any process of this database may have written to the Swarm. */
   beat: Generated<number>
   lock_fence: Generated<number>
   lock_owner: string | null
@@ -30,7 +30,7 @@ export interface ControllerLeasesTable {
 
 export interface AppSetsTable {
   controller_id: string
-  /** JSON: of the app set and the Swarms, as the holder saw them last; null: none has yet. */
+  /** JSON: the lock holder's latest status of the app set and the Swarms; null before the first. */
   body: string | null
   updated_at: number | null
   /** Any replica counts a push webhook here; the holder fetches when the count changes. */
@@ -43,33 +43,33 @@ export interface AppSetsTable {
 export interface ApplicationsTable {
   controller_id: string
   application: string
-  /** As its Swarm calls itself; null: it never answered. */
+  /** The Swarm's own id; null: it has never responded. */
   cluster_id: string | null
-  /** JSON of what the app set says of it. */
+  /** JSON: the application's entry in the app set. */
   spec: string
   spec_hash: string
   state: 'waiting' | 'active' | 'draining'
-  /** Of the newest pass that read one. */
+  /** From the latest reconciliation that read a commit. */
   commit_id: string | null
   sync: Sync
   health: Health
   drift: Drift
-  /** JSON: releases, error, faults. */
+  /** JSON: releases and errors. */
   body: string
   /** JSON of the newest plan, without secrets; null: none was made. */
   plan: string | null
   plan_hash: string | null
-  /** JSON list of releases of the last plan that was made whole; null: none was. */
+  /** JSON list of the releases in the last complete plan; null: there was none. */
   declared: string | null
-  /** JSON: the cluster, the hash of the spec and the commit that `declared` is of (prune R30). */
+  /** JSON: the cluster, spec hash and commit that `declared` came from. */
   declared_from: string | null
   failures: Generated<number>
   due_at: number | null
   planned_at: number | null
   synced_at: number | null
-  /** JSON: a sync that somebody asked for; null: none waits. */
+  /** JSON: the pending sync request, if any. */
   request: string | null
-  /** JSON: the last one that ended, and how. */
+  /** JSON: the last finished request and its result. */
   ended: string | null
   updated_at: number
 }

@@ -12,9 +12,9 @@ export interface ReplicasTable {
   version: string
   started_at: number
   alive_at: number
-  /** This process's wall clock minus the database's clock, at its last word. */
+  /** The process's wall clock minus the database's clock, at its last heartbeat. */
   skew_ms: number
   stopped_at: number | null
-  /** JSON of `ReplicaSettings`; null: of a version that does not say them. */
+  /** JSON of `ReplicaSettings`; null for versions that do not record them. */
   settings: Generated<string | null>
 }

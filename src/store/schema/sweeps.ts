@@ -12,7 +12,7 @@ export interface CleanupsTable extends Due {
   project: string
   backend: string
   enrolled_at: number
-  /** Up to when everything was provably seen; never set back (orphans R81). */
+  /** The watermark: the inventory is verified up to this time. It never moves back. */
   clean_at: number | null
   clean_mode: string | null
   /** Failed sweeps in a row. */
@@ -20,14 +20,14 @@ export interface CleanupsTable extends Due {
   /** When the newest listing began. */
   listed_at: number | null
   outcome: string | null
-  /** When a person asked for a sweep. */
+  /** When an operator requested a sweep. */
   requested_at: number | null
-  /** JSON of a `LetPass`: the implausible counts that a person lets pass, once. */
+  /** JSON: an operator's one-time override of the inventory sanity check. */
   let_pass: string | null
-  /** It waits for its account's rate while it is due at this very moment. */
+  /** The row waits for its account's rate limit as long as `due_at` equals this time. */
   waits_until: Generated<number | null>
 }
-/** What the listings of one backend proved of one location and kind. */
+/** A backend's listing coverage of one location and kind. */
 export interface CellsTable {
   project: string
   backend: string
@@ -39,25 +39,25 @@ export interface CellsTable {
   why: string | null
   /** When the newest listing began. */
   listed_at: number
-  /** Up to when it was provably seen; a denied cell keeps what it had (orphans R102). */
+  /** The cell's watermark. A denied cell keeps its old one. */
   clean_at: number | null
   /** Resources whose tags could be read at the last complete and plausible listing; null: there was none. */
   readable: number | null
   /** JSON list of the immutable ids whose tags could not be read then. */
   unreadable: Generated<string>
 }
-/** The circuit of one account: listings that failed in a row, whichever backend they were for (leases R60). */
+/** The circuit breaker of one account: its consecutive failed listings, through any backend. */
 export interface CircuitsTable {
   provider: string
   scope: ScopeId
   failures: number
-  /** When the newest failure that counts was noted. */
+  /** The time of the latest counted failure. */
   failed_at: number
   /** Null: closed. */
   open_until: number | null
   error: string
 }
-/** How many calls an account gets, of one class of operations or in all. Calls are in thousandths, rates in thousandths a second. */
+/** An account's rate budget, for one class of operations or for all. Calls are in thousandths, and rates in thousandths per second. */
 export interface BudgetsTable {
   provider: string
   scope: ScopeId
@@ -72,7 +72,7 @@ export interface BudgetsTable {
   peak: number | null
   removal_tokens: number | null
 }
-/** What a sweep, or a person, would take back; it begins when somebody approves it by its id. */
+/** A deletion plan from a sweep or an operator. It starts when it is approved by its id. */
 export interface PlansTable {
   /** `pl_` and the SHA-256 of its entries. */
   id: string
@@ -86,21 +86,21 @@ export interface PlansTable {
   pending: string
   /** JSON: targets that changed before they could begin. */
   dropped: string
-  /** Groups of ours in the scope when it was made. */
+  /** The number of managed groups in the scope when the plan was made. */
   ours: number
-  /** Which limit it is beyond; null: none, a person asked for it. */
+  /** The limit that the plan exceeds; null: an operator requested the plan. */
   why: string | null
   state: PlanState
   made_by: string
   made_at: number
-  /** When a sweep last came to the same. */
+  /** When a sweep last produced the same plan. */
   seen_at: number
   approved_by: string | null
   approved_at: number | null
   approval_reason: string | null
   settled_at: number | null
 }
-/** One run of a cleanup with its certificate. */
+/** One sweep. `certificate` is its report. */
 export interface SweepsTable {
   id: string
   project: string
@@ -133,15 +133,15 @@ export interface FindingsTable {
   dismissed_at: Generated<number | null>
   reviewed_by: Generated<string | null>
   review_reason: Generated<string | null>
-  // Of findings that sweeps make:
+  // Set for findings from sweeps:
   backend: string | null
   ref: Ref | null
   attempt_id: AttemptId | null
   /** 1 if its resources include the machine, so that the attempt's price applies. */
   has_machine: Generated<number>
-  /** Since when the fingerprint stands unchanged: the quarantine counts from here. */
+  /** Since when the fingerprint is unchanged. The quarantine counts from here. */
   standing_since: number | null
-  /** Complete inventories in which it stood unchanged, and the last of them. */
+  /** The number of complete inventories that showed it unchanged, and the time of the last. */
   complete_sightings: Generated<number>
   last_complete_at: number | null
   sweep_id: string | null
@@ -153,6 +153,6 @@ export interface RemovalTallyTable {
   id: number
   /** The id of the last removal that is counted. */
   through: string
-  /** JSON: pairs of a project and its number. */
+  /** JSON: pairs of a project and its count. */
   counts: string
 }

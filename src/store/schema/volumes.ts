@@ -6,9 +6,9 @@ export interface VolumePlacesTable {
   uid: string
   node_id: string
   volume: string
-  /** Null: the nodes could not be listed then. */
+  /** Null if the nodes could not be listed at the time. */
   hostname: string | null
-  /** The first time. */
+  /** When it was first seen. */
   seen_at: number
 }
 

@@ -1,7 +1,7 @@
 /**
- * The clock of a SQLite file (I4): the process's monotonic clock, set by the wall clock at start, and never behind the newest
- * time that the file holds, so that several processes on one file agree. A wall clock that jumps while we run changes nothing; one that was
- * set back between two runs neither: time goes on from the newest that the file holds, instead of standing still until the wall is there.
+ * The clock of a SQLite file (I4). It is the process's monotonic clock, set from the wall clock at startup, and never behind the latest
+ * time in the file, so that processes sharing the file agree. Wall clock jumps have no effect. If the wall clock was set back between runs,
+ * time continues from the file's latest time.
  */
 import type { SqliteConnection } from './connection.ts'
 
@@ -12,14 +12,17 @@ export class SqliteClock {
   #base = startOfProcess
   #newest = 0
 
-  /** @param offset the file's, which only tests write. @returns ms, at `newest` or later */
+  /**
+   * @param offset the file's offset, which only tests write
+   * @returns the time in ms, never before `newest`
+   */
   #own(offset: number, newest: number): number {
     const behind = newest - Math.floor(this.#base + performance.now()) - offset
     if (behind > 0) this.#base += behind
     return Math.max(newest, Math.floor(this.#base + performance.now()) + offset)
   }
 
-  /** Inside the write transaction: reads the newest time and writes ours, so that no later transaction is before it. */
+  /** Inside a write transaction: stores the current time, so that no later transaction has an earlier one. */
   advance(connection: SqliteConnection): number {
     const row = connection.prepare('select newest, offset_ms, frozen_ms from clock where id = 1').get() as
       | { newest: number; offset_ms: number; frozen_ms: number | null }
@@ -32,7 +35,7 @@ export class SqliteClock {
     return now
   }
 
-  /** Outside of a transaction: never behind what this process or the file has said. */
+  /** Outside a transaction: never earlier than a time that this process or the file has used. */
   read(connection: SqliteConnection): number {
     const row = connection.prepare('select newest, offset_ms, frozen_ms from clock where id = 1').get() as
       | { newest: number; offset_ms: number; frozen_ms: number | null }

@@ -10,21 +10,21 @@ type Row = Record<string, unknown>
 const readsRows = /^\s*(?:select|with|pragma|values|explain)\b|\breturning\b/i
 
 /**
- * Rows as objects of one shape. As `node:sqlite` makes them they are hash tables: three times the size, and many times slower to make and to copy, which is
- * most of the work where a hundred thousand leases are kept in memory.
+ * Builds rows as objects of one shape. Those from `node:sqlite` are hash tables, three times larger and much slower to create and copy,
+ * which dominates the work with 100,000 cached leases.
  */
 class RowShape {
   #names: readonly string[] = []
   #empty: Row = {}
 
   read(statement: StatementSync, values: readonly SQLInputValue[]): Row[] {
-    // Node 22 can't be told to give arrays.
+    // Node 22 cannot return rows as arrays.
     if (typeof statement.setReturnArrays !== 'function') return statement.all(...values)
     statement.setReturnArrays(true)
     const rows = statement.all(...values) as unknown as unknown[][]
     const width = rows[0]?.length
     if (width === undefined) return []
-    // A statement is compiled again after a migration, by which `*` may have become more.
+    // A statement is recompiled after a migration, and `*` may then cover more columns.
     if (width !== this.#names.length) this.#learn(statement)
     return rows.map((row) => {
       const object = { ...this.#empty }
@@ -35,20 +35,20 @@ class RowShape {
 
   #learn(statement: StatementSync): void {
     this.#names = statement.columns().map((column) => column.name)
-    // Parsed, not put together: an object that grew name by name is a hash table again.
+    // Use JSON.parse, because an object built key by key would become a hash table again.
     this.#empty = JSON.parse(JSON.stringify(Object.fromEntries(this.#names.map((name) => [name, null])))) as Row
   }
 }
 
 interface Prepared {
   statement: StatementSync
-  /** Null: it gives no rows. */
+  /** Null: the statement returns no rows. */
   shape: RowShape | null
 }
 
 export class SqliteConnection {
   readonly handle: DatabaseSync
-  /** The oldest makes room: one that is still in use is then compiled once more. */
+  /** The oldest entry is evicted first, and compiled again if it is still in use. */
   readonly #statements = new Map<string, Prepared>()
 
   constructor(path: string, options: { readOnly?: boolean } = {}) {
@@ -63,7 +63,7 @@ export class SqliteConnection {
   #prepared(text: string): Prepared {
     const cached = this.#statements.get(text)
     if (cached) return cached
-    // With a bare parameter for its limit, SQLite compiles a statement anew for every call.
+    // With a bare parameter as its limit, SQLite recompiles a statement for every call.
     const statement = this.handle.prepare(text.replaceAll(' limit ?', ' limit +?'))
     const prepared = { statement, shape: readsRows.test(text) ? new RowShape() : null }
     this.#statements.set(text, prepared)

@@ -1,7 +1,7 @@
-/** Where our SQLite differs from what Kysely assumes of one. */
+/** Adjusts Kysely's SQLite dialect for `node:sqlite`. */
 import { ColumnNode, ReferenceNode, SqliteAdapter, SqliteQueryCompiler, ValueNode, type BinaryOperationNode } from 'kysely'
 
-/** A statement is over when its call returns, so none has to queue for the connection: Kysely's queue wakes all who wait each time that one is done. */
+/** Statements are synchronous, so none needs to queue for the connection. Kysely's queue would wake all waiters after each statement. */
 export class UnqueuedAdapter extends SqliteAdapter {
   override get supportsMultipleConnections(): boolean {
     return true
@@ -9,8 +9,8 @@ export class UnqueuedAdapter extends SqliteAdapter {
 }
 
 /**
- * Writes a state into the statement. Partial indexes are by state, and SQLite compiles a statement anew for every call when a parameter decides which of them it
- * may use.
+ * Inlines state values as literals. Partial indexes are by state, and SQLite recompiles a statement for every call if a parameter decides
+ * which index applies.
  */
 export class StateCompiler extends SqliteQueryCompiler {
   protected override visitBinaryOperation(node: BinaryOperationNode): void {

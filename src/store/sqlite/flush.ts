@@ -1,33 +1,36 @@
 /**
- * Flushes the log of a database file beside the event loop. SQLite itself would flush within each commit, and nothing else of this process goes on meanwhile: a third
- * of the time where heartbeats come one upon another.
+ * Flushes the write-ahead log off the event loop. SQLite would flush inside each commit and block the process, for a third of the time
+ * under heavy heartbeat load.
  */
 import { closeSync, fdatasync, fsyncSync, openSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 
-/** Until what was written to this file is on the disk. */
+/** Resolves when the file's data is on disk. */
 export type Sync = (fileDescriptor: number) => Promise<void>
 export const syncData: Sync = promisify(fdatasync)
 
-/** A disk takes several as fast as one. */
+/** A disk handles concurrent flushes as fast as one. */
 const atOnce = 2
 
 export class LogFlush {
-  /** Those that no flush has. Each of its own: the system tells of a failed write once for each, and whoever flushes beside must hear of it too. */
+  /**
+   * The idle descriptors. Each flush has its own, because the kernel reports a failed write once per descriptor, and concurrent flushes
+   * must all see it.
+   */
   readonly #free: number[]
   readonly #all: readonly number[]
   readonly #sync: Sync
-  /** Those who wait until one of the running ones has ended. */
+  /** Shared by the callers that wait for a free descriptor. */
   #next: PromiseWithResolvers<void> | null = null
   #failure: { error: unknown } | null = null
 
-  /** @param path of the database, open in WAL mode: its log is there, and stays the same file for as long */
+  /** @param path the database, which must be open in WAL mode, so that its log exists and stays the same file */
   constructor(path: string, sync: Sync) {
     this.#sync = sync
     this.#all = Array.from({ length: atOnce }, () => openSync(`${path}-wal`, 'r+'))
     this.#free = [...this.#all]
-    // The log's own name: a power cut must not lose the file with all that is in it.
+    // Sync the folder, so that a power failure cannot lose the log's directory entry.
     const folder = openSync(dirname(path), 'r')
     try {
       fsyncSync(folder)
@@ -37,8 +40,8 @@ export class LogFlush {
   }
 
   /**
-   * Until all that was committed before this call is on the disk. Of more than a few at once the later ones share a flush.
-   * @throws what the disk said, once and for ever: nobody can know then what of it is there
+   * Resolves when everything committed before this call is on disk. Callers beyond `atOnce` share a flush.
+   * @throws the first disk error, on every later call too, because the log's state is then unknown
    */
   done(): Promise<void> {
     const log = this.#free.pop()

@@ -29,10 +29,10 @@ class SqliteStore implements Store {
   #queue: Waiting[] = []
   #scheduled = false
   #running: Promise<void> = Promise.resolve()
-  /** Of every group, also of one whose flush ends after that of a later one: no file is closed under a flush. */
+  /** The pending flushes of all groups, which can finish out of order. No file is closed until they have ended. */
   readonly #untold = new Set<Promise<void>>()
   #flush: LogFlush | null = null
-  /** Once the disk has failed to flush what was written, nobody can know what of it is there, not even after a flush that succeeds. */
+  /** Set by a failed flush. The data on disk is then unknown, even after a later flush succeeds. */
   #broken: Error | null = null
   #closed = false
   readonly #path: string
@@ -81,7 +81,10 @@ class SqliteStore implements Store {
     return this.#flush === null ? reading : this.#onceFlushed(reading)
   }
 
-  /** A read sees a commit before the disk has it. It is answered after that commit's writer, so that nobody is told what a power cut would take back. */
+  /**
+   * A read can see a commit before it is flushed. Return only after that commit's writer does, so that no caller sees data that a power
+   * failure could lose.
+   */
   async #onceFlushed<T>(reading: Promise<T>): Promise<T> {
     const value = await reading
     if (this.#untold.size === 0) return value
@@ -100,7 +103,7 @@ class SqliteStore implements Store {
   #schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    // After the I/O events of this tick: all that they asked for goes into one commit.
+    // Run after this tick's I/O events, so that all their writes share one commit.
     setImmediate(() => {
       this.#running = this.#commitGroup()
     })
@@ -138,7 +141,7 @@ class SqliteStore implements Store {
     this.#untold.add(told)
   }
 
-  /** What was committed is told of once it is on the disk; meanwhile the next group is at work. */
+  /** Resolves the group's writers once the commit is on disk. The next group runs meanwhile. */
   async #settle(group: readonly Waiting[], settle: readonly (() => void)[]): Promise<void> {
     try {
       await this.#flush?.done()
@@ -183,7 +186,7 @@ class SqliteStore implements Store {
   }
 }
 
-/** A URI names a database that is no file, as suites keep theirs in memory. */
+/** Tests use `file:` URIs for in-memory databases. */
 const isFile = (path: string): boolean => !path.startsWith('file:')
 
 const walDeadlineMs = 10_000
@@ -216,10 +219,10 @@ const openWriter = async (path: string): Promise<SqliteConnection> => {
 }
 
 /**
- * Opens (and creates, 0600) the file and brings its schema forward.
- * @param path of the database file, or a `file:` URI
- * @param sync how its log is flushed
- * @throws DatabaseTooNewError when a newer Leasehold has changed it in a way this one can't live with
+ * Opens and migrates the database. A new file gets mode 0600.
+ * @param path the database file, or a `file:` URI
+ * @param sync flushes the log
+ * @throws DatabaseTooNewError if a newer version has migrated it incompatibly
  */
 export const openSqliteStore = async (path: string, migrations?: readonly Migration[], sync: Sync = syncData): Promise<Store> => {
   if (isFile(path)) {

@@ -1,4 +1,4 @@
-/** What the first start makes, so that a newcomer has something to lease: project `default`, backend `local`, and one admin token. */
+/** Creates the defaults at the first start: the project `default`, the backend `local` and one admin token. */
 import { LeaseholdError } from '../../../model/errors.ts'
 import { forUpdate } from '../../../store/bulk.ts'
 import { insertBackend } from '../../../store/backends.ts'
@@ -12,7 +12,10 @@ import { makeToken, tokenPrefix } from './tokens.ts'
 export const defaultProject = 'default'
 const localBackend = 'local'
 
-/** True while nobody could ever sign in. Ask this first, write the secret to its file, then hand it to `firstStart`: a crash between loses nothing. */
+/**
+ * True if no token exists. Call this first, save the secret to its file, then pass it to `firstStart`, so that a crash in between loses
+ * nothing.
+ */
 export const needsAdminToken = async (context: EngineContext): Promise<boolean> =>
   (await context.store.read((session) => session.db.selectFrom('tokens').select('id').limit(1).executeTakeFirst())) === undefined
 

@@ -1,4 +1,4 @@
-/** Projects: who owns. A deleted one drains: its row and its backends stay until nothing of ours is left there (orphans U7). */
+/** Project requests. A deleted project drains: its row and backends remain until it has no managed resources. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { monthlyCapOf, toMicros } from '../../../model/cost.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
@@ -16,7 +16,7 @@ import { requireActiveProject } from '../../validate-filters.ts'
 import { event } from '../../record.ts'
 import { defaultProject } from './bootstrap.ts'
 
-/** Of projects and of backends. */
+/** Valid names of projects, backends and fleets. */
 export const namePattern = /^[a-z][a-z0-9-]{0,38}$/
 export const checkName = (what: string, name: string): void => {
   if (!namePattern.test(name))
@@ -44,7 +44,7 @@ const views = async (session: Session, rows: readonly ProjectRow[], now: number)
 const viewOf = async (tx: Tx, name: string): Promise<ProjectView> =>
   (await views(tx, [(await findProject(tx, name)) as ProjectRow], tx.now))[0] as ProjectView
 
-/** @throws LeaseholdError forbidden, bad_request, already_exists (a deleted project's name is not given again: its rows still name it) */
+/** @throws LeaseholdError forbidden, bad_request, already_exists (also for a deleted project, whose rows still use the name) */
 export const createProject = async (context: EngineContext, actor: Actor, name: string): Promise<ProjectView> => {
   requireGlobalAdmin(actor)
   checkName('project', name)
@@ -87,7 +87,7 @@ export const listProjects = async (context: EngineContext, actor: Actor): Promis
 }
 
 /**
- * `default` is never deleted: requests that name no project go there. Boxes that a release kept stay where they are, and are reported.
+ * `default` cannot be deleted, because requests without a project use it. Retained boxes remain and are reported.
  * @throws LeaseholdError forbidden, not_found, in_use
  */
 export const deleteProject = async (context: EngineContext, actor: Actor, name: string): Promise<ProjectView> => {

@@ -1,11 +1,11 @@
-/** Whose account is it? A scope can stand behind backends of several projects; stopping it stops all of them. */
+/** Maps accounts to projects. Several projects can share a scope, and freezing it affects all of them. */
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { ScopeId } from '../../../model/ids.ts'
 import { findScope } from '../../../store/scopes.ts'
 import type { Session } from '../../../store/store.ts'
 import type { Actor } from '../../actor.ts'
 
-/** Draining backends count: what they still hold is removed there. */
+/** Includes draining backends, whose resources are still being deleted. */
 export const projectsOfScope = async (session: Session, scope: string): Promise<string[]> =>
   (
     await session.db
@@ -16,7 +16,7 @@ export const projectsOfScope = async (session: Session, scope: string): Promise<
       .execute()
   ).map((row) => row.project)
 
-/** The scopes behind a project's backends. */
+/** The scopes of a project's backends. */
 export const scopesOfProject = async (session: Session, project: string): Promise<Set<string>> =>
   new Set(
     (await session.db.selectFrom('backends').select('scope').where('project', '=', project).where('scope', 'is not', null).execute()).map(
@@ -25,8 +25,8 @@ export const scopesOfProject = async (session: Session, project: string): Promis
   )
 
 /**
- * May this operator stop the scope? One of a single project only if no other project works in it.
- * @throws LeaseholdError not_found for a scope that nobody uses, or that is not visible; forbidden for a shared one
+ * An operator of one project may block a scope only if no other project uses it.
+ * @throws LeaseholdError not_found for an unused or invisible scope; forbidden for a shared one
  */
 export const requireScope = async (session: Session, actor: Actor, scope: string): Promise<void> => {
   const users = await projectsOfScope(session, scope)

@@ -1,4 +1,4 @@
-/** Bearer tokens: who may do what. The secret is shown once, when the token is made; only its hash is stored. */
+/** Bearer tokens. The secret is shown once, at creation; only its hash is stored. */
 import { createHash } from 'node:crypto'
 import { secret as newSecret, uuidv7Hex } from '../../../lib/ids.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
@@ -14,7 +14,6 @@ import { event } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
 
 export const tokenPrefix = 'lhx_'
-/** What the database keeps of a token. */
 export const hashOfToken = (token: string): string => createHash('sha256').update(token).digest('hex')
 
 export const tokenView = (row: TokenRow): TokenView => ({
@@ -28,16 +27,16 @@ export const tokenView = (row: TokenRow): TokenView => ({
 })
 
 export interface TokenInput {
-  /** The owner of what is made with it. */
+  /** The owner of leases created with the token. */
   name: string
   role: Role
-  /** Missing or null: every project for an admin of every project, else the admin's own. */
+  /** Missing or null: the creating admin's project, or all projects for a global admin. */
   project?: string | null
   /** Missing or null: until it is revoked. */
   expiresInSeconds?: number | null
 }
 
-// Without a colon, which only the names that we give ourselves have; `system` is the pipelines' own.
+// Names with a colon are reserved for internal actors, and `system` for the pipelines.
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._@+-]{0,62}$/
 const longestSeconds = 10 * 366 * 86_400
 
@@ -55,7 +54,7 @@ const checkInput = (input: TokenInput): void => {
     )
 }
 
-/** In the caller's transaction. @returns the row, and the secret that nobody can read again */
+/** @returns the row, and the secret, which cannot be read again */
 export const makeToken = async (
   tx: Tx,
   by: string,
@@ -76,7 +75,7 @@ export const makeToken = async (
   return { row, secret }
 }
 
-/** Leases belong to names: who has a token of the same one ends them too. */
+/** Leases are owned by name, so tokens with the same name can release each other's leases. */
 const sameNameWarnings = async (tx: Tx, { id, name, project }: TokenRow): Promise<string[]> => {
   const rows = await tx.db.selectFrom('tokens').selectAll().where('name', '=', name).where('revoked_at', 'is', null).execute()
   const others = rows.filter(
@@ -92,10 +91,7 @@ const sameNameWarnings = async (tx: Tx, { id, name, project }: TokenRow): Promis
   ]
 }
 
-/**
- * An admin of one project makes tokens for that project only.
- * @throws LeaseholdError forbidden, bad_request, not_found
- */
+/** A project's admin can create tokens only for that project. @throws LeaseholdError forbidden, bad_request, not_found */
 export const createToken = async (
   context: EngineContext,
   actor: Actor,
@@ -118,7 +114,7 @@ export const listTokens = async (context: EngineContext, actor: Actor, project?:
   return rows.map(tokenView)
 }
 
-/** Nobody could ever make a token again. */
+/** Without a global admin token, no new one could be created. */
 const refuseLastAdmin = async (tx: Tx, row: TokenRow): Promise<void> => {
   if (row.role !== 'admin' || row.project !== null || row.revoked_at !== null) return
   const rows = await forUpdate(
@@ -130,10 +126,7 @@ const refuseLastAdmin = async (tx: Tx, row: TokenRow): Promise<void> => {
     throw new LeaseholdError('in_use', `${row.id} is the last admin token for all projects; create another one first`)
 }
 
-/**
- * At once and for good; revoking twice changes nothing.
- * @throws LeaseholdError forbidden, not_found, in_use for the last admin of every project
- */
+/** Immediate, permanent and idempotent. @throws LeaseholdError forbidden, not_found, in_use for the last global admin token */
 export const revokeToken = async (context: EngineContext, actor: Actor, id: string): Promise<TokenView> => {
   requireAdmin(actor)
   const row = await context.store.write(async (tx) => {

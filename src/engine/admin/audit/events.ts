@@ -1,4 +1,4 @@
-/** The feed of what happened, as a reader sees it: its own project's events, or all for a token over every project. */
+/** Reads the event feed, limited to the projects that the token can see. */
 import { iso } from '../../../lib/iso-time.ts'
 import type { EventView } from '../../../model/wire/index.ts'
 import { newestEvent, readEvents } from '../../../store/events.ts'
@@ -22,12 +22,12 @@ export const eventView = ({ event, targets }: { event: EventRow; targets: readon
 })
 
 export interface FeedInput {
-  /** `newest` starts at the end: only what comes. */
+  /** `newest` returns only future events. */
   after: number | 'newest'
-  /** Backwards: the newest `limit` before this number, oldest first; `newest`: before whatever comes. Does not wait. */
+  /** Pages backwards: the newest `limit` events before this number, oldest first. `newest` starts at the end. Never waits. */
   before?: number | 'newest'
   limit: number
-  /** An id or a name; owners that no longer exist included (orphans R84). */
+  /** An id or a name, also of an owner that no longer exists. */
   target?: string
   project?: string
   /** How long to wait for the first event, in ms. */
@@ -37,11 +37,11 @@ export interface FeedInput {
 
 export interface Feed {
   events: EventView[]
-  /** Where to go on: past events of others too, so that nobody reads them over and over. */
+  /** The cursor for the next read. It also skips filtered events, so that they are not scanned again. */
   next: number
 }
 
-/** Waits without a database connection until there is something for this reader, `waitMs` at most. */
+/** Waits up to `waitMs` for a matching event, without holding a database connection. */
 export const readFeed = async (context: EngineContext, watch: FeedWatch, actor: Actor, input: FeedInput): Promise<Feed> => {
   requireFull(actor)
   const { store } = context
@@ -55,7 +55,7 @@ export const readFeed = async (context: EngineContext, watch: FeedWatch, actor: 
   const end = performance.now() + input.waitMs
   let after = input.after === 'newest' ? await newestEvent(store) : input.after
   for (;;) {
-    // Before the read: whatever has a number up to here is seen by the read, so the reader may go on from here.
+    // Read first: the query below sees every event up to this number, so the cursor can advance to it.
     const newest = await newestEvent(store)
     const found = newest > after ? await readEvents(store, { ...filter, after }) : []
     const last = found.at(-1)?.event.seq ?? after

@@ -1,6 +1,6 @@
 /**
- * Tells waiting readers that the feed has grown. However many wait, one look at the database is made per interval, and none
- * while nobody waits. It asks the database rather than this process, so events of other replicas are seen alike.
+ * Wakes readers that wait for new events. One poll per interval serves all of them, and none runs while no reader waits. It polls the
+ * database, so it also sees the events of other replicas.
  */
 import { newestEvent } from '../../../store/events.ts'
 import type { Store } from '../../../store/store.ts'
@@ -17,7 +17,7 @@ interface Waiter {
   done: () => void
 }
 
-/** @param onError what is known of a failed look; the next one is made all the same */
+/** @param onError called when a poll fails; polling continues */
 export const createFeedWatch = (store: Store, onError: (error: unknown) => void): FeedWatch => {
   const waiters = new Set<Waiter>()
   let polling = false

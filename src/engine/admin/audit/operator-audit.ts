@@ -1,4 +1,4 @@
-/** What people did to the safety switches is kept for ever, beside the deletions themselves (I7). */
+/** Records operator actions on safety controls in the audit log, next to the deletions (I7). */
 import { uuidv7Hex } from '../../../lib/ids.ts'
 import type { Ref, RemovalId, ScopeId } from '../../../model/ids.ts'
 import { appendAudit } from '../../../store/audit.ts'

@@ -1,4 +1,4 @@
-/** The audit as administrators read it. */
+/** Lists audit records for administrators. */
 import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { RemovalId } from '../../../model/ids.ts'
@@ -24,7 +24,7 @@ const view = (record: AuditRecord): AuditRecordView => ({
   hash: record.hash,
 })
 
-/** One that was never tried has no record yet. */
+/** A removal that has not started has no audit records, so an empty result needs this check. */
 const requireRemoval = async (session: Session, actor: Actor, id: string): Promise<void> => {
   const row = await session.db
     .selectFrom('removals')
@@ -35,10 +35,7 @@ const requireRemoval = async (session: Session, actor: Actor, id: string): Promi
     throw new LeaseholdError('not_found', `removal ${JSON.stringify(id)} was not found, or this token cannot read it`)
 }
 
-/**
- * Newest first.
- * @throws LeaseholdError forbidden; bad_request for a project, not_found for a removal that nobody knows
- */
+/** Newest first. @throws LeaseholdError forbidden; bad_request for an unknown project, not_found for an unknown removal */
 export const readAudit = async (
   context: Pick<EngineContext, 'store' | 'providers'>,
   actor: Actor,

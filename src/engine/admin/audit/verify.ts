@@ -1,6 +1,6 @@
 /**
- * Is the chain whole? Reads it in pages, so that a chain of any length needs the same memory, and answers how far it came: whoever asks goes on from there.
- * It reads only, and it takes nobody's word: each hash is worked out anew.
+ * Verifies the audit log's hash chain by recomputing every hash. It is read-only, works in pages with constant memory, and returns the
+ * position from which the caller can continue.
  */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
@@ -33,19 +33,19 @@ import type { Session } from '../../../store/store.ts'
 import { requireGlobalAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 
-/** Few enough that a page takes a few ms: the API answers others in between. */
+/** A page takes a few ms, so the API stays responsive. */
 const pageSize = 250
 const mostDangling = 100
 const mostCounted = 10_000
-/** The sealer needs seconds. */
+/** Sealing normally takes seconds. */
 const sealedWithinMs = 60_000
 
 export interface VerifyInput {
-  /** Verified before: `SEQ:HASH`. Missing: from the beginning. */
+  /** The last verified record, as `SEQ:HASH`. Missing: start at the beginning. */
   from?: string
-  /** What a person kept elsewhere: `SEQ:HASH`. */
+  /** A checkpoint that was saved outside the database, as `SEQ:HASH`. */
   expect?: string
-  /** Records to look at in one call. */
+  /** The most records to verify in one call. */
   limit: number
 }
 
@@ -56,7 +56,7 @@ const pointOf = (name: string, text: string | undefined): ChainPoint | null => {
   return point
 }
 
-/** The longest prefix that follows from the point, and what breaks it. */
+/** The longest valid prefix after `before`, and the problem that ends it. */
 const validPrefix = (before: ChainPoint, records: readonly SealedText[]): { good: SealedText[]; problem: AuditProblemView | null } => {
   let last = before
   const good: SealedText[] = []
@@ -74,7 +74,10 @@ interface Calls {
   problem: AuditProblemView | null
 }
 
-/** A removal that is gone without any word on how: nobody can say what became of that call. What an older version wrote said less, and is let be. */
+/**
+ * The removal is gone, but has neither an outcome nor a verification record. Intents without evidence come from older versions, which
+ * recorded less, and are exempt.
+ */
 const unexplained = (record: SealedText, removal: RemovalOfIntent | undefined): boolean =>
   removal?.state === 'gone' && !removal.explained && 'evidence' in bodyOf(record)
 
@@ -145,7 +148,7 @@ const unsealedProblem = (waiting: { count: number; oldestAt: number | null }, no
       }
 
 /**
- * Verifies up to `limit` records; the end of the chain, what was expected, and what waits for its seal are looked at by the call that gets there.
+ * Verifies up to `limit` records. The call that reaches the end also checks the chain's head, the expected checkpoint and unsealed records.
  * @throws LeaseholdError forbidden; bad_request for a malformed point
  */
 export const verifyAudit = async (

@@ -1,4 +1,4 @@
-/** Backends: a project's configuration of a provider. The account behind one is read back from the provider before it is taken in. */
+/** Backend requests. A backend is a project's configuration of a provider; its account is read from the provider before it is added. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { parsePriceTable } from '../../../model/cost.ts'
 import { isMapping } from '../../../lib/mapping.ts'
@@ -110,7 +110,7 @@ export const addBackend = async (
   const row = await context.store.write(async (tx) => {
     await requireActiveProject(tx, actor, project)
     const isDefault = input.isDefault ?? !(await list(tx, project)).some((one) => one.is_default === 1)
-    // The name is looked up first: taking a default away from another backend for one that is then refused would be a change.
+    // Check the name first, so that a rejected request does not clear another backend's default flag.
     if (await findBackend(tx, project, input.name))
       throw new LeaseholdError(
         'already_exists',
@@ -141,7 +141,7 @@ export const listBackends = async (context: EngineContext, actor: Actor, project
   return rows.map(backendView)
 }
 
-/** A fleet would go on asking for boxes where none may be made. */
+/** A fleet would keep requesting boxes from a backend that cannot create any. */
 const refuseForFleets = async (tx: Tx, project: string, backend: string): Promise<void> => {
   const fleets = (await listFleets(tx, project)).filter((row) => row.backend === backend && row.deleted_at === null)
   if (fleets.length === 0) return
@@ -160,8 +160,8 @@ const refuseForHosts = async (tx: Tx, project: string, backend: string): Promise
 }
 
 /**
- * Marks it draining: it takes no new lease, and its row stays until nothing of ours is left there (orphans R34, R100). Deleting twice changes nothing.
- * @throws LeaseholdError forbidden, not_found, in_use while live leases or fleets are on it
+ * Marks the backend as draining: it accepts no new leases, and its row remains until it has no managed resources. Idempotent.
+ * @throws LeaseholdError forbidden, not_found, in_use while it has live leases or fleets
  */
 export const deleteBackend = async (context: EngineContext, actor: Actor, name: string, named?: string): Promise<BackendView> => {
   requireAdmin(actor)

@@ -1,4 +1,4 @@
-/** Fleets: boxes of a backend that are kept ready. An operator makes, scales and deletes them; whoever sees the project sees them. */
+/** Fleet requests. Operators create, scale and delete these warm pools; anyone who can see the project can list them. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isReady, largestFleet, longestFleetTtlSeconds } from '../../../model/fleet.ts'
@@ -80,7 +80,7 @@ const viewOf = async (session: Session, row: FleetRow, now: number): Promise<Fle
   }
 }
 
-/** A project that drains gets none, and a fleet that drains keeps its name until nothing of it is left. */
+/** A draining project accepts no fleet, and a draining fleet keeps its name until its last box is gone. */
 const requireFreeName = async (tx: Tx, project: string, name: string): Promise<FleetRow | undefined> => {
   const known = await findProject(tx, project)
   if (!known || known.deleted_at !== null) throw new LeaseholdError('not_found', `project "${project}" does not exist or is deleted`)
@@ -171,7 +171,7 @@ export const listFleets = async (context: EngineContext, actor: Actor, project?:
     const views: FleetView[] = []
     for (const row of await list(session, await requireKnown(context, session, actor, { project }))) {
       const view = await viewOf(session, row, now)
-      // One that is deleted is there as long as anything of it is.
+      // A deleted fleet is listed until its last box is gone.
       if (row.deleted_at === null || view.ready + view.coming + view.taken + view.ending + view.setAside > 0) views.push(view)
     }
     return views
@@ -202,7 +202,7 @@ const change = async (
   return view
 }
 
-/** Whoever works on the row loses its lock: it counted by another size. */
+/** Also fences off the current worker, which decided with the old size. */
 const write = (tx: Tx, row: FleetRow, values: Partial<FleetRow>): Promise<unknown> =>
   tx.db
     .updateTable('fleets')
@@ -211,7 +211,7 @@ const write = (tx: Tx, row: FleetRow, values: Partial<FleetRow>): Promise<unknow
     .execute()
 
 /**
- * A person's word on it: another size, a pause, or that it goes on, which ends a hold of the churn breaker too (case M2).
+ * Resizes, pauses or resumes a fleet. Resuming also resets the churn breaker.
  * @throws LeaseholdError forbidden, bad_request, not_found
  */
 export const scaleFleet = async (
@@ -245,7 +245,7 @@ export const scaleFleet = async (
 }
 
 /**
- * It drains: nothing more is made, and what nobody holds is taken back. Leases on its boxes go on, and their boxes go with them. Deleting twice changes nothing.
+ * Drains the fleet: no boxes are created, and idle ones are deleted. Leased boxes are deleted when their leases end. Idempotent.
  * @throws LeaseholdError forbidden, not_found
  */
 export const deleteFleet = (context: EngineContext, actor: Actor, name: string, project?: string): Promise<FleetView> =>

@@ -1,4 +1,4 @@
-/** Freezes: the stop switch. No removal begins in a frozen scope, or in any with `*`. */
+/** Freeze requests. No removal starts in a frozen scope; `*` freezes all scopes. */
 import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { FreezeView } from '../../../model/wire/status.ts'
@@ -21,7 +21,7 @@ export const freezeView = (row: FreezeRow): FreezeView => ({
 
 const target = (scope: string) => ({ type: 'scope', id: scope, name: scope })
 
-/** Whoever may freeze a scope may let it go on. */
+/** Freezing and unfreezing need the same permission. */
 const requireFreezable = async (session: Session, actor: Actor, scope: string): Promise<void> => {
   if (scope !== everyScope) return requireScope(session, actor, scope)
   if (actor.project !== null)
@@ -31,10 +31,7 @@ const requireFreezable = async (session: Session, actor: Actor, scope: string): 
     )
 }
 
-/**
- * Freezing what is frozen replaces the reason.
- * @throws LeaseholdError forbidden, not_found, bad_request
- */
+/** Freezing a frozen scope replaces the reason. @throws LeaseholdError forbidden, not_found, bad_request */
 export const addFreeze = async (context: EngineContext, actor: Actor, input: { scope?: string; reason: string }): Promise<FreezeView> => {
   requireOperator(actor)
   const reason = input.reason.trim()
@@ -52,7 +49,7 @@ export const addFreeze = async (context: EngineContext, actor: Actor, input: { s
   return freezeView(row)
 }
 
-/** What concerns the asker: for one project `*` and the scopes of its own backends. */
+/** A token for one project sees `*` and the scopes of that project's backends. */
 export const visibleFreezes = async (session: Session, actor: Actor): Promise<FreezeView[]> => {
   const rows = await list(session)
   if (actor.project === null) return rows.map(freezeView)
@@ -66,8 +63,8 @@ export const listFreezes = async (context: EngineContext, actor: Actor): Promise
 }
 
 /**
- * What it held back is tried again at once.
- * @param reason kept in the audit; optional
+ * Blocked removals are retried at once.
+ * @param reason recorded in the audit log
  * @throws LeaseholdError forbidden, not_found when the scope is not frozen
  */
 export const removeFreeze = async (context: EngineContext, actor: Actor, scope: string, reason?: string): Promise<FreezeView> => {

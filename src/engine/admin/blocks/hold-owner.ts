@@ -1,6 +1,6 @@
 /**
- * Whose is a resource that somebody of one project wants to hold? Its attempt says so of an owner resource; of a companion (a disk, a nic) the findings and
- * removals that met it do, and where nobody has met it yet, a fresh look at what it is tagged with.
+ * Finds the project that owns a resource, to authorize a hold on it. Attempts record machines; findings and removals record companions such
+ * as disks. For a resource without any record, its tags are read from the provider.
  */
 import { isRef } from '../../../model/ids.ts'
 import { rowsIn } from '../../../store/bulk.ts'
@@ -12,11 +12,11 @@ import { withMember } from '../../explain/resolve.ts'
 import { boundAs } from '../../receipt/resolve.ts'
 import type { ResourceName } from './hold-target.ts'
 
-/** By the ledger: a backend's findings are of what it lists, and that may be another project's. */
+/** Uses the ledger, because a backend's findings can be about another project's resources in the same account. */
 const ownersOfRefs = async (session: Session, refs: readonly string[]): Promise<string[]> =>
   (await rowsIn(session, 'ledger', 'ref', refs.filter(isRef))).map((row) => row.project)
 
-/** @returns every project that our rows name, none twice */
+/** @returns the projects that the database associates with the resource */
 const recordedOwners = async (session: Session, target: string, { provider, location, nativeId }: ResourceName): Promise<Set<string>> => {
   const attempts = await session.db
     .selectFrom('attempts')
@@ -34,21 +34,21 @@ const recordedOwners = async (session: Session, target: string, { provider, loca
   return new Set([...attempts.map((row) => row.project), ...(await ownersOfRefs(session, findingRefs)), ...bound.map((row) => row.project)])
 }
 
-/** What was fixed at its creation names the attempt that made it, whatever its tags say: a machine's own disk may carry none (leases R85). */
+/** The immutable attempt token identifies the creating attempt even without tags, which a machine's own disk may lack. */
 const ownersOfToken = async (session: Session, token: string): Promise<string[]> =>
   (await rowsIn(session, 'attempts', 'token', [token])).map((row) => row.project)
 
-/** Whoever holds something is in a hurry: what the provider does not say by then is not waited for. */
+/** Adding a hold is urgent, so a slow provider is not waited for. */
 const readTimeoutMs = 15_000
 
 export interface Ownership {
-  /** Every project that has it, as far as anybody knows. */
+  /** All projects that are known to own the resource. */
   owners: string[]
-  /** The provider shows it, whosever it is. */
+  /** The provider reported the resource, whoever owns it. */
   exists: boolean
 }
 
-/** Before anything is locked: it may scan, and asks the provider where no row of ours knows it. */
+/** Call this before taking any lock: it may scan tables and call the provider. */
 export const ownersOf = async (context: EngineContext, actor: Actor, target: string, name: ResourceName): Promise<Ownership> => {
   const recorded = await context.store.read((session) => recordedOwners(session, target, name))
   if (recorded.size > 0) return { owners: [...recorded], exists: false }

@@ -1,6 +1,6 @@
 /**
- * May a resource of this name still come? A hold on something that nobody has seen yet is good for what will be made or listed; one on a misspelt provider or
- * location would hold nothing for ever, and look as if it held.
+ * Validates the resource name of a hold. A hold may name a resource that has not appeared yet, but one with a misspelled provider or
+ * location would appear to work and protect nothing.
  */
 import { LeaseholdError } from '../../../model/errors.ts'
 import { usedLocations } from '../../../store/attempts.ts'
@@ -17,7 +17,7 @@ export interface ResourceName {
   nativeId: string
 }
 
-/** @throws LeaseholdError bad_request: it is no `provider/location/native-id` */
+/** @throws LeaseholdError bad_request unless the text is `provider/location/native-id` */
 export const parseResourceName = (text: string): ResourceName => {
   const [, provider, location, nativeId] = /^([^/\s]+)\/([^/\s]+)\/(\S+)$/.exec(text) ?? []
   if (provider === undefined || location === undefined || nativeId === undefined)
@@ -28,8 +28,8 @@ export const parseResourceName = (text: string): ResourceName => {
 const listed = (names: Iterable<string>): string => [...new Set(names)].toSorted().join(', ')
 
 /**
- * The location is one that a backend is configured for, or one that was ever used (orphans U8).
- * @throws LeaseholdError bad_request with what there is
+ * The location must be configured on a backend, or have been used before.
+ * @throws LeaseholdError bad_request, listing the valid values
  */
 export const requireLocation = async (context: EngineContext, { provider: name, location }: ResourceName): Promise<void> => {
   if (name === swarmProvider) {
@@ -54,7 +54,7 @@ export const requireLocation = async (context: EngineContext, { provider: name, 
     throw new LeaseholdError('bad_request', `targetID: provider "${name}" has no location "${location}"; available: ${listed(known)}`)
 }
 
-/** Did anybody here ever meet it: an attempt that recorded it, a finding about it? */
+/** Whether an attempt recorded the resource, or a finding is about it. */
 export const wasSeen = async (session: Session, target: string, { location, nativeId }: ResourceName): Promise<boolean> => {
   const recorded = await session.db
     .selectFrom('attempts')

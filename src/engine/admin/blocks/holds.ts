@@ -1,4 +1,4 @@
-/** Holds: a person's "not this", on a lease, an instance, a resource, a project or a scope. Every removal asks them first. */
+/** Hold requests. A hold protects a lease, instance, resource, project or scope from deletion. */
 import { uuidv7Hex } from '../../../lib/ids.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
@@ -52,14 +52,14 @@ const notFound = (input: HoldInput): LeaseholdError =>
     `${input.targetType} "${input.targetID}" was not found, or this token cannot read it; run "leasehold explain ${input.targetID}" to see what the name refers to`,
   )
 
-/** An operator of one project holds only what that project made, and what was made with it: a hold works whoever asks for the removal. */
+/** An operator of one project can hold only that project's resources, because a hold blocks every removal, whoever requested it. */
 const resourceOf = (actor: Actor, input: HoldInput, owners: readonly string[]): Found => {
   const [owner] = owners
   if (actor.project !== null && (owners.length !== 1 || owner !== actor.project)) throw notFound(input)
   return { id: input.targetID, name: input.targetID, project: owners.length === 1 && owner !== undefined ? owner : null }
 }
 
-/** @param owners of a resource */
+/** @param owners the owning projects, if the target is a resource */
 const targetOf = async (tx: Tx, actor: Actor, input: HoldInput, owners: readonly string[]): Promise<Found> => {
   switch (input.targetType) {
     case 'lease': {
@@ -101,7 +101,7 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
   const reason = input.reason.trim()
   if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is shown wherever the hold blocks a removal')
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
-  // Those of one project hold only what it made: they are not told of places of others.
+  // The error lists the locations of all projects, so only global operators get it. Others can hold only their own resources anyway.
   if (name !== null && actor.project === null) await requireLocation(context, name)
   const { owners, exists } = name === null ? { owners: [], exists: false } : await ownersOf(context, actor, input.targetID, name)
   const { row, seen } = await context.store.write(async (tx) => {
@@ -137,7 +137,7 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
   return { ...holdView(row), ...(warning === null ? {} : { warning }) }
 }
 
-/** @param all removed and ended ones too */
+/** @param all include removed and expired holds */
 export const listHolds = async (context: EngineContext, actor: Actor, all = false): Promise<HoldView[]> => {
   requireFull(actor)
   const now = await context.store.now()
@@ -145,7 +145,7 @@ export const listHolds = async (context: EngineContext, actor: Actor, all = fals
 }
 
 /**
- * What it held back is tried again at once, and what it protected is judged anew. Removing twice changes nothing.
+ * Blocked removals are retried at once, and protected resources are classified again. Idempotent.
  * @throws LeaseholdError forbidden, not_found
  */
 export const removeHold = async (context: EngineContext, actor: Actor, id: string, reason?: string): Promise<HoldView> => {

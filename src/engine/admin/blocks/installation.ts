@@ -1,6 +1,6 @@
 /**
- * Which database is the true one is a person's word: adopt goes on here, fork leaves what there is to the other one. Both are kept in the audit, and end every
- * stop (decisions 6).
+ * An operator decides which copy of a database is authoritative: adopt continues with this one, and fork leaves the existing resources to
+ * the other. Both are audited and end all stops.
  */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { describePlace, type Place } from '../../../model/place.ts'
@@ -27,7 +27,7 @@ import { scopesOfProject } from '../access/scopes.ts'
 
 const stopView = (row: StopRow): StopView => ({ scope: row.scope, code: row.code, why: row.why, since: iso(row.since_at) })
 
-/** What concerns the asker: for one project `*` and the scopes of its own backends. */
+/** A token for one project sees `*` and the scopes of that project's backends. */
 export const visibleStops = async (session: Session, actor: Actor): Promise<StopView[]> => {
   const rows = await listStops(session)
   if (actor.project === null) return rows.map(stopView)
@@ -47,7 +47,7 @@ const viewOf = async (session: Session, actor: Actor, place: Place): Promise<Ins
     place: row.place === null ? null : describePlace(JSON.parse(row.place) as Place),
     found: describePlace(place),
     stops: await visibleStops(session, actor),
-    // Never their secrets.
+    // The secrets are never shown.
     keys: (await listKeys(session)).map((key) => ({ id: key.id, createdAt: iso(key.created_at), retiredAt: isoOrNull(key.retired_at) })),
   }
 }
@@ -75,8 +75,8 @@ const unconfirmed = (): LeaseholdError =>
   )
 
 /**
- * This is the database that goes on: it lives here from now on, in an epoch newer than any that was seen.
- * @param input.original a person's word that no coordinator runs on the other database; nothing here could look
+ * Makes this database authoritative at its current location, with an epoch newer than any seen so far.
+ * @param input.original the operator's confirmation that no coordinator uses the other database, which cannot be checked from here
  * @throws LeaseholdError forbidden, bad_request, not_stopped
  */
 export const adoptInstallation = async (
@@ -96,7 +96,7 @@ export const adoptInstallation = async (
     if (stops.length === 0) throw notStopped('adopt')
     if (input.original !== 'stopped') throw unconfirmed()
     const epoch = Math.max(row.epoch, ...stops.map((stop) => stop.epoch ?? 0)) + 1
-    // What stands beside the file was written by a newer state of it: from here on this one is the newest.
+    // The marker file may come from a newer state of the database, so move past it.
     const mark = Math.max(row.mark, marker?.mark ?? 0) + 1
     await updateInstallation(tx, { epoch, mark, place: JSON.stringify(place), adopted_at: tx.now })
     await resolveAbout(tx, 'installation', [row.installation_id], 'elsewhere')
@@ -133,8 +133,8 @@ export const adoptInstallation = async (
 }
 
 /**
- * The other database goes on: this one is a new installation, which holds nothing. This process has to begin anew, and makes nothing until then.
- * @param input.when `stopped`: only if removals are stopped, so that nobody abandons a healthy ledger by mistake
+ * Makes this database a new installation without resources. This process creates nothing until it has restarted.
+ * @param input.when `stopped`: only while removals are stopped, so that a healthy ledger is not abandoned by mistake
  * @throws LeaseholdError forbidden, bad_request, not_stopped
  */
 export const forkInstallation = async (
@@ -160,7 +160,7 @@ export const forkInstallation = async (
 }
 
 /**
- * A new key for the keyed tag. What the older ones made is verified on, for ever.
+ * Rotates the tag signing key. Existing signatures stay valid.
  * @throws LeaseholdError forbidden, bad_request
  */
 export const rotateKey = async (context: EngineContext, actor: Actor, input: { reason: string }): Promise<InstallationView> => {

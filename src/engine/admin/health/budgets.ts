@@ -1,4 +1,4 @@
-/** How many calls accounts get now, and what waits for them, for `status`. */
+/** The current rate limits of accounts and the work that waits for them, for `status`. */
 import { sql } from 'kysely'
 import { isoOrNull } from '../../../lib/iso-time.ts'
 import { refilled } from '../../../model/budget.ts'
@@ -10,14 +10,14 @@ import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
-/** Of one project: the accounts of its own backends. Only what is limited. */
+/** Only limited accounts. A token for one project sees the accounts of that project's backends. */
 export const visibleBudgets = async (session: Session, context: EngineContext, { project }: Actor, now: number): Promise<BudgetView[]> => {
   const own = project === null ? null : await scopesOfProject(session, project)
   return (await listBudgets(session))
     .filter((row) => own === null || own.has(row.scope) || own.has(row.scope.replace(/\/[^/]*$/, '')))
     .flatMap((row): BudgetView[] => {
       const bucket = refilled(bucketOf(row), now, row.class === 'all' ? context.providers.get(row.provider)?.accountBurst : undefined)
-      // A setting that was taken back since limits nothing.
+      // The current setting applies, not the stored rate: the limit may have been removed since.
       const rate = row.class === 'all' ? context.callsPerSecond(row.provider) : bucket.rate
       const blockedUntil = bucket.blockedUntil !== null && bucket.blockedUntil > now ? bucket.blockedUntil : null
       if (rate === null && blockedUntil === null) return []

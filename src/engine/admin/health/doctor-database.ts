@@ -1,4 +1,4 @@
-/** Does the database answer, and does it keep what it confirmed? */
+/** Checks that the database is reachable and that its commits are durable. */
 import { sql } from 'kysely'
 import { errorText } from '../../../lib/redact.ts'
 import type { DoctorCheck } from '../../../model/wire/index.ts'
@@ -14,7 +14,7 @@ const setting = async (session: Session, query: string): Promise<string> => {
 }
 
 const checkSqlite = async (store: Store): Promise<DoctorCheck> => {
-  // On the connection that writes: `synchronous` is its own, not the file's.
+  // `synchronous` is a setting of the connection, so read it on the one that writes.
   const [journal, synchronous] = await store.write(
     async (tx) => [await setting(tx, 'pragma journal_mode'), await setting(tx, 'pragma synchronous')] as const,
   )
@@ -49,7 +49,7 @@ const checkPostgres = async (store: Store): Promise<DoctorCheck> => {
   }
 }
 
-/** @returns `answers: false` when nothing else can be looked at */
+/** @returns `answers: false` if the database is unusable, so that no other check can run */
 export const checkDatabase = async (store: Store): Promise<{ check: DoctorCheck; answers: boolean }> => {
   try {
     return { check: await (store.dialect === 'sqlite' ? checkSqlite(store) : checkPostgres(store)), answers: true }

@@ -1,4 +1,4 @@
-/** What works and what does not, with a remedy each. Looks only. */
+/** Read-only health checks, each with a remedy. */
 import { stat } from 'node:fs/promises'
 import { counted } from '../../../lib/counted.ts'
 import { withDeadline } from '../../../lib/deadline.ts'
@@ -43,7 +43,7 @@ const checkFolder = async (folder: string): Promise<DoctorCheck> => {
   }
 }
 
-/** case D9: what it made and we lost the record of is found by nobody. */
+/** A provider that cannot list resources cannot find those whose record was lost. */
 const cannotListWarning = (provider: Provider): DoctorCheck[] =>
   provider.list === undefined
     ? [
@@ -58,7 +58,7 @@ const cannotListWarning = (provider: Provider): DoctorCheck[] =>
 
 type Backend = Pick<BackendRow, 'project' | 'name' | 'provider' | 'config'> & Partial<Pick<BackendRow, 'scope'>>
 
-/** @param backends at least one, all configured alike */
+/** @param backends at least one, all with the same configuration */
 export const checkProvider = async (context: EngineContext, backends: readonly Backend[]): Promise<DoctorCheck[]> => {
   const [first] = backends as [Backend]
   const names = backends.map((row) => `${row.project}/${row.name}`).join(', ')
@@ -79,7 +79,7 @@ export const checkProvider = async (context: EngineContext, backends: readonly B
   }
 }
 
-/** What the provider makes of it: `{}` and the defaults written out are the same. A configuration that it refuses stands for itself. */
+/** The parsed configuration, so that `{}` equals the explicit defaults. An invalid configuration is returned unchanged. */
 const normalisedConfig = (context: EngineContext, { provider, config }: BackendRow): string => {
   try {
     const parsed = context.providers.get(provider)?.parseConfig(JSON.parse(config)) ?? {}
@@ -89,7 +89,7 @@ const normalisedConfig = (context: EngineContext, { provider, config }: BackendR
   }
 }
 
-/** Backends that are configured alike are looked at once; deleted ones take no new lease, and nobody would mend them. */
+/** Backends with the same configuration are checked once. Deleted ones are skipped: they accept no leases, so they need no fix. */
 const checkProviders = async (context: EngineContext, all: readonly BackendRow[]): Promise<DoctorCheck[]> => {
   const backends = all.filter((row) => row.deleted_at === null)
   const alike = Map.groupBy(backends, (row) => `${row.provider} ${normalisedConfig(context, row)}`)
@@ -168,7 +168,7 @@ const checkFindings = async (session: Session, project: string | null): Promise<
   }
 }
 
-/** orphans R75a: whether anything found is taken back at all, where nobody would look for it. */
+/** Shows each provider's sweep mode, so that operators notice when orphans are not deleted. */
 const checkSweeps = async (session: Session, context: EngineContext, actor: Actor): Promise<DoctorCheck[]> =>
   (await sweepModes(session, context, actor))
     .filter((one) => one.canList && one.backends > 0)
@@ -192,7 +192,7 @@ const checkCircuits = async (session: Session, actor: Actor, now: number): Promi
 
 export const checkFreezes = async (session: Session, actor: Actor, runs: boolean): Promise<DoctorCheck> => {
   const frozen = await visibleFreezes(session, actor)
-  // What a copy stops is told by its own check, and is no freeze of a person: that removals run would be untrue.
+  // A stop is no freeze and has its own check, but this message must not suggest that removals are running.
   if (frozen.length === 0)
     return ok('freezes', runs ? 'no scope is frozen' : 'no scope is frozen, but removals are stopped: see the installation check')
   const list = frozen.map((one) => `${one.scope === '*' ? 'every scope' : one.scope} (${one.reason})`).join(', ')

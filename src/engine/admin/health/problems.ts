@@ -1,4 +1,4 @@
-/** What may need a person, read for `status` and `doctor` alike: how sweeps run, which removals fail or were given up, which findings stand, which accounts wait. */
+/** The problems that both `status` and `doctor` report: sweep modes, failing removals, open findings and open circuit breakers. */
 import { sql } from 'kysely'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { findingCodes, needsPerson, type FindingCode } from '../../../model/codes.ts'
@@ -14,10 +14,10 @@ import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
-/** Told one by one; the counts are of all. */
+/** Limits the list, not the counts. */
 export const mostTroubles = 20
 
-/** Of each provider of this coordinator, and of those that only backends name (orphans R75a). */
+/** For each provider that is loaded or that a backend names. */
 export const sweepModes = async (session: Session, context: EngineContext, { project }: Actor): Promise<SweepModeView[]> => {
   const backends = (await listBackends(session, project)).filter((row) => row.deleted_at === null)
   const names = new Set([...context.providers.keys(), ...backends.map((row) => row.provider)])
@@ -35,14 +35,14 @@ export const sweepModes = async (session: Session, context: EngineContext, { pro
   })
 }
 
-/** What a fork left to another installation is nobody's trouble here. */
+/** The time of the last fork, or 0. Earlier records belong to another installation and are not reported. */
 export const ownSince = async (session: Session): Promise<number> => (await readInstallation(session))?.held_since ?? 0
 
 const isOutOfReach = sql<boolean>`coalesce(stopped, '') like '%"unreached":%'`
 /** It has failed, or its account is out of reach. */
 const isTroubled = sql<boolean>`(failures > 0 or ${isOutOfReach})`
 
-/** Removals that failed and are tried on, and those that were given up: newest failure first. */
+/** Removals that are failing or have exhausted their retries, newest failure first. */
 export const troubledRemovals = async (session: Session, project: string | null): Promise<TroubleView[]> => {
   const rows = await session.db
     .selectFrom('removals')
@@ -68,7 +68,7 @@ export const troubledRemovals = async (session: Session, project: string | null)
   }))
 }
 
-/** How many failed and are tried on, how many of these are stuck, and how many were given up. */
+/** `stuck` is a subset of `failing`; `gaveUp` counts removals whose retries are exhausted. */
 export const countTroubles = async (
   session: Session,
   project: string | null,
@@ -81,7 +81,7 @@ export const countTroubles = async (
       .where('opened_at', '>=', since)
       .$if(condition === 'gave-up', (query) => query.where(isInState('gave-up')))
       .$if(condition !== 'gave-up', (query) => query.where(isInState('open')).where(isTroubled))
-      // As `isUnreached` and `failsOn` say it.
+      // Must match `isUnreached` and `failsOn`.
       .$if(condition === 'stuck', (query) =>
         query.where(sql<boolean>`(${isOutOfReach} or failures >= ${stuckAfter} or failed_at - first_failed_at >= ${longFailingMs})`),
       )
@@ -106,13 +106,13 @@ export const openFindingsByCode = async (session: Session, project: string | nul
   return Object.fromEntries(rows.map((row) => [row.code, Number(row.n)]))
 }
 
-/** Of these codes nothing gets better by itself. */
+/** The codes that need manual review, with their counts. */
 export const needingReview = (byCode: Readonly<Record<string, number>>): [FindingCode, number][] =>
   (Object.keys(findingCodes) as FindingCode[]).flatMap((code) =>
     needsPerson.has(code) && (byCode[code] ?? 0) > 0 ? [[code, byCode[code] ?? 0] as [FindingCode, number]] : [],
   )
 
-/** Of one project: the accounts of its own backends. */
+/** A token for one project sees the accounts of that project's backends. */
 export const visibleCircuits = async (session: Session, { project }: Actor, now: number): Promise<CircuitView[]> => {
   const own = project === null ? null : await scopesOfProject(session, project)
   return (await listCircuits(session))

@@ -1,4 +1,4 @@
-/** The coordinator about itself. For a token of one project the counts are that project's. */
+/** The coordinator's status. A token for one project gets only that project's counts. */
 import { sql } from 'kysely'
 import { iso } from '../../../lib/iso-time.ts'
 import { errorText } from '../../../lib/redact.ts'
@@ -29,7 +29,7 @@ const queues = { provision: 'instances', expire: 'leases', remove: 'removals', s
 
 type Locks = StatusView['replicas'][number]['locksOf']
 
-/** By replica. Only rows in work are read, by the index of due times. A lock stands 30 s from its last renewal, so this is when it was last renewed. */
+/** Lock counts by replica, read through the `due_at` index. The last renewal is the lock's end minus `lockMs`. */
 const readLocks = async (session: Session, now: number): Promise<Map<string, Locks>> => {
   const locks = new Map<string, Locks>()
   for (const [pipeline, table] of Object.entries(queues) as [keyof typeof queues, QueueTable][]) {
@@ -43,10 +43,10 @@ const readLocks = async (session: Session, now: number): Promise<Map<string, Loc
   return locks
 }
 
-/** What only the running process knows. */
+/** State that is not in the database. */
 export interface Running {
   version: string
-  /** Why expiry stands still, or null. */
+  /** Why expiry is paused, or null. */
   expiryPaused: string | null
 }
 

@@ -1,4 +1,4 @@
-/** Reading instances: one project's, or all for a token over every project. */
+/** Reads instances, limited to the projects that the token can see. */
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { InstanceState, InstanceView } from '../../../model/wire/index.ts'
 import { shownBy, type ReportFilter } from '../../../model/report-filter.ts'

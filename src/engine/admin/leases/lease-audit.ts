@@ -1,4 +1,4 @@
-/** `lease-audit`: which leases still owe a removal, beside what their provider says of them now (leases R49-R51). */
+/** `lease-audit`: leases with unfinished cleanup, each with a fresh read from its provider. */
 import { counted } from '../../../lib/counted.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { systemActor } from '../../../model/removal/evidence.ts'
@@ -30,14 +30,14 @@ export interface AuditInput {
 
 type Closed = Parameters<typeof lookAtLeft>[1]
 
-/** Reads at providers at once; and how long they may take together, in ms. */
+/** The number of concurrent provider reads, and the time limit for all of them. */
 const width = 8
 const wholeMs = 50_000
 
 interface AuditedLease {
   lease: LeaseRow
   removal: RemovalRow | undefined
-  /** A person closed it, and nothing has proved since that nothing of it is left. */
+  /** A removal that an operator closed, and whose resources have not been verified as deleted since. */
   closed: Closed | undefined
   nativeId: string | null
   subject: Subject
@@ -47,7 +47,6 @@ interface AuditedLease {
 const recorded = (instance: InstanceRow | undefined, attempts: readonly AttemptRow[]): AttemptRow | undefined =>
   attempts.find((one) => one.id === instance?.attempt_id) ?? attempts.findLast((one) => one.immutable_id !== null)
 
-/** orphans R91: of what a person closed, what nobody proved gone. */
 const closedOf = (
   removals: readonly RemovalRow[],
   attempts: readonly AttemptRow[],
@@ -117,7 +116,7 @@ const debtOf = ({ lease, removal, closed }: AuditedLease, now: number): string[]
     overdue ? 'retained-overdue' : '',
     closed === undefined ? '' : 'removal-closed',
   ].filter((one) => one !== '')
-  // Asked for by its state, and owing nothing.
+  // The lease has no debt, and is listed only because of the state filter.
   return debts.length > 0 ? debts : ['state']
 }
 
@@ -127,14 +126,14 @@ const stuckReason = (removal: RemovalRow | undefined): string | null => {
   return removal !== undefined && failsOn(failingOf(removal)) ? `stuck after ${counted(removal.failures, 'failure')} in a row` : null
 }
 
-/** What is left of it need not be what the lease was known by: its whole group is looked at, whatever of it was on record when it was closed (leases R50). */
+/** For a closed removal, checks the whole group: a companion may remain although the lease's own machine is gone. */
 const checkGroup = async (context: EngineContext, { subject, closed }: AuditedLease, end: AbortSignal): Promise<ResourceCheck> => {
   const first = await checkResource(context, subject, end)
   if (closed === undefined) return first
   const group = await lookAtLeft(context, closed, end)
   const exists = group.stands === true || first.cloudStatus === 'found'
   const isUnknown = group.stands === null || first.cloudStatus === 'error'
-  // What is on its way out counts as missing.
+  // A resource that is being deleted counts as missing.
   if (!exists && !isUnknown) return first.cloudStatus === 'missing' ? first : { cloudStatus: 'missing', cloudState: null, message: null }
   const { closed_by: by, closed_reason: reason } = closed.removal
   const own = first.cloudStatus === 'found' && subject.identity !== null ? [leftText(subject.identity)] : []
@@ -148,7 +147,7 @@ const checkGroup = async (context: EngineContext, { subject, closed }: AuditedLe
   }
 }
 
-/** Closed, and looked at: nothing of it is there any more, and it owes nothing else. */
+/** The only debt was a closed removal, and none of its resources exists any more. */
 const isSettled = (row: AuditRow): boolean => row.cloudStatus === 'missing' && row.debt.every((one) => one === 'removal-closed')
 
 const auditRow = (subject: AuditedLease, check: ResourceCheck, now: number): AuditRow => {

@@ -1,4 +1,4 @@
-/** What an administrator does to leases of others: by the same path as their holders (leases R29). */
+/** An administrator releases the leases of others, through the same code as their holders. */
 import type { LeaseView } from '../../../model/wire/index.ts'
 import { requireAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
@@ -13,9 +13,9 @@ export const adminRelease = async (context: EngineContext, actor: Actor, key: st
 const pollMs = 500
 
 /**
- * Releases, kept or not, and waits for the proof that the box is gone.
- * @param ms how long to wait; the lease is answered as it then is
- * @param signal ends the wait earlier
+ * Releases the lease, even a kept one, and waits until the deletion is verified.
+ * @param ms how long to wait before returning the lease as it is
+ * @param signal ends the wait early
  * @throws LeaseholdError forbidden, not_found
  */
 export const adminDelete = async (
@@ -29,7 +29,7 @@ export const adminDelete = async (
   const end = performance.now() + ms
   for (;;) {
     const remainingMs = end - performance.now()
-    // Listen before looking: a change between the two is not missed.
+    // Subscribe before reading, so that a change in between is not missed.
     const change = remainingMs > 0 && !signal.aborted ? context.signals.nextChange(released.id, Math.min(pollMs, remainingMs)) : undefined
     const lease = await getLease(context, actor, released.id)
     if (lease.cleanup.state === 'gone' || !change) return lease

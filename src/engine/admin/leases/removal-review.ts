@@ -1,4 +1,4 @@
-/** The two words that a person has in a removal that stands still: "I know why that is gone", and "leave it" (leases R91, orphans R91). */
+/** Manual review of a stopped removal: acknowledge its missing resources, or close it. */
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isLive } from '../../../model/lease.ts'
 import { isContradicted } from '../../../model/removal/next.ts'
@@ -34,18 +34,18 @@ const reasonOf = (reason: string): string => {
   return details
 }
 
-/** What the audit keeps of it, beside removal, fingerprint and reason. */
+/** Audit fields besides the removal, fingerprint and reason. */
 type AuditDetails = { action: string } & Record<string, unknown>
 
 interface Locked {
   row: RemovalRow
   lease: LeaseRow | undefined
   targets: Parameters<typeof event>[3]['targets']
-  /** Refuses what changed since it was looked at; without a fingerprint it is meant as it is. */
+  /** Throws if the removal no longer matches the given fingerprint. Does nothing without one. */
   requireSame: () => void
 }
 
-/** In the order of every transaction: lease, instance, removal. */
+/** Locks in the order that all transactions use: lease, instance, removal. */
 const lockAll = async (tx: Tx, actor: Actor, id: string): Promise<Omit<Locked, 'requireSame'>> => {
   const [known] = await removalsByIds(tx, [id])
   if (!known || !seesProject(actor, known.project)) throw removalNotFound(id)
@@ -59,7 +59,7 @@ const lockAll = async (tx: Tx, actor: Actor, id: string): Promise<Omit<Locked, '
   return { row, lease, targets }
 }
 
-/** Enough of a hash that nobody meets by chance. */
+/** Long enough to rule out accidental matches. */
 const shortestFingerprint = 12
 
 const requireSame = (row: RemovalRow, fingerprint: string): void => {
@@ -72,7 +72,7 @@ const requireSame = (row: RemovalRow, fingerprint: string): void => {
     throw new LeaseholdError('removal_changed', `removal ${row.id} has changed since that fingerprint was shown; review it again`)
 }
 
-/** Who says what of which removal: asks for role and reason, locks everything, has it written, and shows what has become of it. */
+/** Checks the role and reason, locks the rows, runs `write`, audits the action, and returns the updated removal. */
 const applyReview = async (
   context: EngineContext,
   actor: Actor,
@@ -105,8 +105,8 @@ const applyReview = async (
 }
 
 /**
- * leases R91: a person answers for what is missing, and the removal goes on, once an exact read has proved each absence again. Bound to the removal's
- * fingerprint: what changed meanwhile is refused.
+ * Acknowledges the missing resources. The removal resumes once an exact read has verified each absence again. The request is refused if the
+ * removal no longer matches the fingerprint.
  * @throws LeaseholdError forbidden, not_found, bad_request, removal_changed, removal_not_stopped
  */
 export const acknowledgeAbsence = (
@@ -145,7 +145,7 @@ export const acknowledgeAbsence = (
     return { action: 'acknowledge-absence', code: stopped.code, missing: stopped.missing }
   })
 
-/** A sweep ordered it, and no call was made of it. */
+/** A sweep ordered the removal, and it has made no delete call. */
 export const isUntouched = (row: Pick<RemovalRow, 'cause' | 'state' | 'started_at'>): boolean =>
   canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: null })
 
@@ -163,7 +163,7 @@ const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
   )
 }
 
-/** The instance ends with its last open attempt: by a person's word, not by a proof. */
+/** Abandons the attempt, and terminates the instance if no other attempt is open. Deletion is not verified. */
 const endInstance = async (tx: Tx, removal: RemovalRow): Promise<void> => {
   await tx.db
     .updateTable('attempts')
@@ -187,13 +187,13 @@ const endInstance = async (tx: Tx, removal: RemovalRow): Promise<void> => {
   await closeOwners(tx, [removal.ref])
 }
 
-/** What a person is told to end by hand: asked of the provider before anything is written, and never longer than a person waits. */
+/** Reads what the operator must delete manually. Runs before the write, with a short time limit. */
 const readRemaining = async (context: EngineContext, actor: Actor, id: string): Promise<Seen | null> => {
   const [work] = await loadRemovals(context.store, [id])
-  // Refused below, and an answer of its provider changes nothing of that.
+  // The request will be refused whatever the provider says.
   if (!work || !seesProject(actor, work.removal.project) || isOverRemoval(work.removal.state)) return null
   const own = await context.store.read(readInstallation)
-  // It is another installation's: what is there is in use, or that one's to end.
+  // The resources belong to another installation, which may be using them.
   if (leftByFork(own, work.removal.opened_at) !== null) return null
   return seeLeft(context, work, new AbortController().signal)
 }
@@ -223,7 +223,7 @@ const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen:
     .where('id', '=', removal.id)
     .execute()
   await endInstance(tx, removal)
-  // It is an orphan again where a sweep finds it so, and is counted from the beginning (leases R59).
+  // If a sweep finds the orphan again, its quarantine starts from zero.
   if (isFound(removal.cause)) await restartQuarantine(tx, removal.attempt_id, removal.scope)
   if (lease && isLive(lease.state)) {
     const failure = { code: 'removal_closed', error: reason }
@@ -246,8 +246,9 @@ const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen:
 }
 
 /**
- * A person ends what was given up, is held, or waits for one: recorded with name and reason, with what stands of it at that moment, and never as a proof.
- * Whatever of it turns up later is judged by sweeps: what is no whole group stands as `left-behind` until a person ends it (orphans R91).
+ * Closes a removal that is blocked, needs review or has exhausted its retries. Records the operator, the reason and the remaining
+ * resources; it never counts as a verified deletion. Sweeps classify whatever appears later, and report an incomplete group as
+ * `left-behind` until it is deleted manually.
  * @throws LeaseholdError forbidden, not_found, bad_request, removal_not_stopped, removal_changed
  */
 export const closeRemoval = async (
@@ -267,8 +268,8 @@ export const closeRemoval = async (
 }
 
 /**
- * The same for one of a plan that is taken back, without a look: nothing of it was called, so everything of it stands.
- * @throws LeaseholdError removal_not_stopped: it was called meanwhile, or is over
+ * Closes a removal of a cancelled plan. No read is needed: without a delete call, all its resources remain.
+ * @throws LeaseholdError removal_not_stopped if it has called the provider or finished meanwhile
  */
 export const withdrawRemoval = (context: EngineContext, actor: Actor, id: string, why: string): Promise<RemovalView> =>
   applyReview(context, actor, { id, reason: why }, async (tx, locked, reason) => {

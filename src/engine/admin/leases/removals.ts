@@ -1,4 +1,4 @@
-/** Removals as operators see them: how far each is, what is stuck, and what comes next. */
+/** Shows removals to operators: progress, whether they are stuck, and the next step. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { isStuck, nextStep, type RemovalStanding } from '../../../model/removal/next.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
@@ -68,7 +68,7 @@ interface Related {
   config: Record<string, unknown>
 }
 
-/** What is told with each: its lease, its attempt, and whose this database is. */
+/** Loads the rows that the views of these removals need. */
 const loadRelated = async (session: Session, rows: readonly RemovalRow[]): Promise<(row: RemovalRow) => Related> => {
   const leaseRows = await rowsIn(
     session,
@@ -134,7 +134,7 @@ const view = (context: EngineContext, row: RemovalRow, related: Related, now: nu
   }
 }
 
-/** What is neither proved gone nor closed: what is stuck first, then the oldest. */
+/** Unfinished removals: stuck ones first, then the oldest. */
 export const listRemovals = async (
   context: EngineContext,
   actor: Actor,

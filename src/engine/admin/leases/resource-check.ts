@@ -1,4 +1,4 @@
-/** What the provider itself says of a lease's resource, read now: found, missing, or not known. A failed read is never `missing` (I5, leases R50). */
+/** Reads a lease's resource from its provider: found, missing or unknown. A failed read is never `missing` (I5). */
 import { DeadlineError, withDeadline } from '../../../lib/deadline.ts'
 import { errorText } from '../../../lib/redact.ts'
 import { absenceCountsFrom, tooYoung } from '../../../model/absence.ts'
@@ -19,13 +19,13 @@ export interface Subject {
   of: BackendKey
   config: Record<string, unknown>
   ref: Ref | null
-  /** The account that its attempts were for; null: nothing was ever attempted. */
+  /** The account of its attempts; null: there was no attempt. */
   scope: string | null
-  /** As an attempt recorded it; null while none did. */
+  /** Null if no attempt recorded one. */
   identity: ResourceIdentity | null
-  /** ms: the newest of its creates had ended by then; null: of none is the outcome open. */
+  /** The deadline of the newest attempt, in ms; null: all attempts are known to be absent. */
   deadlineAt: number | null
-  /** Something beside the recorded identity may exist (leases R7). */
+  /** A resource other than the recorded one may exist. */
   mayExist: boolean
 }
 
@@ -33,13 +33,13 @@ const longestCallMs = 15_000
 const failed = (message: string): ResourceCheck => ({ cloudStatus: 'error', cloudState: null, message })
 const missing = (state: string | null, message: string | null): ResourceCheck => ({ cloudStatus: 'missing', cloudState: state, message })
 
-/** What is already going counts as missing, as a terminated machine does (leases R50). */
+/** A resource that is being deleted counts as missing, like a terminated machine. */
 const byExistence = (found: FoundResource): ResourceCheck =>
   found.existence === 'exists'
     ? { cloudStatus: 'found', cloudState: found.providerState, message: null }
     : missing(found.providerState, null)
 
-/** Nothing found says nothing of what was made just now (I5). */
+/** A not-found within the consistency window proves nothing (I5). */
 const notFound = (until: number | null, why: string): ResourceCheck => (until === null ? missing(null, why) : failed(tooYoung(until)))
 
 const readIdentity = async (
@@ -75,7 +75,7 @@ const findByRef = async (
   return checks.find((check) => check.cloudStatus === 'found') ?? checks[0] ?? notFound(until, `no resource has the ref ${ref}`)
 }
 
-/** What another account does not have is not missing (leases R50, orphans R100, case leases 19). Null: it is the right one. */
+/** A not-found in the wrong account would prove nothing. Null: the credentials lead to the right account. */
 const wrongAccount = async (
   context: EngineContext,
   provider: Provider,
@@ -103,7 +103,7 @@ const check = async (context: EngineContext, provider: Provider, subject: Subjec
   return ref === null ? missing(null, 'no resource was ever requested') : findByRef(until, provider, subject, ref, signal)
 }
 
-/** @param signal ends the look; what it then does not know is `error` */
+/** @param signal aborts the check, whose result is then `error` */
 export const checkResource = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<ResourceCheck> => {
   const provider = context.providers.get(subject.provider)
   if (!provider) return failed(`this coordinator has no provider "${subject.provider}"`)

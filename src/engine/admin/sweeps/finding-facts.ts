@@ -1,4 +1,4 @@
-/** Whom a finding concerns, and what it is about, as far as anybody knows: what filters of reports ask. */
+/** The owner, resource kinds and labels of findings, for report filters. */
 import type { ReportFacts } from '../../../model/report-filter.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import type { FindingRow } from '../../../store/findings.ts'
@@ -20,7 +20,7 @@ const refOf = (row: FindingRow): string | null => {
   return row.ref ?? (typeof recorded === 'string' ? recorded : null)
 }
 
-/** By the ledger, which remembers the lease of a ref for ever; else by what the finding is about. */
+/** Finds each finding's lease through the ledger, which never forgets a ref's lease, or else through the finding's target. */
 const leasesOf = async (session: Session, rows: readonly FindingRow[]): Promise<Map<string, LeaseRow>> => {
   const refs = rows.flatMap((row) => refOf(row) ?? [])
   const owners = rows.filter((row) => row.target_type === 'instance').map((row) => row.target_id)
@@ -43,7 +43,7 @@ const leasesOf = async (session: Session, rows: readonly FindingRow[]): Promise<
   return new Map(
     rows.flatMap((row): [string, LeaseRow][] => {
       const lease = leases.get(named.get(row.id) ?? '')
-      // A ref of another project that shows up here says nothing of that project's people.
+      // A ref of another project must not reveal that project's owners.
       return lease === undefined || lease.project !== row.project ? [] : [[row.id, lease]]
     }),
   )
@@ -80,7 +80,7 @@ const kindsOf = async (
   )
 }
 
-/** What a listing showed of the resources goes before what our own rows say: a finding is about what is there. */
+/** Listed resources take precedence over database records, because a finding describes what exists. */
 export const findingFacts = async (session: Session, rows: readonly FindingRow[]): Promise<Map<string, ReportFacts>> => {
   const leases = await leasesOf(session, rows)
   const kinds = await kindsOf(session, rows, leases)
@@ -89,7 +89,7 @@ export const findingFacts = async (session: Session, rows: readonly FindingRow[]
       const members = evidenceOf(row).members ?? []
       const lease = leases.get(row.id)
       const kind = kinds.get(row.id)
-      // What an older version noted has no labels.
+      // Older versions recorded no labels.
       const seen = members.length > 0 && members.every((member) => member.labels !== undefined)
       const ofLease = lease === undefined || members.length > 0 ? null : [JSON.parse(lease.labels) as Record<string, string>]
       return [

@@ -1,4 +1,4 @@
-/** Reading findings: what was seen and needs time or a person. */
+/** Reads findings. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { storedPrice } from '../../../model/cost.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
@@ -87,7 +87,7 @@ export interface FindingsInput extends ReportFilter {
 
 const pageSize = 500
 
-/** Pages through the list until enough of it fits: what a finding is about stands in its evidence, and in no column. */
+/** Filters in memory, page by page, because the filtered facts are in the evidence and not in columns. */
 const fitting = async (session: Session, filter: FindingFilter, asked: ReportFilter): Promise<{ row: FindingRow; shown: Shown }[]> => {
   const found: { row: FindingRow; shown: Shown }[] = []
   for (let after: FindingRow | null = null; ;) {
@@ -103,14 +103,14 @@ const fitting = async (session: Session, filter: FindingFilter, asked: ReportFil
   }
 }
 
-/** Last seen first. The age of a finding is how long it stands. */
+/** Last seen first. A finding's age counts from when it was first seen. */
 export const listFindings = async (context: EngineContext, actor: Actor, input: FindingsInput): Promise<FindingView[]> => {
   requireFull(actor)
   const { state = null, code = [], backend = null, limit } = input
   const firstSeenUntil = conditionsOf(context.providers, input, await context.store.now()).createdUntil
   return context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
-    // What stops every removal of an account is nobody's own, and everybody's there.
+    // A finding without a project is visible to every project that uses its account.
     const scopes = project === null ? undefined : await scopesOfProject(session, project)
     const filter = { project, ...(scopes ? { scopes } : {}), state, dismissedAsResolved: true, codes: code, backend, firstSeenUntil, limit }
     const plain = input.owner === undefined && input.kind === undefined && input.label === undefined

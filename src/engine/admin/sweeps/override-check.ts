@@ -1,4 +1,4 @@
-/** A person lets implausible counts pass: of one backend, for its next sweep, and exactly the counts that were shown (decisions, guard on counts). */
+/** Overrides a failed inventory sanity check: for one backend, its next sweep, and exactly the counts that were shown. */
 import { countsText, type Expectation, type LetPass } from '../../../model/sweep/inventory.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { appendEvents } from '../../../store/events.ts'
@@ -17,8 +17,8 @@ export interface OverrideInput {
 }
 
 /**
- * The pass is used up by the next listing, whatever that one counts.
- * @throws LeaseholdError forbidden, bad_request, not_found when no implausible counts stand there
+ * The next listing uses up the override, whatever its counts.
+ * @throws LeaseholdError forbidden, bad_request, not_found if the backend has no failed check
  */
 export const overrideInventoryCheck = async (context: EngineContext, actor: Actor, input: OverrideInput): Promise<void> => {
   requireOperator(actor)

@@ -1,4 +1,4 @@
-/** A person takes a plan back: what waits, what was approved and did not begin, and what began without a call yet (I8). */
+/** Cancels a plan: its waiting and approved entries, and its removals that have made no delete call (I8). */
 import { LeaseholdError } from '../../../model/errors.ts'
 import { objectIn } from '../../../model/removal/record.ts'
 import type { RemovalEvidence } from '../../../model/removal/evidence.ts'
@@ -21,13 +21,13 @@ import { noProject, projectOf } from '../../../model/sweep/plans.ts'
 
 const atOnce = 4
 
-/** What this plan began and nobody called yet. */
+/** The plan's removals that have made no delete call. */
 const untouchedOf = async (session: Session, row: PlanRow): Promise<RemovalRow[]> =>
   (await unfinishedRemovals(session, row.project)).filter(
     (one) => isUntouched(one) && objectIn<RemovalEvidence>(one.evidence)?.found?.plan?.id === row.id,
   )
 
-/** No sweep begins anything of it from here on. */
+/** Drops the pending entries, so that no sweep starts them. */
 const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, reason: string): Promise<void> => {
   const pending = new Set(JSON.parse(row.pending) as string[])
   const by = `${actor.name}: ${reason}`
@@ -40,7 +40,7 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, rea
     .execute()
   const ids = entriesOf(row).flatMap((one) => (pending.has(one.target) && one.findingID !== null ? [one.findingID] : []))
   await restartQuarantineOf(tx, ids)
-  // The next sweep says what waits then.
+  // The next sweep reports any plan that is then waiting.
   if (row.state === 'waiting') await resolveAbout(tx, 'backend', [`${row.project}/${row.backend}`], 'plan-waiting')
   const payload = { pending: pending.size, begun: untouched, reason }
   await appendEvents(tx, [event(tx, 'plan.dropped', payload, { project: projectOf(row), actor: actor.name, targets: planTargets(row) })])
@@ -56,9 +56,9 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, rea
 }
 
 /**
- * Ends all of a plan that no call was made of: what waited begins never, and the removals that it began are closed. Each is an orphan again, counted from the
- * beginning. What was called already goes on (a freeze stops it).
- * @throws LeaseholdError forbidden, not_found, bad_request, plan_not_waiting: nothing of it can be taken back any more
+ * Drops the pending entries and closes the removals that have made no delete call. Their quarantine starts from zero. Removals that have
+ * called the provider continue; a freeze stops them.
+ * @throws LeaseholdError forbidden, not_found, bad_request, plan_not_waiting if nothing can be cancelled any more
  */
 export const dropPlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
   requireApprover(actor)
@@ -67,7 +67,7 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
   const { id } = await context.store.read((session) => resolvePlan(session, actor, key))
   const began = await context.store.write(async (tx) => {
     const known = await resolvePlan(tx, actor, id)
-    // Sweeps of the account plan under the same lock.
+    // Sweeps of the account take the same lock to plan.
     await lockScope(tx, known.scope)
     const row = await lockPlan(tx, id)
     if (!row) throw planNotFound(key)
@@ -87,7 +87,7 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
     try {
       await withdrawRemoval(context, actor, removal, `plan ${id} was dropped: ${why}`)
     } catch (error) {
-      // It was called a moment ago, and goes on.
+      // This removal has just called the provider, so it continues.
       if (!(error instanceof LeaseholdError && error.code === 'removal_not_stopped')) throw error
     }
   })

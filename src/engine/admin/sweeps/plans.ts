@@ -1,4 +1,4 @@
-/** Plans of removals: made on demand, looked through, and approved by their hash (I8, case C6). */
+/** Deletion plans: created on demand, reviewed, and approved by their hash (I8). */
 import { counted } from '../../../lib/counted.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
@@ -22,7 +22,7 @@ import { requestSweepOf, backendsFor, workFor, type SweepInput } from './sweeps.
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
 
 const atOnce = 4
-/** Of the id after `pl_`: fewer could name one that was not looked at. */
+/** Hex digits after `pl_`. A shorter prefix could match a plan that was not reviewed. */
 const shortestPrefix = 12
 
 const view = (row: PlanRow): PlanView => ({
@@ -50,7 +50,7 @@ const view = (row: PlanRow): PlanView => ({
 export const planNotFound = (key: string): LeaseholdError =>
   new LeaseholdError('not_found', `no plan "${key}" exists, or this token cannot read it; "leasehold plans" lists them`)
 
-/** By its whole id, or by what it begins with where that names one only. */
+/** @param key the id, or a unique prefix of it */
 export const resolvePlan = async (session: Session, actor: Actor, key: string): Promise<PlanRow> => {
   const hash = key.startsWith('pl_') ? key.slice(3) : key
   if (!/^[0-9a-f]{1,64}$/.test(hash)) throw planNotFound(key)
@@ -64,9 +64,9 @@ export const resolvePlan = async (session: Session, actor: Actor, key: string): 
 }
 
 /**
- * What could be taken back now, written down as plans that wait, with the proof of each removal; nothing is begun, whatever mode and limits say.
- * @returns one per backend that has something to take back
- * @throws LeaseholdError forbidden, not_found, sweep_disabled; whatever ended the signal
+ * Saves the eligible orphans as waiting plans, with the evidence for each. Starts no removal, whatever the mode and limits.
+ * @returns one plan per backend with eligible orphans
+ * @throws LeaseholdError forbidden, not_found, sweep_disabled; the signal's reason
  */
 export const makePlans = async (context: EngineContext, actor: Actor, input: SweepInput, signal: AbortSignal): Promise<PlanView[]> => {
   requireOperator(actor)
@@ -84,7 +84,7 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
       )
     const id = planId(eligible.entries satisfies readonly PlanEntry[], sha256)
     return context.store.write(async (tx) => {
-      // Begun while this looked: written anew it would wait again, and forget who approved it.
+      // The plan started during the listing. Saving it again would make it wait, and lose its approver.
       const before = await lockPlan(tx, id)
       if (before?.state === 'begun' && (before.settled_at ?? 0) >= askedAt) return before
       await writePlan(tx, work, { ...eligible, id, why: null, madeBy: ownerOf(actor) })
@@ -113,7 +113,7 @@ export const getPlan = async (context: EngineContext, actor: Actor, key: string)
   return view(await context.store.read((session) => resolvePlan(session, actor, key)))
 }
 
-/** Why it may not be approved so; null: it may. */
+/** Why the actor cannot approve the plan, or null. */
 const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | null => {
   if (row.state !== 'waiting') return `it is ${row.state}${row.approved_by === null ? '' : `, approved by ${row.approved_by}`}`
   if (context.fourEyes && row.made_by === ownerOf(actor))
@@ -127,8 +127,8 @@ const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | 
 }
 
 /**
- * What keeps it from taking anything back, though it is approved. A freeze or a stop only lets it wait; what a hold names at the sweep is dropped from the
- * plan, because a person said "not this" of it. Null: nothing.
+ * Warns of what blocks an approved plan; null if nothing does. A freeze or stop only delays it, but an entry that is on hold at the next
+ * sweep is dropped.
  */
 const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string | null> => {
   const now = await context.store.now()
@@ -155,7 +155,7 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
 }
 
 /**
- * Begins exactly what the plan names at the next sweep, which is asked for at once; what changed since is dropped from it.
+ * Requests a sweep, which starts exactly the plan's entries and drops those that have changed.
  * @throws LeaseholdError forbidden, not_found, bad_request, plan_not_waiting
  */
 export const approvePlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {

@@ -1,4 +1,4 @@
-/** Sweeps on demand and their certificates: asked for, tried dry, read (orphans R28, R76-R79). */
+/** Sweep requests: run, dry-run, and read reports. */
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { SweepOrphanView, SweepView } from '../../../model/wire/index.ts'
 import { listBackends, type BackendRow } from '../../../store/backends.ts'
@@ -18,7 +18,7 @@ import { reportOfRow, reportView, orphanView, pendingView, sweepRowView } from '
 
 const pollMs = 500
 const dryRunsAtOnce = 4
-/** More are not told of one sweep; `leasehold orphans` lists them. */
+/** The most orphans shown with a sweep; `leasehold orphans` lists all. */
 const mostOrphans = 200
 
 export interface SweepInput {
@@ -30,7 +30,7 @@ export interface SweepInput {
 const idOf = (backend: BackendRow): string => `${backend.project}/${backend.name}`
 const aboutOf = (backend: BackendRow) => ({ project: backend.project, backend: backend.name, provider: backend.provider })
 
-/** Why it can't be swept; null: it can. */
+/** Why the backend cannot be swept, or null. */
 const obstacleOf = (context: EngineContext, backend: BackendRow): string | null => {
   const provider = context.providers.get(backend.provider)
   if (!provider) return `backend "${backend.name}": this coordinator has no provider "${backend.provider}"`
@@ -40,13 +40,13 @@ const obstacleOf = (context: EngineContext, backend: BackendRow): string | null 
 }
 
 /**
- * The backends that are meant, also those that drain (orphans U7).
- * @throws LeaseholdError bad_request for one that is not there, not_found where there is none; sweep_disabled when the one that is named, or every one, can't be swept
+ * The requested backends, including draining ones.
+ * @throws LeaseholdError bad_request for an unknown backend, not_found if the project has none, sweep_disabled if none of them can be swept
  */
 export const backendsFor = async (context: EngineContext, actor: Actor, input: SweepInput): Promise<BackendRow[]> => {
   const project = projectFor(actor, input.project)
   const backends = await context.store.read(async (session) => {
-    // What is deleted is still swept, until it has drained.
+    // A deleted project or backend is swept until it has drained.
     await requireKnown(context, session, actor, { project })
     const all = await listBackends(session, project)
     if (input.backend === undefined) return all
@@ -64,7 +64,10 @@ export const backendsFor = async (context: EngineContext, actor: Actor, input: S
   return able
 }
 
-/** Every backend is due at once, unless a sweep of it is under way: then again right after that one. @returns when it was asked for */
+/**
+ * Makes each backend due now, or right after its sweep in progress.
+ * @returns the time of the request
+ */
 export const requestSweepOf = async (tx: Tx, backends: readonly Pick<BackendRow, 'project' | 'name'>[]): Promise<number> => {
   for (const { project, name } of backends) {
     await enrol(tx, project, name, tx.now)
@@ -81,7 +84,7 @@ const orphansOf = (context: EngineContext, backend: BackendRow, now: number): Pr
     return (await statusesOf(session, context, subjects, now)).map((one) => orphanView(one, now))
   })
 
-/** A listing that began before the request does not answer it. */
+/** A listing that began before the request does not count. */
 const sweptSince = async (session: Session, backend: BackendRow, since: number): Promise<SweepRow | null> => {
   const [row] = await list(session, { project: backend.project, backend: backend.name, limit: 1 })
   return row && (reportOfRow(row)?.startedAt ?? 0) >= since ? row : null
@@ -102,7 +105,7 @@ const answerOf = async (
 ): Promise<SweepView> => {
   for (;;) {
     const remainingMs = end - performance.now()
-    // Listen before looking: a sweep that ends between the two is not missed.
+    // Subscribe before reading, so that a sweep that ends in between is not missed.
     const change =
       remainingMs > 0 && !signal.aborted ? context.signals.nextChange(`sweep:${idOf(backend)}`, Math.min(pollMs, remainingMs)) : null
     const latest = await latestSweep(context, backend, since)
@@ -113,8 +116,8 @@ const answerOf = async (
 }
 
 /**
- * Asks for a sweep of each backend, whatever its gate says, and waits for its certificate, `waitMs` at most.
- * @returns one view per backend; `pending` where the sweep has not ended in time: it goes on
+ * Requests a sweep of each backend, regardless of its gate, and waits up to `waitMs` for the reports.
+ * @returns one view per backend; `pending` for a sweep that is still running
  * @throws LeaseholdError forbidden, not_found, sweep_disabled
  */
 export const requestSweep = async (
@@ -179,8 +182,8 @@ const dryRunOne = async (context: EngineContext, backend: BackendRow, signal: Ab
 }
 
 /**
- * What a sweep would find and do now. Writes nothing, and calls the provider for scope, list and read only. In report mode the plan is the one of delete mode.
- * @throws LeaseholdError forbidden, not_found, sweep_disabled; whatever ended the signal
+ * Shows what a sweep would do now. Writes nothing, and makes only read calls. In report mode it shows the plan of delete mode.
+ * @throws LeaseholdError forbidden, not_found, sweep_disabled; the signal's reason
  */
 export const dryRunSweep = async (context: EngineContext, actor: Actor, input: SweepInput, signal: AbortSignal): Promise<SweepView[]> => {
   requireOperator(actor)
@@ -194,7 +197,7 @@ const providersOf = async (session: Session, rows: readonly SweepRow[]): Promise
   return (row) => known.get(`${row.project}/${row.backend}`) ?? null
 }
 
-/** The certificates, newest first. */
+/** Sweep reports, newest first. */
 export const listSweeps = async (
   context: EngineContext,
   actor: Actor,

@@ -1,4 +1,4 @@
-/** Sweeps as the wire shows them. */
+/** API views of sweeps. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { eligibleAt } from '../../../model/sweep/quarantine.ts'
 import type { HeldBackView, SweepOrphanView, SweepView } from '../../../model/wire/index.ts'
@@ -18,7 +18,7 @@ export interface About {
 
 const nothing = { listed: 0, expected: 0, seen: 0, groups: 0, oursInScope: 0 }
 
-/** Asked for and not ended yet. */
+/** A sweep that was requested and has not finished. */
 export const pendingView = (about: About, mode: SweepView['mode']): SweepView => ({
   ...about,
   id: null,
@@ -61,12 +61,12 @@ export const reportView = (about: About, report: SweepReport, id: string | null,
   })),
   counts: report.counts,
   verdicts: report.verdicts,
-  // Of certificates that an older version wrote a field may be missing.
+  // Reports of older versions may lack a field.
   plan: report.plan && { ...report.plan, kind: report.plan.kind as 'begin', whatToDo: report.plan.whatToDo ?? null },
   orphans,
 })
 
-/** Null while it has no certificate. */
+/** Null until the sweep has finished. */
 export const reportOfRow = (row: SweepRow): SweepReport | null =>
   row.certificate === null ? null : (JSON.parse(row.certificate) as SweepReport)
 
