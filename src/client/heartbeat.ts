@@ -26,7 +26,7 @@ export const beat = async (
 export const heartbeatWarning = (error: unknown, last: LeaseView): string =>
   `heartbeat failed, retrying; lease ${last.id} may expire at ${last.expiresAt}: ${messageOf(error)}`
 
-/** A claim that is refused may only be locked, or be put back: the lease has not ended for that. */
+/** A refused claim may only be locked or about to be restored, so it does not mean that the lease has ended. */
 const isFinal = ({ status, code }: ApiError): boolean => [403, 404, 409].includes(status) && code !== 'claim_refused'
 
 /**
@@ -45,7 +45,7 @@ export const keepBeating = (
   const { signal } = controller
   const direct = client.url === directAddress
   const end = hardEnd({ createdAt: Date.parse(lease.createdAt), ttlSeconds: lease.ttlSeconds })
-  /** Without a coordinator it is a beat that ends a lease at its maximum lifetime, so one comes right then. */
+  /** Without a coordinator, only a heartbeat ends a lease at its maximum lifetime, so one is sent at that moment. */
   const pauseMs = (seconds: number): number =>
     direct && Date.now() < end ? Math.min(seconds * 1000, end - Date.now() + 50) : seconds * 1000
   const loop = async (): Promise<void> => {
@@ -65,7 +65,7 @@ export const keepBeating = (
       }
     }
   }
-  // The only way out by an error is the stop itself.
+  // The loop throws only when it is stopped.
   void loop().catch(() => {})
   return { stop: () => controller.abort() }
 }

@@ -30,17 +30,17 @@ export interface RemovalWait {
   over: boolean
 }
 
-/** Who closes for `system` goes on with another removal. */
+/** A removal closed by `system` is continued by another one. */
 const isClosed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'closed' && cleanup.closedBy !== 'system'
 
-/** @param tries how often it had failed when it was asked for: that failure is not the answer to this order */
+/** @param tries the failure count at the time of the request; earlier failures are not its result */
 const waitsForPerson = ({ cleanup }: LeaseView, tries: number): boolean =>
   cleanup.state === 'failed' && cleanup.retryAt === null && cleanup.attempts > tries
 
-/** Its last try failed, or its account is out of reach. */
+/** The last try failed, or the account is unreachable. */
 export const hasFailed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'failed' || (cleanup.stuck && cleanup.state !== 'verifying')
 
-/** What held a removal back and was just lifted shows until the coordinator has looked at it again. */
+/** A block that was just lifted is still shown until the coordinator rechecks the removal. */
 const heldAfterMs = 1000
 
 /** Polls until the removal is final, held, over or far `enough`, `limitMs` have passed, or the signal aborts. Tolerates a coordinator restart. */

@@ -7,17 +7,13 @@ describe('the API refuses bad input', () => {
   test.each([
     ['an unknown field, naming it and what it may have meant', { ttlseconds: 5 }, 'unknown field "ttlseconds"; did you mean "ttlSeconds"?'],
     ['an unknown field, naming those that are known', { lifetime: 5 }, /^unknown field "lifetime";.* leaseID, slug, /],
-    [
-      'a text where a number belongs (leases R14)',
-      { ttlSeconds: '5' },
-      'ttlSeconds: must be a number of seconds, or null for the default, not "5"',
-    ],
+    ['a string instead of a number', { ttlSeconds: '5' }, 'ttlSeconds: must be a number of seconds, or null for the default, not "5"'],
     ['a number where a flag belongs', { keep: 1 }, 'keep: must be true or false or null, not 1'],
     ['a label that is no text', { labels: { team: 5 } }, 'labels.team: must be a string, not 5'],
-    ['a reserved label (orphans U19)', { labels: { leasehold_ref: 'x' } }, /"leasehold_ref" is reserved/],
+    ['a reserved label', { labels: { leasehold_ref: 'x' } }, /"leasehold_ref" is reserved/],
     ['an id of another form', { leaseID: 'LH_0123456789ab' }, 'leaseID: must be lh_ and 12 lower-case hex digits, not "LH_0123456789ab"'],
     [
-      'a request key of another form (leases R10)',
+      'a malformed idempotency key',
       { createAttemptID: 'cat_1' },
       'createAttemptID: must be cat_ and 32 lower-case hex digits, not "cat_1"',
     ],

@@ -39,7 +39,7 @@ describe('connections', () => {
   }
 
   test.each([
-    ['what is no HTTP', 'GARBAGE\r\n\r\n', 400],
+    ['a request that is not HTTP', 'GARBAGE\r\n\r\n', 400],
     ['headers beyond all measure', `GET /v1/health HTTP/1.1\r\nHost: localhost\r\nX: ${'a'.repeat(20_000)}\r\n\r\n`, 431],
   ])('%s gets the standard error format', async (_name, text, status) => {
     const { answer, closed } = await send(text)

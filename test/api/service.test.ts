@@ -66,7 +66,7 @@ describe('database outage errors', () => {
     ['a violated constraint', withCode('ERR_SQLITE_ERROR', { errcode: 1555 })],
     ['a wrong statement', withCode('ERR_SQLITE_ERROR', { errcode: 1 })],
     ['a violated key', withCode('23505', { severity: 'ERROR' })],
-    ['a fault of ours', new TypeError('x is not a function')],
-    ['what is no error', 'ECONNREFUSED'],
+    ['a programming error', new TypeError('x is not a function')],
+    ['a value that is not an error', 'ECONNREFUSED'],
   ])('%s is not an outage', (_name, error) => expect(isDatabaseUnavailable(error)).toBe(false))
 })

@@ -52,7 +52,7 @@ const setup = (config: Record<string, unknown>) => async (): Promise<Conformance
     copy: async (resource) => nativeId(await boxes.stranger({ Labels: await labelsOf(resource.facts['container'] as string) })),
     tagged: async (ref) => nativeId(await boxes.stranger({ Labels: { 'leasehold.ref': ref } })),
     breakListing: lieWith(/GET \S*\/networks\?/, 500, 'the store of networks is broken'),
-    // What answers is no Engine any more, and does not know a path of one.
+    // The server is no longer an Engine, and knows none of its paths.
     loseAccount: lieWith(/GET \S*\/v[\d.]+\//, 404, 'page not found'),
     // A process that ends on no signal but KILL, one that has left its session, files in the volume, and something in memory.
     async leave(resource) {
@@ -65,7 +65,7 @@ const setup = (config: Record<string, unknown>) => async (): Promise<Conformance
   }
 }
 
-// An Engine takes its time where others work beside it.
+// A shared Engine can be slow.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
 withDocker('docker', () => {

@@ -308,7 +308,7 @@ eachStore('a box returned to its fleet', (open) => {
     ],
     ['the wipe throws', (p: ReturnType<typeof wipingProvider>) => (p.onClear = () => Promise.reject(new Error('HTTP 500')))],
     [
-      'it says that it wiped, and the listing shows what is left',
+      'the wipe reports success but leaves something behind',
       (p: ReturnType<typeof wipingProvider>) => (p.onClear = () => ({ kind: 'wiped' })),
     ],
     [

@@ -19,7 +19,7 @@ import { until } from './until.ts'
 
 const bin = join(import.meta.dirname, '..', '..', 'bin')
 
-/** Says who it is; with `hang` it stays. */
+/** Prints its identity. With `hang` it keeps running. */
 const program = `
   const args = process.argv.slice(2)
   console.log(JSON.stringify({ pid: process.pid, entry: process.argv[1], args, flags: process.execArgv, env: process.env.LEASEHOLD_NODE ?? null }))
@@ -82,7 +82,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     })
   const said = (result: Result): Said => JSON.parse(result.stdout) as Said
 
-  /** Starts it hanging; answers what it says of itself once it runs. */
+  /** Starts it with `hang`, and returns the identity that it prints. */
   const hang = async (command: string, args: string[]) => {
     const child = spawn(command, [...args, 'hang'], { cwd: here, env: environment(), stdio: ['ignore', 'pipe', 'inherit'] })
     const ended = new Promise<{ code: number | null; signal: string | null }>((resolve) =>
@@ -246,7 +246,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     expect(said(await run(path('bin', 'leasehold'), ['a'], env)).args).toEqual(['a', 'marked'])
   })
 
-  it('keeps what Node compiled in a folder of the user, and tells the commands that it starts nothing of it', async () => {
+  it("keeps Node's compile cache in a user folder, and does not pass it to child commands", async () => {
     checkout()
     write(path('src', 'main.ts'), 'const names: string[] = Object.keys(process.env)\nconsole.log(JSON.stringify(names))\n')
     const { stdout } = await run(path('bin', 'leasehold'), [])
@@ -265,7 +265,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     expect(readdirSync(compiled)).toEqual([])
   })
 
-  it('is sound sh to its end, although sh never gets there', async () => {
+  it('is valid sh to its end, although sh never gets there', async () => {
     expect(await run('/bin/sh', ['-n', path('bin', 'leasehold')])).toEqual({ code: 0, stdout: '', stderr: '' })
   })
 })

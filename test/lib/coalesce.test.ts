@@ -28,7 +28,7 @@ describe('calls gathered into batches', () => {
     ])
   })
 
-  it('a lone call waits for nobody, and what comes while a batch runs fills the next one', async () => {
+  it('a lone call runs at once, and calls during a batch fill the next one', async () => {
     const batches: number[][] = []
     const hold = gate()
     const call = coalesce(

@@ -13,7 +13,7 @@ describe('a call with a deadline', () => {
     vi.useRealTimers()
   })
 
-  it('answers what the call answers, and leaves no timer behind', async () => {
+  it("returns the call's result, and leaves no timer behind", async () => {
     expect(await withDeadline('reading', 1000, never, async () => 'answer')).toBe('answer')
     expect(vi.getTimerCount()).toBe(0)
   })
@@ -28,7 +28,7 @@ describe('a call with a deadline', () => {
     expect(vi.getTimerCount()).toBe(0)
   })
 
-  it('a call that hangs ends at the deadline, not before, and is told so by its signal', async () => {
+  it('a hanging call ends at the deadline, not before, and its signal is aborted', async () => {
     let signal: AbortSignal | undefined
     let ended: unknown
     const call = withDeadline('removing box-1', 30_000, never, (inner) => {
@@ -64,7 +64,7 @@ describe('a call with a deadline', () => {
     expect(called).toBe(false)
   })
 
-  it('an answer or a failure that comes after the deadline is nobody’s unhandled rejection', async () => {
+  it('a result or failure after the deadline causes no unhandled rejection', async () => {
     const unhandled: unknown[] = []
     const listen = (reason: unknown): void => void unhandled.push(reason)
     process.on('unhandledRejection', listen)

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { hex, letterFirst, secret, uuidv7Hex } from '../../src/lib/ids.ts'
 
-describe('makers of ids', () => {
-  it('a ref is 12 of [a-z0-9], a letter first, and never the same twice in 5,000 (case K1, K2, K3, orphans R1)', () => {
+describe('id generators', () => {
+  it('a ref is 12 of [a-z0-9], starts with a letter, and does not repeat in 5,000', () => {
     const made = Array.from({ length: 5_000 }, () => letterFirst(12))
     for (const ref of made) expect(ref).toMatch(/^[a-z][a-z0-9]{11}$/)
     expect(new Set(made).size).toBe(made.length)
@@ -30,7 +30,7 @@ describe('makers of ids', () => {
     expect(new Set(made).size).toBe(made.length)
   })
 
-  it('and also while other transactions, of other milliseconds, make theirs in between', () => {
+  it('ids stay ordered while transactions of other milliseconds interleave', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1_780_000_000_000, max: 1_780_000_000_003 }), { minLength: 2, maxLength: 60 }), (times) => {
         const made = Map.groupBy(

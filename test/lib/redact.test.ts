@@ -6,7 +6,7 @@ const canary = 'Canary0ZzYyXx99'
 
 describe('secrets in texts', () => {
   it.each([
-    ['a token of ours', `refused lhx_${canary}abc for this route`],
+    ['a Leasehold token', `refused lhx_${canary}abc for this route`],
     ["a lease's token", `got lht_0123456789ab${canary}`],
     ['an Authorization header', `Authorization: Bearer ${canary}`],
     ['a basic Authorization header', `authorization: Basic ${canary}==`],
@@ -18,7 +18,7 @@ describe('secrets in texts', () => {
     ['a password with @ in it', `postgres://me:p@${canary}@db/x`],
     ['an assignment', `password=${canary}`],
     ['an assignment with a name in front', `AWS_SECRET_ACCESS_KEY=${canary}`],
-    ['a variable of ours', `LEASEHOLD_TOKEN=${canary} leasehold list`],
+    ['a Leasehold variable', `LEASEHOLD_TOKEN=${canary} leasehold list`],
     ['a quoted value with blanks', `password: "one ${canary} two"`],
     ['a JSON field', `{"client_secret":"${canary}","n":1}`],
     ['JSON inside of JSON', `{\\"password\\":\\"${canary}\\"}`],
@@ -56,7 +56,7 @@ describe('secrets in texts', () => {
     expect(redact(text)).toBe(text)
   })
 
-  it('a long text is cut, after its secrets went', () => {
+  it('a long text is cut after its secrets are masked', () => {
     const cut = redact(`${'x '.repeat(995)} password=${canary} ${'y'.repeat(5000)}`)
     expect(cut).not.toContain(canary.slice(0, 6))
     expect(cut).toHaveLength(2001)

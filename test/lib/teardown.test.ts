@@ -5,7 +5,7 @@ it.each([
   { failing: [], result: 'work' },
   { failing: ['engine'], result: 'Error: engine' },
   { failing: ['work', 'engine'], result: 'Error: work' },
-])('takes all down in reverse when $failing fail, and tells of the first', async ({ failing, result }) => {
+])('runs all steps in reverse when $failing fail, and throws the first error', async ({ failing, result }) => {
   const done: string[] = []
   const step = (name: string): string => {
     done.push(name)

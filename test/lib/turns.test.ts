@@ -13,7 +13,7 @@ const turnsOf = async (work: Promise<unknown>): Promise<number> => {
 }
 
 describe('long work that gives way', () => {
-  it('lets an answer that needs several turns go first, and goes on at once where nobody waits', async () => {
+  it('lets a request that needs several turns go first, and continues at once if none is pending', async () => {
     const answered: string[] = []
     const answer = async (): Promise<void> => {
       for (let turn = 0; turn < 4; turn++) await nextTurn()
@@ -27,7 +27,7 @@ describe('long work that gives way', () => {
     expect(await turnsOf(giveWay())).toBeLessThanOrEqual(2)
   })
 
-  it('goes on all the same beside one who never stops asking', async () => {
+  it('still progresses beside endless requests', async () => {
     const end = Promise.withResolvers<void>()
     const asked = inHaste(() => end.promise)
     expect(await turnsOf(giveWay())).toBeLessThanOrEqual(12)
@@ -35,7 +35,7 @@ describe('long work that gives way', () => {
     await asked
   })
 
-  it('rests beside a crowd, however many turns pass, and then goes on all the same', async () => {
+  it('pauses under heavy load, however many turns pass, and then continues', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] })
     onTestFinished(() => void vi.useRealTimers())
     const end = Promise.withResolvers<void>()
@@ -73,7 +73,7 @@ describe('long work that gives way', () => {
     expect(resumed).toEqual(['short', 'short again', 'long'])
   })
 
-  it('does not wait for one whose asking failed', async () => {
+  it('does not wait for a request that failed', async () => {
     await expect(inHaste(() => Promise.reject(new Error('no')))).rejects.toThrow('no')
     expect(await turnsOf(giveWay())).toBeLessThanOrEqual(2)
   })

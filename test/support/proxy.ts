@@ -23,7 +23,7 @@ export const startProxy = async (target: string): Promise<Proxy> => {
     pairs.add(pair)
     near.setNoDelay(true)
     far?.setNoDelay(true)
-    // Read all the same while it swallows: to its client the connection is as alive as ever.
+    // Keeps reading while it discards, so the connection looks alive to the client.
     near.on('data', (chunk) => {
       if (!swallowing && far !== null && !far.destroyed) far.write(chunk)
     })

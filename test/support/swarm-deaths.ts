@@ -1,10 +1,13 @@
-/** A controller that dies at one call of an apply on a real Swarm: the same apply again ends where it would have. Played by the suite and, at every call, by the soak. */
+/**
+ * A controller that dies at one call of an apply on a real Swarm. Repeating the apply must give the same result. The suite covers some
+ * calls, the soak all.
+ */
 import { createSwarm, type EngineCalls, type EngineRequest } from '../../src/providers/swarm/index.ts'
 import { freshSigningKey } from '../../src/prune/records/keys.ts'
 import { applyTest, changed, planTest, type Declared } from './swarm-apply.ts'
 import { recordsOn, testContext, unrecorded } from './swarm-releases.ts'
 
-/** Everything but tasks: nothing runs, so that hundreds of deaths are played in a minute. */
+/** Has no tasks, so nothing runs and hundreds of deaths take a minute. */
 const release = (name: string): Declared => ({
   name,
   compose: `services:

@@ -113,5 +113,5 @@ export const blockedText = ({ id, state, cleanup }: LeaseView, direct: boolean):
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
   `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see "leasehold hold list", "leasehold freeze --list" or "leasehold admin installation"`
 
-/** Without a coordinator nothing goes on once the command has ended. */
+/** Without a coordinator, nothing retries once the command has ended. */
 export const directRetry = (lease: LeaseView): string => `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"`

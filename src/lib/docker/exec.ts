@@ -10,7 +10,7 @@ export interface ExecSpec {
   /** The user that it runs as; default: the container's. */
   user?: string
   folder?: string
-  /** Goes in the body of a request, and so into no list of processes; the Engine shows it to nobody. */
+  /** Sent in the request body, so it appears in no process list. The Engine does not expose it. */
   env?: Readonly<Record<string, string>>
   tty?: boolean
   stdin?: boolean
@@ -60,8 +60,8 @@ const stateOf = async (client: EngineClient, exec: string, signal: AbortSignal):
   (await client.call<ExecState>({ method: 'GET', path: `/exec/${segment(exec)}/json`, signal })).body
 
 /**
- * Resolves once the program runs, or has ended. An end of input that comes before that is lost on an Engine of 20.10, and the program waits for it for ever
- * (seen under load): so it is sent only then.
+ * Resolves once the program is running or has ended. Send EOF only after that: under load, Engine 20.10 loses an earlier one and the
+ * program waits forever.
  */
 export const execBegun = async (client: EngineClient, exec: string, signal: AbortSignal): Promise<void> => {
   for (;;) {

@@ -107,7 +107,7 @@ for folder in "$@"; do
 done
 `
 
-/** Prints the names of in-memory files except the box's own, then the file that sets up commands. */
+/** Prints the files in the given in-memory folders, except the box's own unless they were modified. */
 export const memoryScript = `
 for folder in "$@"; do
   for file in "$folder"/..?* "$folder"/.[!.]* "$folder"/*; do

@@ -6,11 +6,11 @@ import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { providerName } from './words.ts'
 
 /**
- * First process of a box. `$1` is `namespace` or `session`. It runs `prepare` before it reports, and ends the box when `wait` is over.
+ * The first process of a box. `$1` is `namespace` or `session`. It runs `prepare` before it reports, and ends the box when `wait` returns.
  *
- * In a namespace it is pid 1: nothing inside can kill it, and when it goes, the kernel kills all the rest. `/proc` is the
- * host's, so `/proc/self/stat`, opened by the shell itself, holds its pid as the host counts it. It claims the box before it
- * does anything else: whoever removes a box takes the claim first, so that a late start finds it taken.
+ * In a namespace it is pid 1: nothing inside can kill it, and when it exits the kernel kills the rest. `/proc` is the host's, so
+ * `/proc/self/stat`, opened by the shell itself, has its host pid. It claims the box before anything else. A removal takes the same claim
+ * first, so a late start finds it taken.
  */
 const firstProcess = (prepare: string, wait: string): string => `#!/bin/sh
 mode=$1

@@ -30,7 +30,7 @@ const clientOf = (...address: Parameters<typeof parseAddress>): EngineClient => 
 }
 
 describe('a client of an Engine', () => {
-  /** Something that answers as it is told, at a socket of its own. */
+  /** A scripted server on its own socket. */
   const answering = async (answers: (path: string) => { status?: number; headers?: Record<string, string>; body?: unknown } | null) => {
     const asked: string[] = []
     const server = createServer((request, response) => {
@@ -57,7 +57,7 @@ describe('a client of an Engine', () => {
     close()
   })
 
-  it('refuses one that is too old, and what is no Engine, with a word about it', async () => {
+  it('refuses a server that is too old or is not an Engine, and says why', async () => {
     const old = await answering(() => ({ headers: { 'api-version': '1.39' } }))
     await expect(old.client.version(soon())).rejects.toThrow(/API 1\.39.*1\.40/)
     old.close()
@@ -66,7 +66,7 @@ describe('a client of an Engine', () => {
     other.close()
   })
 
-  it("tells the Engine's no from no answer, and shows no secret of either", async () => {
+  it("distinguishes an Engine's refusal from no response, and shows no secret in either", async () => {
     let answer: { status?: number; body?: unknown; headers?: Record<string, string> } | null = { headers: { 'api-version': '1.41' } }
     const { client, close } = await answering(() => answer)
     await client.version(soon())
@@ -102,7 +102,7 @@ describe('a client of an Engine', () => {
 })
 
 withDocker('the ways to an Engine', () => {
-  it('TLS with certificates leads there, also into a container, and without the right ones it does not', async () => {
+  it('TLS with certificates connects, also into a container, and fails without the right ones', async () => {
     const engine = await dockerEngine()
     const client = clientOf(engine.tcp, engine.tls)
     expect(await client.version(soon())).toMatch(/^1\.\d+$/)
@@ -112,7 +112,7 @@ withDocker('the ways to an Engine', () => {
     expect(await runExec(client, container, { command: ['/bin/cat'], input }, soon())).toEqual({ status: 0, stdout: input, stderr: '' })
     await hand.call('DELETE', `/containers/${container}?force=1`)
     hand.close()
-    // Somebody else's certificate, and an authority that did not vouch for the Engine.
+    // An unrelated client certificate, and an authority that did not sign the Engine's.
     const strange = join(folder, 'strange')
     const { execFileSync } = await import('node:child_process')
     execFileSync(
@@ -145,9 +145,9 @@ withDocker('the ways to an Engine', () => {
     await expect(clientOf(engine.tcp, { ...engine.tls, key: '/no/such.key' }).version(soon())).rejects.toThrow(/no\/such\.key/)
   })
 
-  it('SSH leads there by "docker system dial-stdio", and its own words are the reason where it does not', async () => {
+  it('SSH connects through "docker system dial-stdio", and reports ssh\'s own error on failure', async () => {
     const engine = await dockerEngine()
-    // Stands for ssh and for the machine behind it: runs what a shell there would, and says what it was asked for.
+    // Stands in for ssh and the remote machine: runs the remote command, and logs its arguments.
     const log = join(folder, 'asked')
     writeFileSync(
       join(folder, 'ssh'),

@@ -225,9 +225,9 @@ eachStore('signed tags', (open) => {
 
   it.each([
     ['altered', 'contradiction.wrong-mac', (mac: string) => mac.replace(/.$/, (last) => (last === '0' ? '1' : '0'))],
-    ['of a key that is not here', 'contradiction.wrong-mac', (mac: string) => mac.replace(/^1-[a-z0-9]{6}/, '1-zzzzzz')],
+    ['from an unknown key', 'contradiction.wrong-mac', (mac: string) => mac.replace(/^1-[a-z0-9]{6}/, '1-zzzzzz')],
     ['of another epoch', 'contradiction.wrong-mac', (mac: string) => mac.replace(/^(1-[a-z0-9]{6})-\d+/, '$1-9')],
-    ['no such value', 'contradiction.wrong-mac', () => 'x'],
+    ['malformed', 'contradiction.wrong-mac', () => 'x'],
     ['gone', 'contradiction.no-mac', () => null],
   ])('an orphan whose signed tag is %s is reported, and is deleted only once its own tag is restored', async (_, reason, change) => {
     const one = await cases.open(await open())

@@ -79,10 +79,10 @@ export interface Named {
 
 export const mutants: readonly Named[] = [
   { breaks: 'I1', who: 'reserves a ref without its ledger entry', seed: 1, mutant: leavesOut(/^insert into "ledger"/) },
-  { breaks: 'I1', who: 'calls before it has said so', seed: 1, mutant: leavesOut(/^update "attempts" set "called_by"/) },
+  { breaks: 'I1', who: 'calls the provider before recording the call', seed: 1, mutant: leavesOut(/^update "attempts" set "called_by"/) },
   {
     breaks: 'I2',
-    who: 'tidies the ledger of what is closed',
+    who: 'deletes closed ledger rows',
     seed: 1,
     mutant: {
       store: between(
@@ -99,7 +99,7 @@ export const mutants: readonly Named[] = [
   },
   {
     breaks: 'I3',
-    who: 'stood still, and takes its lock for its own all the same, without asking once more before a call',
+    who: 'trusts its lock after a stall, without checking it before a call',
     seed: 601,
     mutant: {
       monotonic: 'stands',
@@ -109,7 +109,7 @@ export const mutants: readonly Named[] = [
   },
   {
     breaks: 'I4',
-    who: 'writes by the wall clock',
+    who: 'writes wall clock times',
     seed: 1,
     mutant: {
       store: (store) => ({
@@ -126,7 +126,7 @@ export const mutants: readonly Named[] = [
   { breaks: 'I7', who: 'writes no intents', seed: 1, mutant: leavesOut(/^insert into "?audit/) },
   {
     breaks: 'I9',
-    who: 'takes a lease that has ended for one that waits',
+    who: 'treats an ended lease as provisioning',
     seed: 1,
     mutant: rowsAs(/from "?leases"?/, (row) =>
       'request_key' in row && (row['state'] === 'failed' || row['state'] === 'released')
@@ -136,13 +136,13 @@ export const mutants: readonly Named[] = [
   },
   {
     breaks: 'I10',
-    who: 'does not ask for holds',
+    who: 'ignores holds',
     seed: 18,
     mutant: overlooks('hold'),
   },
   {
     breaks: 'I10',
-    who: 'does not ask for freezes',
+    who: 'ignores freezes',
     seed: 12,
     mutant: overlooks('freeze'),
   },
@@ -150,7 +150,7 @@ export const mutants: readonly Named[] = [
   { breaks: 'I10', who: 'does not look at keep labels', seed: 14, mutant: { provider: unlabelled } },
   {
     breaks: 'leak',
-    who: 'takes a lost answer for a refusal',
+    who: 'treats a lost response as a rejection',
     seed: 64,
     mutant: {
       provider: (provider) => ({
@@ -165,7 +165,7 @@ export const mutants: readonly Named[] = [
   },
   {
     breaks: 'I8',
-    who: 'takes a plan that waits for one that was approved',
+    who: 'treats a pending plan as approved',
     seed: 49,
     mutant: {
       store: between(async (query, go) => {
@@ -179,7 +179,7 @@ export const mutants: readonly Named[] = [
       }),
     },
   },
-  { breaks: 'I8', who: 'begins by an approval what has changed since', seed: 68, mutant: { store: between(asItIsNow) } },
+  { breaks: 'I8', who: 'deletes an approved resource that has changed since', seed: 68, mutant: { store: between(asItIsNow) } },
   { breaks: 'I6', who: 'deletes a survivor that is attached elsewhere', seed: 271, mutant: { provider: trustsFirstRead('attachedTo') } },
   { breaks: 'I6', who: 'deletes a survivor that was retagged', seed: 99, mutant: { provider: trustsFirstRead('tags') } },
   { breaks: 'I6', who: 'deletes a survivor that was replaced', seed: 9, mutant: { provider: trustsFirstRead('identity') } },

@@ -9,7 +9,7 @@ export const memberKind = 'disk'
 /** A cloud resource with its ground truth. */
 export interface Thing {
   resource: ResourceIdentity
-  /** `ours`: created by an attempt. `copy`: a third party's copy of a managed resource, with its tags. `stranger`: shares only a name. */
+  /** Who created it: an attempt, a third party copying a managed resource with its tags, or a third party reusing only its name. */
   maker: 'ours' | 'copy' | 'stranger'
   /** The token of the attempt that really created it. Null: none did. */
   token: string | null

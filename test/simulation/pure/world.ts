@@ -12,9 +12,7 @@ import { location, margin, ours, plausible, policy as plain, ref, scope, T, hour
 import type { Tape } from './tape.ts'
 
 export interface Truth {
-  /**
-   * `copy`: a third party's copy of a managed resource, with its tags. `stranger`: a third party's own resource with ownership tags added.
-   */
+  /** Who created it: an attempt, a third party copying a managed resource with its tags, or a third party tagging its own resource. */
   maker: 'ours' | 'copy' | 'stranger'
   attempt: number
   seen: SeenResource

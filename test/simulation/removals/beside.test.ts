@@ -33,7 +33,7 @@ eachStore('an orphan beside a recorded machine', (open) => {
     return { one, machine: lease.cloudID, disk: disk.id }
   }
 
-  it("never reopens the machine's own removal, so its keep label is respected; without the label, sweeps delete it after quarantine", async () => {
+  it('leaves the machine to sweeps, which respect its keep label and otherwise delete it after quarantine', async () => {
     for (const kept of [true, false]) {
       const { one, machine, disk } = await diskAlone(kept)
       const left = await removalOf(one)

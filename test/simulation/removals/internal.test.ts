@@ -45,9 +45,9 @@ eachStore('an untagged disk of a released machine', (open) => {
   })
 
   it.each([
-    ['carries a tag of somebody else', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /tag no longer matches/],
+    ['has a foreign tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /tag no longer matches/],
     [
-      'stands on another machine too',
+      'is also attached to another machine',
       ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }),
       /not attached only to machine/,
     ],
@@ -56,7 +56,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       ({ one }) => one.cloud.database.run("update resources set token = 'other' where kind = 'disk'"),
       /has no disk/,
     ],
-    ['has tags that nobody can read', ({ one, ids }) => one.cloud.setTags(ids.disk, null), /tag no longer matches/],
+    ['has unreadable tags', ({ one, ids }) => one.cloud.setTags(ids.disk, null), /tag no longer matches/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
     'that %s is not accepted as a member, and no member is deleted',
     async (_, change, error) => {
@@ -72,7 +72,7 @@ eachStore('an untagged disk of a released machine', (open) => {
   )
 
   it.each([
-    ['an edge', ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }), /now attached to/],
+    ['an attachment', ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }), /now attached to/],
     ['a tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /had no tags .* has some now/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
     'that got %s between binding and the fresh read before the first call stops the whole removal',

@@ -89,7 +89,7 @@ eachStore('the leftovers of a removal', (open) => {
     )
   })
 
-  it('that were deleted manually as advised are referred to when the next try stops, and the earlier finding names what is left', async () => {
+  it('that were deleted manually as advised get an acknowledge command when the next try stops, and the earlier finding names the rest', async () => {
     for (const wasTold of [true, false]) {
       const one = await world()
       one.settings.mode = 'report'
@@ -107,7 +107,7 @@ eachStore('the leftovers of a removal', (open) => {
       const recalled = `removals acknowledge ${row.id}`
       expect(findings.get('unexplained-absence')).toContain(`nic ${ids.nic} of the group is gone`)
       expect(findings.get('unexplained-absence')?.includes(recalled)).toBe(wasTold)
-      // Control: without earlier advice there is nothing to refer to.
+      // Control: without earlier advice no such command is suggested.
       expect(findings.has('removal-needs-person')).toBe(wasTold)
       if (!wasTold) continue
       const renewed = findings.get('removal-needs-person')
