@@ -4,7 +4,7 @@
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { letterFirst, secret } from '../lib/ids.ts'
-import { formatMac, macText, parseMac, whyNotOurs, type MacClaim, type MacVerdict } from '../model/mac.ts'
+import { formatMac, macText, parseMac, whyMacRejected, type MacClaim, type MacVerdict } from '../model/mac.ts'
 import type { FoundResource, OwnershipTags } from '../providers/contract.ts'
 import type { KeyRow } from '../store/keys.ts'
 import { listKeys } from '../store/keys.ts'
@@ -36,9 +36,9 @@ const verifierOf =
   }
 
 /** A verifier with all current keys, and the creation time of the oldest key in ms. */
-export const readVerifier = async (session: Session, installation: string): Promise<{ judgeMac: VerifyMac; since: number | null }> => {
+export const readVerifier = async (session: Session, installation: string): Promise<{ verifyMac: VerifyMac; since: number | null }> => {
   const keys = await listKeys(session)
-  return { judgeMac: verifierOf(new Map(keys.map((key) => [key.id, key.secret])), installation), since: keys[0]?.created_at ?? null }
+  return { verifyMac: verifierOf(new Map(keys.map((key) => [key.id, key.secret])), installation), since: keys[0]?.created_at ?? null }
 }
 
 export interface Keyring {
@@ -51,13 +51,13 @@ export interface Keyring {
 
 export const createKeyring = (store: Store, installation: string): Keyring => {
   let verify: VerifyMac | undefined
-  const load = async (): Promise<VerifyMac> => (verify = (await store.read((session) => readVerifier(session, installation))).judgeMac)
+  const load = async (): Promise<VerifyMac> => (verify = (await store.read((session) => readVerifier(session, installation))).verifyMac)
   return {
     async signatureProblem({ tags, existence, resource }, macKey) {
-      if (tags.mac === null) return whyNotOurs({ kind: 'none' }, macKey !== null && existence === 'exists')
+      if (tags.mac === null) return whyMacRejected({ kind: 'none' }, macKey !== null && existence === 'exists')
       const first = (verify ?? (await load()))(tags, resource.scope)
       // Another replica may have added the key since.
-      return whyNotOurs(first.kind === 'unknown-key' ? (await load())(tags, resource.scope) : first, macKey !== null)
+      return whyMacRejected(first.kind === 'unknown-key' ? (await load())(tags, resource.scope) : first, macKey !== null)
     },
   }
 }

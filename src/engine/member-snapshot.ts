@@ -1,6 +1,6 @@
 /** The snapshot of a listed resource that a finding keeps as evidence. */
 import { redact } from '../lib/redact.ts'
-import type { SeenResource } from '../model/sweep/seen.ts'
+import type { ObservedResource } from '../model/sweep/observed-resource.ts'
 import { completeCell, type Inventory } from '../model/sweep/inventory.ts'
 import { maskedValue } from '../model/report-filter.ts'
 import type { FindingRow } from '../store/findings.ts'
@@ -41,7 +41,7 @@ const redactedLabels = (labels: Readonly<Record<string, string>>): Record<string
     Object.entries(labels).map(([key, value]) => [key, redact(`${key}=${value}`) === `${key}=${value}` ? value : maskedValue]),
   )
 
-export const memberSnapshot = (seen: SeenResource): MemberSnapshot & SeenResource['resource'] => ({
+export const memberSnapshot = (seen: ObservedResource): MemberSnapshot & ObservedResource['resource'] => ({
   ...seen.resource,
   name: seen.name,
   state: seen.providerState,

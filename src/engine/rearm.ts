@@ -2,7 +2,7 @@
 import { withDeadline } from '../lib/deadline.ts'
 import { errorText } from '../lib/redact.ts'
 import { retainSeconds } from '../model/clocks.ts'
-import { anotherMayHave, type Stop } from '../model/stop.ts'
+import { stopForPossibleCopy, type Stop } from '../model/stop.ts'
 import type { Provider, ResourceIdentity, UpdateOutcome } from '../providers/contract.ts'
 import { lockedNow, type QueueTable } from '../store/due.ts'
 import { recheckBox } from '../store/fleets.ts'
@@ -67,7 +67,7 @@ export const rearm = async (context: EngineContext, backstop: Backstop, lifetime
   const move = provider.rearm?.bind(provider)
   if (!move) return 'none'
   const { stops, order } = await context.store.read((session) => readStopsAndOrder(session, backstop))
-  if (anotherMayHave({ scope: identity.scope, at: backstop.madeAt }, stops) !== null) return 'stopped'
+  if (stopForPossibleCopy({ scope: identity.scope, at: backstop.madeAt }, stops) !== null) return 'stopped'
   const isValid = (): boolean => isLockValid(lock)
   if (order === null || !isValid()) return 'failed'
   let moving: Promise<UpdateOutcome> | undefined

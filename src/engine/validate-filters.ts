@@ -4,7 +4,7 @@
  */
 import { sql, type RawBuilder } from 'kysely'
 import { LeaseholdError } from '../model/errors.ts'
-import { isWrittenByUs } from '../model/labels.ts'
+import { isLeaseholdLabel } from '../model/labels.ts'
 import { parseLabel, type ReportFilter } from '../model/report-filter.ts'
 import { hasLabel } from '../store/report-conditions.ts'
 import { listBackends } from '../store/backends.ts'
@@ -116,7 +116,7 @@ const knownLabels = async (session: Session, mine: RawBuilder<unknown>): Promise
     ...findings.rows
       .flatMap(membersOf)
       .flatMap((member) => Object.entries(member.labels ?? {}))
-      .filter(([key]) => !isWrittenByUs(key) && !/^leasehold/i.test(key)),
+      .filter(([key]) => !isLeaseholdLabel(key) && !/^leasehold/i.test(key)),
   ]
 }
 

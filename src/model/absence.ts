@@ -1,7 +1,7 @@
 /** A provider may not show a new resource at once, so a not-found only counts after six times `visibilitySeconds`. */
 export const settleMs = (visibilitySeconds: number): number => visibilitySeconds * 6000
 
-export interface Made {
+export interface CreateTimes {
   /** When the create had ended at the latest, in ms. */
   deadlineAt: number
   /** A time by which the resource's identity was recorded, so it already existed, in ms; null if unknown. */
@@ -9,9 +9,9 @@ export interface Made {
 }
 
 /** In ms. An earlier not-found proves nothing, unless a recorded call of this installation deleted the resource. */
-export const absenceCountsFrom = ({ deadlineAt, knownAt }: Made, visibilitySeconds: number): number =>
+export const absenceCountsFrom = ({ deadlineAt, knownAt }: CreateTimes, visibilitySeconds: number): number =>
   // A provider without a consistency window shows a resource even while it is being created.
   visibilitySeconds === 0 ? 0 : Math.min(deadlineAt, knownAt ?? deadlineAt) + settleMs(visibilitySeconds)
 
-export const tooYoung = (countsFrom: number): string =>
+export const notVisibleYetText = (countsFrom: number): string =>
   `not found, but a new resource may be invisible until ${new Date(countsFrom).toISOString()}`

@@ -2,4 +2,4 @@
 export const otherAccount = (reached: string, scope: string): string =>
   `the backend's credentials are for account ${reached}, but the resource is in account ${scope}`
 
-export const credentialsAgain = (scope: string): string => `restore the backend's credentials for ${scope}`
+export const restoreCredentialsText = (scope: string): string => `restore the backend's credentials for ${scope}`

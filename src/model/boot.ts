@@ -31,7 +31,7 @@ export const bootPollMs = (ageMs: number): number => Math.min(15_000, Math.max(2
  * A failed read decides nothing, even past the deadline.
  * @param ageMs since the create was called
  */
-export const judgeBoot = (read: BootRead, ageMs: number, limits: { visibleAfterMs: number; bootDeadlineMs: number }): BootVerdict => {
+export const classifyBoot = (read: BootRead, ageMs: number, limits: { visibleAfterMs: number; bootDeadlineMs: number }): BootVerdict => {
   if (read.kind === 'failed') return read
   if (read.kind === 'ready') return { kind: 'ready' }
   if (read.kind === 'not-found' && ageMs >= limits.visibleAfterMs) return { kind: 'failed', why: 'it disappeared while booting' }

@@ -60,14 +60,14 @@ const slowest = 0.05
 /** The lowest rate to back off from. Throttling below this rate was caused by other clients. */
 const leastPeak = 10
 /** The share of the throttled rate that is restored for each second without throttling. */
-const regainedASecond = 0.005
+const recoveryPerSecond = 0.005
 /** Throttled responses to concurrent calls count as one. */
 const sameMomentMs = 1_000
 const longestPauseMs = 60_000
 /**
  * Caps the provider's retry delay, so that one wrong header cannot stop removals for a year. A provider that needs longer throttles again.
  */
-const longestToldMs = 3_600_000
+const longestRetryAfterMs = 3_600_000
 
 export const burstOf = (rate: number): number => Math.max(smallestBurst, rate * burstSeconds)
 
@@ -89,7 +89,7 @@ export const refilled = (bucket: Bucket, now: number, burst?: number): Bucket =>
   const { rate, peak, throttledAt } = bucket
   if (rate === null) return { ...bucket, at: now }
   const seconds = Math.max(0, now - bucket.at) / 1000
-  const regained = peak === null || throttledAt === null ? 0 : peak * regainedASecond * seconds
+  const regained = peak === null || throttledAt === null ? 0 : peak * recoveryPerSecond * seconds
   const grown = rate + regained
   if (peak !== null && grown >= 2 * peak && (bucket.blockedUntil ?? 0) <= now) return free(now)
   const tokens = Math.min(burst ?? burstOf(grown), bucket.tokens + ((rate + grown) / 2) * seconds)
@@ -122,9 +122,9 @@ export const withRemaining = (budget: Budget, remaining: number, limit: number, 
  * @param limit the configured calls per second for the whole account
  */
 export const isLimited = (budget: Budget, operation: OperationClass, limit: number | null, now: number): boolean => {
-  const own = budget[operation]
+  const classBucket = budget[operation]
   if (limit !== null) return true
-  return own !== undefined && (refilled(own, now).rate !== null || (own.blockedUntil ?? 0) > now)
+  return classBucket !== undefined && (refilled(classBucket, now).rate !== null || (classBucket.blockedUntil ?? 0) > now)
 }
 
 export interface Reserved {
@@ -150,27 +150,31 @@ export const reserve = (
 ): Reserved => {
   const capacity = capacityOf(limit, accountBurst)
   const buckets = refilledAll(budget, limit, now, capacity)
-  const { all, [classOf(demand)]: own } = buckets
+  const { all, [classOf(demand)]: classBucket } = buckets
   const isRemoval = demand === 'delete' || demand === 'removalRead'
   const add = (calls: number): void => {
     const added = (tokens: number, burst: number): number => Math.max(-burst, Math.min(burst, tokens + calls))
-    if (own.rate !== null) own.tokens = added(own.tokens, burstOf(own.rate))
+    if (classBucket.rate !== null) classBucket.tokens = added(classBucket.tokens, burstOf(classBucket.rate))
     if (limit === null) return
     all.tokens = added(all.tokens, capacity)
     if (isRemoval) all.removalTokens = added(all.removalTokens, capacity * removalShare)
   }
   add(returned)
-  const blocked = Math.max(all.blockedUntil ?? 0, own.blockedUntil ?? 0)
+  const blocked = Math.max(all.blockedUntil ?? 0, classBucket.blockedUntil ?? 0)
   if (blocked > now) return { budget: buckets, granted: 0, until: blocked }
   const common = all.tokens - (demand === 'create' ? 0 : capacity * createShare)
   const guaranteed = isRemoval ? all.removalTokens : -Infinity
-  const available = Math.min(most, own.rate === null ? most : own.tokens, limit === null ? most : Math.max(common, guaranteed))
+  const available = Math.min(
+    most,
+    classBucket.rate === null ? most : classBucket.tokens,
+    limit === null ? most : Math.max(common, guaranteed),
+  )
   const granted = Math.max(0, Math.floor(available + 1e-9))
   if (granted > 0) {
     add(-granted)
     return { budget: buckets, granted, until: null }
   }
-  const ownSeconds = own.rate === null ? 0 : (1 - own.tokens) / own.rate
+  const ownSeconds = classBucket.rate === null ? 0 : (1 - classBucket.tokens) / classBucket.rate
   const accountSeconds = limit === null ? 0 : Math.min(1 - common, (1 - guaranteed) / removalShare) / limit
   return { budget: buckets, granted: 0, until: now + Math.max(1, Math.ceil(Math.max(ownSeconds, accountSeconds) * 1000)) }
 }
@@ -178,7 +182,8 @@ export const reserve = (
 /** How long calls pause after throttling, in ms. */
 const pauseMs = (report: RateReport, throttles: number): number => {
   const emptyFor = report.remaining !== null && report.remaining <= 0 ? report.resetMs : null
-  if (report.retryAfterMs !== null || emptyFor !== null) return Math.min(longestToldMs, Math.max(report.retryAfterMs ?? 0, emptyFor ?? 0))
+  if (report.retryAfterMs !== null || emptyFor !== null)
+    return Math.min(longestRetryAfterMs, Math.max(report.retryAfterMs ?? 0, emptyFor ?? 0))
   return Math.min(longestPauseMs, 1000 * 2 ** Math.min(throttles, 10))
 }
 
@@ -188,7 +193,7 @@ const pauseMs = (report: RateReport, throttles: number): number => {
  * @param observed the recent calls per second of this class
  * @returns the same object if nothing changes
  */
-export const learn = (budget: Budget, operation: OperationClass, report: RateReport, observed: number, now: number): Budget => {
+export const applyRateReport = (budget: Budget, operation: OperationClass, report: RateReport, observed: number, now: number): Budget => {
   const before = refilled(budget[operation] ?? free(now), now)
   const set = (bucket: Bucket): Budget => ({ ...budget, [operation]: bucket })
   if (!report.throttled) {

@@ -7,7 +7,7 @@ export const capSeconds = 86_400
 /** How long a retained box is kept before a reminder, and how long its backstop runs after the coordinator last moved it. */
 export const retainSeconds = 86_400
 /** An idle deadline that passed during downtime is moved to this long after the restart. */
-export const forgivenessSeconds = 120
+export const downtimeExtensionSeconds = 120
 
 export interface NormalisedSeconds {
   seconds: number
@@ -45,8 +45,8 @@ export const isExpired = (expiresAtMs: number, now: number): boolean => expiresA
  * Downtime does not count as idle time. Given the last liveness mark before `now`, returns which idle deadlines move, and to when. This
  * includes deadlines so soon after the gap that a heartbeat lost in it would have moved them. Null if there was no gap.
  */
-export const forgiveness = (lastMark: number | null, now: number): { from: number; to: number; until: number } | null => {
+export const downtimeExtension = (lastMark: number | null, now: number): { from: number; to: number; until: number } | null => {
   if (lastMark === null || now <= lastMark) return null
-  const until = now + forgivenessSeconds * 1000
+  const until = now + downtimeExtensionSeconds * 1000
   return { from: lastMark, to: Math.min(until, now + (now - lastMark)), until }
 }

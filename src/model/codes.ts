@@ -274,7 +274,7 @@ export type EventCode = keyof typeof eventCodes
 export type EventPayload<C extends EventCode> = Parameters<(typeof eventCodes)[C]['text']>[0]
 
 /** Deletion events, like deletion audit records, are kept forever regardless of the retention settings. */
-export const isLasting = (code: string): boolean => code.startsWith('removal.') || code.startsWith('terminate.')
+export const isKeptForever = (code: string): boolean => code.startsWith('removal.') || code.startsWith('terminate.')
 
 /** Always one line, whatever a provider or user put into the payload. */
 export const eventText = <C extends EventCode>(code: C, payload: EventPayload<C>): string =>
@@ -315,7 +315,7 @@ export const findingCodes = {
 export type FindingCode = keyof typeof findingCodes
 
 /** Findings that need manual review. The others resolve automatically or are handled in `delete` mode. */
-export const needsPerson: ReadonlySet<FindingCode> = new Set([
+export const needsManualReview: ReadonlySet<FindingCode> = new Set([
   'contradiction',
   'retained-overdue',
   'stuck',

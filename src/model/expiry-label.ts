@@ -11,13 +11,13 @@ const ends =
   '(auto|scheduled?)?(delet(e|ion)|remov(e|al)|terminat(e|ion)|destroy|destruction|kill|reap|clean(up)?|purge|prune|shutdown|decommission|teardown|stop)'
 const times = '(after|at|on|by|date|in|when)'
 /** Words that mark an expiry key in any position. */
-const saysByItself = new RegExp(
+const expiryWord = new RegExp(
   `^(expir(e|es|y|ation|ing)(${times}|time)?|ttl.*|until|valid(until|thru|through)|lifetime|lifespan|enddate|endtime|deadline|due(date|by)?|eol|sunset|notbefore|${ends}${times})$`,
 )
 const isEnd = new RegExp(`^${ends}$`)
 const isTime = new RegExp(`^${times}$`)
 const isMeasure = /^(time|ts|utc|unix|epoch|(sec(ond)?|min(ute)?|hr|hour|day)s?)$/
-const sayTogether = [
+const expiryPhrases = [
   ['time', 'to', 'live'],
   ['valid', 'through'],
   ['valid', 'thru'],
@@ -39,18 +39,18 @@ const sayTogether = [
   ['scheduled', 'termination'],
 ] as const
 /** A cheap prefilter: in a large listing, few resources have such a key. */
-const worthALook =
+const keyPrefilter =
   /expir|ttl|until|valid|life|live|age|date|after|at$|on$|by$|in$|when|sunset|before|time|dead|due|eol|lease|extend|retire|earliest|schedul/i
 
 export const isExpiryKey = (key: string): boolean => {
-  if (!worthALook.test(key)) return false
+  if (!keyPrefilter.test(key)) return false
   const words = wordsOf(key)
-  if (words.some((word) => saysByItself.test(word))) return true
+  if (words.some((word) => expiryWord.test(word))) return true
   // The time word must come last: `delete-on-termination` states a condition, not a time.
   const last = words.findLastIndex((word) => !isMeasure.test(word))
   if (last > 0 && isTime.test(words[last] as string) && words.slice(0, last).some((word) => isEnd.test(word))) return true
   if (words.some((word, at) => isEnd.test(word) && /^time(stamp)?$/.test(words[at + 1] ?? ''))) return true
-  return sayTogether.some((together) => together.every((word) => words.includes(word)))
+  return expiryPhrases.some((together) => together.every((word) => words.includes(word)))
 }
 
 const unixSeconds = /^[1-9][0-9]{0,11}$/
@@ -99,7 +99,7 @@ const endOf = (key: string, value: string, createdAt: number | null): number | n
  * Leasehold's own expiry labels state the latest possible end of the lease and are never updated, so they protect nothing. A later end or a
  * non-numeric value was written by someone else.
  */
-const isOurs = (key: string, labels: Readonly<Record<string, string>>): boolean => {
+const isLeaseholdExpiry = (key: string, labels: Readonly<Record<string, string>>): boolean => {
   if (labels['leasehold'] !== 'true' || labels['created_by'] !== 'leasehold') return false
   const number = (name: string): number | null => (unixSeconds.test(labels[name] ?? '') ? Number(labels[name]) : null)
   const [created, ttl, expires] = [number('created_at'), number('ttl_secs'), number('expires_at')]
@@ -107,17 +107,20 @@ const isOurs = (key: string, labels: Readonly<Record<string, string>>): boolean 
   return key === 'ttl_secs' || (key === 'expires_at' && expires !== null && expires <= created + ttl)
 }
 
-export interface ExpiryWord {
+export interface ExpiryLabel {
   label: string
   /** The expiry time in ms; null if it is unreadable. */
   until: number | null
 }
 
 /** The label that still protects the resource, or may; null if there is none. It still protects at exactly its expiry time. */
-export const expiryLabel = (labels: Readonly<Record<string, string>>, at: { createdAt: number | null; now: number }): ExpiryWord | null => {
-  let latest: ExpiryWord | null = null
+export const expiryLabel = (
+  labels: Readonly<Record<string, string>>,
+  at: { createdAt: number | null; now: number },
+): ExpiryLabel | null => {
+  let latest: ExpiryLabel | null = null
   for (const key in labels) {
-    if (!isExpiryKey(key) || isOurs(key, labels)) continue
+    if (!isExpiryKey(key) || isLeaseholdExpiry(key, labels)) continue
     const value = labels[key]
     const until = typeof value === 'string' ? endOf(key, value, at.createdAt) : null
     if (until === null) return { label: key, until }

@@ -6,7 +6,7 @@ import { eligibleAt, isEligible, type Quarantine } from './sweep/quarantine.ts'
 import type { Verdict } from './sweep/verdict-case.ts'
 import { reasonOf, type VerdictKind } from './sweep/verdict-reasons.ts'
 
-export interface HeldBack {
+export interface Blocker {
   what: string
   /** When the block ends, in ms; null if it does not expire. */
   until: number | null
@@ -28,7 +28,7 @@ export interface ExplainInput {
   /** The hold or freeze that blocks its removal. */
   stoppedBy: string | null
   /** The same holds and freezes in detail, if known. */
-  stops?: readonly HeldBack[]
+  stops?: readonly Blocker[]
   now: number
 }
 
@@ -45,7 +45,7 @@ export const step = (words: string, purpose: string): string => `leasehold ${wor
 export const enableDeleteMode = 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold serve  # restart the coordinator in delete mode'
 
 /** @param then what happens once nothing blocks the deletion */
-export const whileBlocked = (blocks: readonly HeldBack[], then: Outlook): Outlook => {
+export const whileBlocked = (blocks: readonly Blocker[], then: Outlook): Outlook => {
   const ends = blocks.flatMap(({ until }) => until ?? [])
   const until =
     ends.length === blocks.length
@@ -104,7 +104,7 @@ export const outlooks = {
 const byKind: Partial<Record<VerdictKind, Outlook>> = outlooks
 
 /** @param blocks the holds and freezes that apply to the resource */
-export const verdictOutlook = (input: ExplainInput, blocks: readonly HeldBack[]): Outlook => {
+export const verdictOutlook = (input: ExplainInput, blocks: readonly Blocker[]): Outlook => {
   const { kind, reason, until } = input.verdict
   if (kind === 'settling' && until !== null)
     return {

@@ -1,14 +1,14 @@
 /** Explains a sweep's verdict: the outlook, the evidence as a tree, what blocks deletion, and what would change the verdict. */
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
-import { verdictOutlook, type ExplainInput, type HeldBack, type Outlook } from './explain-outlook.ts'
+import { verdictOutlook, type ExplainInput, type Blocker, type Outlook } from './explain-outlook.ts'
 import type { Fact } from './sweep/evidence.ts'
 import { shortPlanId } from './sweep/limits.ts'
 import { eligibleAt, inventoriesMissing, isEligible, type Quarantine } from './sweep/quarantine.ts'
 import { reasonOf } from './sweep/verdict-reasons.ts'
 import type { VerdictKind } from './sweep/verdict-reasons.ts'
 
-export type { ExplainInput, HeldBack }
+export type { ExplainInput, Blocker }
 
 export interface ExplanationNode {
   fact: string
@@ -22,7 +22,7 @@ export interface ExplanationNode {
 export interface Explanation {
   subject: string
   tree: ExplanationNode
-  heldBack: readonly HeldBack[]
+  heldBack: readonly Blocker[]
   change: string
   /** Missing for subjects that are never deleted, such as an event or a sweep. */
   outlook?: Outlook | undefined
@@ -59,28 +59,28 @@ const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
 }
 
 /** The blockers, in the order in which they must be cleared. */
-const holdsBack = (input: ExplainInput, blocks: readonly HeldBack[]): readonly HeldBack[] => {
+const blockersOf = (input: ExplainInput, blocks: readonly Blocker[]): readonly Blocker[] => {
   const { verdict, quarantine, plan } = input
   if (verdict.reason === 'protected.hold' && input.stops?.length) return blocks
   // The last fact names the label and the member that has it.
   if (verdict.reason === 'protected.keep') return [{ what: `keep label (${verdict.facts.at(-1)?.fact})`, until: verdict.until }]
   if (verdict.kind !== 'orphan') return [{ what: rules[verdict.kind], until: verdict.until }]
-  const held = [...blocks]
-  if (input.mode !== 'delete') held.push({ what: `sweep mode "${input.mode}", which deletes nothing`, until: null })
-  if (quarantine === null) held.push({ what: 'quarantine: not started, because no complete sweep has seen the resource', until: null })
+  const blockers = [...blocks]
+  if (input.mode !== 'delete') blockers.push({ what: `sweep mode "${input.mode}", which deletes nothing`, until: null })
+  if (quarantine === null) blockers.push({ what: 'quarantine: not started, because no complete sweep has seen the resource', until: null })
   else if (!isEligible(quarantine, input.graceMs, input.now)) {
     const missing = inventoriesMissing(quarantine, input.graceMs)
     const end = eligibleAt(quarantine, input.graceMs)
-    held.push({
+    blockers.push({
       what: `quarantine: ${counted(missing, 'more complete sweep', 'more complete sweeps')} must find the resource unchanged; the grace period ${end > input.now ? 'runs' : 'has ended'}`,
       until: end > input.now ? end : null,
     })
   }
   if (plan?.kind === 'wait')
-    held.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}; ${plan.whatToDo}`, until: null })
+    blockers.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}; ${plan.whatToDo}`, until: null })
   if (plan?.kind === 'begin' && plan.why !== null && plan.later.length > 0)
-    held.push({ what: `plan ${shortPlanId(plan.id)}: ${plan.why}`, until: null })
-  return held
+    blockers.push({ what: `plan ${shortPlanId(plan.id)}: ${plan.why}`, until: null })
+  return blockers
 }
 
 export const explain = (input: ExplainInput): Explanation => {
@@ -89,7 +89,7 @@ export const explain = (input: ExplainInput): Explanation => {
   const facts = verdict.facts.map((fact: Fact) => node(fact.source, fact.at, fact.fact))
   const children = input.quarantine === null ? facts : [...facts, quarantineNode(input.quarantine, input)]
   const blocks = input.stops?.length ? input.stops : input.stoppedBy === null ? [] : [{ what: input.stoppedBy, until: null }]
-  const heldBack = holdsBack(input, blocks)
+  const heldBack = blockersOf(input, blocks)
   const free = verdict.kind === 'orphan' && heldBack.length === 0
   const change = free ? `${reason.change}; otherwise the next sweep deletes the resource` : reason.change
   return {

@@ -11,7 +11,7 @@ import type { InstanceState } from './wire/index.ts'
 
 /** How often an idle box is checked and its backstop extended, and how long such a check stays valid. */
 export const upkeepMs = 300_000
-export const looksCountMs = 2 * upkeepMs
+export const checkValidMs = 2 * upkeepMs
 /** How long an unleased box may live after the coordinator last extended its backstop. */
 export const idleLifeMs = retainSeconds * 1000
 /** A fleet's TTL is shorter than a box's lifetime, because some of that passes before the box is leased. */
@@ -24,7 +24,7 @@ const surplusRestMs = 600_000
 const churnLimit = 3
 const churnMs = 1_800_000
 /** The delay after a box ended early: a provider that just failed is likely to fail again at once. */
-const pauseAfterYoungMs = 60_000
+const pauseAfterEarlyEndMs = 60_000
 
 export interface FleetFacts {
   size: number
@@ -62,7 +62,7 @@ export interface FleetDecision {
   /** Why creation stops until the fleet is resumed or scaled; null if it does not. */
   hold: string | null
   /** The longest delay until the next check, in ms; null once a deleted fleet has no boxes left. */
-  lookMs: number | null
+  recheckMs: number | null
 }
 
 /** Whether the box's backstop leaves a full TTL. An unknown `deadAt` counts as no. */
@@ -74,12 +74,12 @@ export const isReady = (
   member: { state: InstanceState; deadAt: number | null; checkedAt: number | null },
   ttlSeconds: number,
   now: number,
-) => member.state === 'idle' && livesLongEnough(member.deadAt, ttlSeconds, now) && (member.checkedAt ?? 0) > now - looksCountMs
+) => member.state === 'idle' && livesLongEnough(member.deadAt, ttlSeconds, now) && (member.checkedAt ?? 0) > now - checkValidMs
 
 const isEnded = (member: MemberFacts): boolean => member.state === 'terminating' || member.state === 'terminated'
 
 /** Boxes that were created after the fleet's last change and ended early without being leased, so no user action explains their end. */
-export const youngEnds = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): MemberFacts[] =>
+export const earlyEnds = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): MemberFacts[] =>
   members.filter(
     (one) =>
       isEnded(one) &&
@@ -89,34 +89,37 @@ export const youngEnds = (fleet: FleetFacts, members: readonly MemberFacts[], no
       now - one.changedAt < churnMs,
   )
 
-const lookMs = 15_000
+const recheckMs = 15_000
 
 /** @param members the boxes that are not terminated, and those that ended within the last half hour */
 export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): FleetDecision => {
   const living = members.filter((one) => !isEnded(one))
   const idle = living.filter((one) => one.state === 'idle' && !one.taken).toSorted((a, b) => a.createdAt - b.createdAt)
   const underWay = living.filter((one) => !one.taken && (one.state === 'pending' || one.state === 'provisioning'))
-  const nothing: FleetDecision = { create: 0, remove: [], settle: [], hold: null, lookMs }
+  const nothing: FleetDecision = { create: 0, remove: [], settle: [], hold: null, recheckMs }
   if (fleet.deleted)
     return {
       ...nothing,
       remove: idle.map(({ id }) => ({ id, cause: 'fleet-deleted' })),
       settle: underWay.map(({ id }) => id),
-      lookMs: living.length === 0 ? null : lookMs,
+      recheckMs: living.length === 0 ? null : recheckMs,
     }
   const quiet = fleet.paused || fleet.held
   // A box that is set aside does not count towards the size, and is not deleted as surplus or old.
   const usable = idle.filter((one) => !one.aside)
   // The backstop of a just-returned box may not be extended yet. Its first check retries that, and only then can it count as too old.
-  const looked = (one: MemberFacts): boolean => one.served === 0 || (one.checkedAt ?? 0) > one.changedAt
-  const old = quiet ? [] : usable.filter((one) => one.deadAt !== null && looked(one) && !livesLongEnough(one.deadAt, fleet.ttlSeconds, now))
+  const isChecked = (one: MemberFacts): boolean => one.served === 0 || (one.checkedAt ?? 0) > one.changedAt
+  const old = quiet
+    ? []
+    : usable.filter((one) => one.deadAt !== null && isChecked(one) && !livesLongEnough(one.deadAt, fleet.ttlSeconds, now))
   const fresh = usable.filter((one) => !old.includes(one))
   // At most `size` set-aside boxes are replaced. Replacements may be set aside too, which must not cause endless creates.
   const excess = Math.max(0, living.filter((one) => one.aside).length - fleet.size)
   const coming = excess + fresh.length + underWay.length + living.filter((one) => one.wiping && !one.aside).length
   // A scale-down by a user takes effect at once. Any other surplus is kept for a while first.
-  const askedAway = (one: MemberFacts): boolean => one.changedAt < fleet.changedAt || (one.served === 0 && one.createdAt < fleet.changedAt)
-  const rested = fresh.filter((one) => askedAway(one) || now - one.changedAt >= surplusRestMs)
+  const isScaledDown = (one: MemberFacts): boolean =>
+    one.changedAt < fleet.changedAt || (one.served === 0 && one.createdAt < fleet.changedAt)
+  const rested = fresh.filter((one) => isScaledDown(one) || now - one.changedAt >= surplusRestMs)
   // A wipe may fail, so a box being wiped does not make another one surplus.
   const surplus = rested.slice(0, Math.max(0, fresh.length + underWay.length - fleet.size))
   const remove: FleetDecision['remove'] = [
@@ -124,13 +127,13 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
     ...old.map(({ id }) => ({ id, cause: 'fleet-old' as const })),
   ]
   if (quiet || coming >= fleet.size) return { ...nothing, remove }
-  const young = youngEnds(fleet, members, now)
-  if (young.length >= churnLimit)
-    return { ...nothing, remove, hold: `${young.length} of its boxes ended within 30 min of creation without being leased` }
-  const last = Math.max(0, ...young.map((one) => one.changedAt))
-  if (young.length > 0 && now < last + young.length * pauseAfterYoungMs) return { ...nothing, remove }
+  const endedEarly = earlyEnds(fleet, members, now)
+  if (endedEarly.length >= churnLimit)
+    return { ...nothing, remove, hold: `${endedEarly.length} of its boxes ended within 30 min of creation without being leased` }
+  const last = Math.max(0, ...endedEarly.map((one) => one.changedAt))
+  if (endedEarly.length > 0 && now < last + endedEarly.length * pauseAfterEarlyEndMs) return { ...nothing, remove }
   const missing = fleet.size - coming
-  return { ...nothing, remove, create: Math.min(missing, mostAtOnce), lookMs: missing > mostAtOnce ? 0 : lookMs }
+  return { ...nothing, remove, create: Math.min(missing, mostAtOnce), recheckMs: missing > mostAtOnce ? 0 : recheckMs }
 }
 
 export type AfterRelease = 'wipe' | 'remove'

@@ -3,7 +3,7 @@
  * counts: a resource protected by mistake is reported, while one deleted by mistake is lost.
  */
 import { isAscii, wordsOf } from './label-words.ts'
-import { isWrittenByUs } from './labels.ts'
+import { isLeaseholdLabel } from './labels.ts'
 
 /** Normalizes a key for comparison: lower case, without spaces, separators and the Leasehold prefix. */
 const plain = (key: string): string =>
@@ -23,7 +23,7 @@ const negations =
   'donot|dont|doesnot|not|no|non|never|cannot|cant|without|prevent|disabled?|block|deny|forbid|skip|exempt|exclude|ignore|avoid'
 
 /** Words that protect in any position. Compounds such as "housekeeping", "gatekeeper" and "holder" do not. */
-const says = [
+const keepWords = [
   /^keep(?!er|ing|sake|alived$)/,
   /keep(me|it|this|forever|alive|until)?$/,
   /^(kept|preserv|retain|retention|persist|permanent|forever|immortal|indestruct)/,
@@ -38,15 +38,15 @@ const runTogether = new RegExp(`(^|do)(${negations})(to|be|from|auto)?(${ends})`
 const isEnd = new RegExp(`^(auto)?(${ends}|shut$|teardown$|gc$)`)
 const isNegation = new RegExp(`^(${negations}|lock(ed)?|exempted|excluded|ignored|blocked|prevented|skipped)$`)
 /** A cheap prefilter: in a large listing, few resources have such a key. */
-const worthALook =
+const keyPrefilter =
   /keep|kept|hold|protect|preserv|retain|retention|persist|permanent|forever|immortal|shut|teardown|gc|locked|pinned|immutable|hands|alone|safe/i
 const endsSomething = new RegExp(ends.replace('$', ''), 'i')
 
 const protects = (key: string): boolean => {
   const letters = key.replace(/[^a-z]/gi, '')
-  if (!worthALook.test(letters) && !endsSomething.test(letters) && isAscii(key)) return false
+  if (!keyPrefilter.test(letters) && !endsSomething.test(letters) && isAscii(key)) return false
   const words = [...wordsOf(key).filter((word) => word !== 'leasehold'), lastPart(key)]
-  if (words.some((word) => !keepsNothing.test(word) && (says.some((rule) => rule.test(word)) || runTogether.test(word)))) return true
+  if (words.some((word) => !keepsNothing.test(word) && (keepWords.some((rule) => rule.test(word)) || runTogether.test(word)))) return true
   return (
     words.some((word, at) => isNegation.test(word) || (/^(don|doesn|can)$/.test(word) && words[at + 1] === 't')) &&
     words.some((word) => isEnd.test(word))
@@ -55,21 +55,21 @@ const protects = (key: string): boolean => {
 
 /** An empty `keep` does not protect. Other keys, such as `do-not-delete`, protect even without a value. */
 const denies = (key: string, value: string): boolean => {
-  const said = value.trim().toLowerCase()
-  return denyingWords.has(said) || (said === '' && lastPart(key) === 'keep')
+  const normalized = value.trim().toLowerCase()
+  return denyingWords.has(normalized) || (normalized === '' && lastPart(key) === 'keep')
 }
 
 const isKeeper = /^(janitor|sweeper|cleaner|reaper|nuke|gc)$/
-const neverSaid = /^(never|none|exempt(ed)?|ignored?|skip(ped)?|excluded?|disabled?|manual(ly)?)$/
-const keptSaid = /^(keep|kept|retain(ed)?|preserved?|protect(ed)?|permanent|forever|persist(ent)?|pinned|locked|immutable)$/
+const neverValue = /^(never|none|exempt(ed)?|ignored?|skip(ped)?|excluded?|disabled?|manual(ly)?)$/
+const keepValue = /^(keep|kept|retain(ed)?|preserved?|protect(ed)?|permanent|forever|persist(ent)?|pinned|locked|immutable)$/
 
 /**
  * A deletion word with a negative value: `allow_delete=false`, `cleanup=never`, `aws-nuke=exempt`. A past tense such as `deleted` does not
  * count.
  */
 const deniesEnd = (key: string, value: string): boolean => {
-  const said = value.trim().toLowerCase()
-  if (isWrittenByUs(key) || (!denyingWords.has(said) && !neverSaid.test(said))) return false
+  const normalized = value.trim().toLowerCase()
+  if (isLeaseholdLabel(key) || (!denyingWords.has(normalized) && !neverValue.test(normalized))) return false
   return wordsOf(key).some((word) => isKeeper.test(word) || (isEnd.test(word) && !word.endsWith('ed')))
 }
 
@@ -78,10 +78,10 @@ const deniesEnd = (key: string, value: string): boolean => {
  * the whole value.
  */
 const valueProtects = (key: string, value: string): boolean => {
-  if (value.length > 64 || isWrittenByUs(key) || /^leasehold/i.test(key) || !(worthALook.test(value) || endsSomething.test(value)))
+  if (value.length > 64 || isLeaseholdLabel(key) || /^leasehold/i.test(key) || !(keyPrefilter.test(value) || endsSomething.test(value)))
     return false
   const words = wordsOf(value)
-  if (keptSaid.test(value.trim().toLowerCase())) return true
+  if (keepValue.test(value.trim().toLowerCase())) return true
   return (
     words.length < 7 &&
     words.some((word) => runTogether.test(word) || isNegation.test(word)) &&

@@ -38,7 +38,7 @@ export const checkUserLabels = (labels: Record<string, string>): Record<string, 
   for (const [key, value] of entries) {
     if (isReserved(key)) throw new LeaseholdError('bad_request', `labels: "${key}" is reserved for Leasehold; use another key`)
     // Silently overwriting the label would change its meaning: "keep" would protect nothing.
-    if (writtenByUs.has(key.trim().toLowerCase()))
+    if (leaseholdLabels.has(key.trim().toLowerCase()))
       throw new LeaseholdError(
         'bad_request',
         key.trim().toLowerCase() === 'keep'
@@ -104,12 +104,12 @@ export const fleetLabels = (
 /** Every resource that Leasehold creates has this label. */
 const always = 'created_by'
 /** If that label is missing, labels were removed or are hidden from these credentials, and a keep label may be among them. */
-export const lostOurLabels = (labels: Readonly<Record<string, string>>): boolean => !Object.hasOwn(labels, always)
+export const lostOwnershipLabels = (labels: Readonly<Record<string, string>>): boolean => !Object.hasOwn(labels, always)
 
 /** Whether Leasehold writes the value of this key. */
-export const isWrittenByUs = (key: string): boolean => writtenByUs.has(key.toLowerCase())
+export const isLeaseholdLabel = (key: string): boolean => leaseholdLabels.has(key.toLowerCase())
 
-const writtenByUs: ReadonlySet<string> = new Set([
+const leaseholdLabels: ReadonlySet<string> = new Set([
   'fleet',
   ...Object.keys(
     brokeredLabels(

@@ -52,7 +52,7 @@ export const claimedEpoch = (text: string | null): number | null => (text === nu
  * Why the signed tag shows that this resource may not be the attempt's; null if it does not.
  * @param written the attempt set a signed tag
  */
-export const whyNotOurs = (verdict: MacVerdict, written: boolean): string | null => {
+export const whyMacRejected = (verdict: MacVerdict, written: boolean): string | null => {
   switch (verdict.kind) {
     case 'valid':
       return null

@@ -87,16 +87,16 @@ export type LookUp<C extends Candidate> =
  * Finds this attempt's resource among those with the ref. Both the tags and an immutable attribute must match (I6). A box that lost its
  * tags while being deleted is still identified by the immutable attribute, but cannot be adopted.
  */
-export const judgeLookUp = <C extends Candidate>(
+export const classifyLookUp = <C extends Candidate>(
   found: readonly C[],
   attemptToken: string,
   ref: string,
   installation: string,
 ): LookUp<C> => {
-  const mine = found.filter((one) => one.fixedAttemptToken === attemptToken || one.tags.attempt === attemptToken)
-  if (mine.length === 0) return { kind: 'none' }
-  if (mine.length > 1) return { kind: 'contradiction', why: `${mine.length} resources have the token of the same create attempt` }
-  const candidate = mine[0] as C
+  const matching = found.filter((one) => one.fixedAttemptToken === attemptToken || one.tags.attempt === attemptToken)
+  if (matching.length === 0) return { kind: 'none' }
+  if (matching.length > 1) return { kind: 'contradiction', why: `${matching.length} resources have the token of the same create attempt` }
+  const candidate = matching[0] as C
   if (candidate.fixedAttemptToken !== attemptToken)
     return { kind: 'contradiction', why: 'a resource has the tags of this attempt, but no immutable attribute matches. It may be a clone' }
   const tagsAgree = candidate.tags.ref === ref && candidate.tags.installation === installation && candidate.tags.attempt === attemptToken
@@ -110,7 +110,7 @@ export const judgeLookUp = <C extends Candidate>(
  * @param callEnded the create is known to have ended with its caller; otherwise it may complete until its deadline, and show one visibility window later
  * @param now when the last look-up began, in ms
  */
-export const provedAbsent = (
+export const isAbsenceVerified = (
   attempt: Pick<AttemptFacts, 'absentSince' | 'absentCount' | 'deadlineAt'>,
   visibilitySeconds: number,
   callEnded: boolean,
@@ -122,5 +122,5 @@ export const provedAbsent = (
   (callEnded || now >= attempt.deadlineAt + visibilitySeconds * 1000)
 
 /** The delay before the next look-up of an attempt that was not found. */
-export const nextLookMs = (visibilitySeconds: number): number =>
+export const nextLookUpMs = (visibilitySeconds: number): number =>
   visibilitySeconds === 0 ? 500 : Math.min(300_000, visibilitySeconds * 1000)

@@ -1,5 +1,5 @@
 /** The review queue: which open findings wait for an operator, and the command that resolves each. */
-import { needsPerson, type FindingCode } from './codes.ts'
+import { needsManualReview, type FindingCode } from './codes.ts'
 import type { SweepMode } from './settings/sweep.ts'
 import { shortPlanId } from './sweep/limits.ts'
 
@@ -21,12 +21,12 @@ export interface ReviewFacts {
 const undeletableReasons: readonly string[] = ['protected.report-only', 'protected.attached-outside', 'protected.removal-unreadable']
 
 /** Every code that `waitsForOperator` can accept. */
-export const reviewCodes: readonly FindingCode[] = [...needsPerson, 'orphan', 'protected', 'missing']
+export const reviewCodes: readonly FindingCode[] = [...needsManualReview, 'orphan', 'protected', 'missing']
 
 export const waitsForOperator = ({ code, reason, mode }: Pick<ReviewFacts, 'code' | 'reason' | 'mode'>, untagged: number): boolean => {
   if (code === 'orphan') return mode !== 'delete'
   if (code === 'protected') return undeletableReasons.includes(reason ?? '')
-  return code === 'missing' ? untagged > 0 : needsPerson.has(code)
+  return code === 'missing' ? untagged > 0 : needsManualReview.has(code)
 }
 
 export const reviewCommand = ({ id, code, project, target, plan, removal }: ReviewFacts): string => {

@@ -1,6 +1,6 @@
 /** A fleet's box is set aside while something blocks its use: its fleet does not lease, count or delete it. */
 import type { HoldFacts } from './removal/holds-index.ts'
-import { anotherMayHave, type Stop } from './stop.ts'
+import { stopForPossibleCopy, type Stop } from './stop.ts'
 
 export interface WaitingBox {
   instanceId: string
@@ -22,7 +22,7 @@ export const contradictedText = 'the resource with its name cannot be verified a
  */
 export const setAsideBy = (box: WaitingBox, stops: readonly Stop[], holds: readonly HoldFacts[]): string | null => {
   if (box.checkedAt === null) return contradictedText
-  const stop = anotherMayHave({ scope: box.scope, at: box.madeAt }, stops)
+  const stop = stopForPossibleCopy({ scope: box.scope, at: box.madeAt }, stops)
   if (stop !== null) return stop
   const hold = holds.find(
     ({ targetType, targetId }) =>

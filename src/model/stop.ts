@@ -40,7 +40,7 @@ export const isLeftByFork = (by: string): boolean => by.startsWith(leftTo)
  * here. Null if there is none, or the box was created after it. The stop's own millisecond counts as before it.
  * @param made `at` is in ms; an unknown `scope` matches any stop
  */
-export const anotherMayHave = (made: { scope: string | null; at: number }, stops: readonly Stop[]): string | null =>
+export const stopForPossibleCopy = (made: { scope: string | null; at: number }, stops: readonly Stop[]): string | null =>
   stops.find(
     ({ scope, madeBefore, since }) =>
       (scope === '*' || made.scope === null || scope === made.scope) &&

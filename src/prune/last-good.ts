@@ -3,7 +3,7 @@ import type { Fault } from '../model/prune/fault.ts'
 export type Loaded<T> = { ok: true; value: T; digest: string } | { ok: false; faults: readonly Fault[] }
 
 /** The last good value, and the result of the latest load. */
-export interface Standing<T> {
+export interface LoadState<T> {
   /** Null if no load has succeeded yet. */
   good: { value: T; digest: string; loadedAtMs: number } | null
   /** The errors of the latest load; empty if it succeeded. */
@@ -20,8 +20,8 @@ export interface Standing<T> {
  */
 export const keepLastGood = <T>(
   load: () => Promise<Loaded<T>>,
-): { refresh: (nowMs: number) => Promise<Standing<T>>; standing: () => Standing<T> } => {
-  let standing: Standing<T> = { good: null, faults: [], stale: false, changed: false }
+): { refresh: (nowMs: number) => Promise<LoadState<T>>; standing: () => LoadState<T> } => {
+  let standing: LoadState<T> = { good: null, faults: [], stale: false, changed: false }
   return {
     standing: () => standing,
     refresh: async (nowMs) => {

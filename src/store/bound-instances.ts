@@ -3,7 +3,7 @@
  * millions.
  */
 import { CompiledQuery } from 'kysely'
-import type { BoundWords } from '../model/sweep/bound-table.ts'
+import type { BoundEntry } from '../model/sweep/bound-table.ts'
 import type { Session } from './store.ts'
 
 /** A literal in the statement, so that PostgreSQL's generic plan knows that the limit is small. */
@@ -24,8 +24,8 @@ const wordsTexts = {
 }
 
 /** @returns the next page, ordered by ref */
-export const boundWordsOf = async (session: Session, project: string, backend: string, after: string): Promise<BoundWords[]> =>
-  (await session.db.executeQuery<BoundWords>(CompiledQuery.raw(wordsTexts[session.dialect], [project, backend, after]))).rows
+export const boundWordsOf = async (session: Session, project: string, backend: string, after: string): Promise<BoundEntry[]> =>
+  (await session.db.executeQuery<BoundEntry>(CompiledQuery.raw(wordsTexts[session.dialect], [project, backend, after]))).rows
 
 /**
  * Refs of a project whose instances changed.

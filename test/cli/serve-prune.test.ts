@@ -150,10 +150,10 @@ eachStore('applications of a coordinator', (open, database) => {
     const two = await opened(second, {}, 're_2')
     await startPrune(two)
     await two.prune.tick()
-    expect([one.prune.holds(), two.prune.holds()]).toEqual([true, false])
+    expect([one.prune.isLeader(), two.prune.isLeader()]).toEqual([true, false])
     await one.close(1000)
     await two.prune.tick()
-    expect([one.prune.holds(), two.prune.holds()]).toEqual([false, true])
+    expect([one.prune.isLeader(), two.prune.isLeader()]).toEqual([false, true])
     await two.prune.settled()
     await second.close()
     const end = await two.close(0).then(

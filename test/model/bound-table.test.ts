@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { createBoundTable, type BoundTable } from '../../src/model/sweep/bound-table.ts'
 import { formatMac } from '../../src/model/mac.ts'
 import { showsBound, type RefEvidence, type SweepPolicy } from '../../src/model/sweep/evidence.ts'
-import type { SeenResource } from '../../src/model/sweep/seen.ts'
+import type { ObservedResource } from '../../src/model/sweep/observed-resource.ts'
 import { isPlainlyTracked } from '../../src/model/sweep/plainly-tracked.ts'
 import { own } from './sweep/build.ts'
 
@@ -56,7 +56,7 @@ const evidenceFor = (of: string, { token, ...recorded }: Words): RefEvidence => 
   removals: [],
 })
 
-const seenAs = (changes: Partial<SeenResource> = {}, resource: Partial<SeenResource['resource']> = {}): SeenResource => ({
+const seenAs = (changes: Partial<ObservedResource> = {}, resource: Partial<ObservedResource['resource']> = {}): ObservedResource => ({
   resource: { scope: 'scope:1', location: 'here', kind: 'machine', nativeId: 'n1', immutableId: 'i1', ...resource },
   tags: { ref, installation: 'install1', attempt: 't1', mac: null },
   fixedAttemptToken: 't1',
@@ -115,7 +115,7 @@ describe('the table of bound resources', () => {
         const table = createBoundTable(salt)
         for (const other of others) put(table, other, { ...bound, token: `${bound.token}-other` })
         put(table, of, bound)
-        const one: SeenResource = structuredClone(seen)
+        const one: ObservedResource = structuredClone(seen)
         if (like.includes('ref')) one.tags.ref = of
         if (like.includes('installation')) one.tags.installation = policy.installation
         if (like.includes('attempt')) one.tags.attempt = bound.token
@@ -126,7 +126,7 @@ describe('the table of bound resources', () => {
         if (like.includes('immutableId')) one.resource.immutableId = bound.immutableId
         const evidence = evidenceFor(of, bound)
         const tracked = one.tags.ref === of && isPlainlyTracked(one, evidence, policy)
-        const gone = table.letsGo(one, policy)
+        const gone = table.canSkip(one, policy)
         if (gone) {
           letGo++
           expect(tracked).toBe(true)
@@ -140,7 +140,7 @@ describe('the table of bound resources', () => {
     expect(letGo).toBeGreaterThan(100)
   })
 
-  it.each<[string, SeenResource]>([
+  it.each<[string, ObservedResource]>([
     ['another immutable id, such as a copy', seenAs({}, { immutableId: 'i2' })],
     ['another account', seenAs({}, { scope: 'scope:2' })],
     ['another location', seenAs({}, { location: 'there' })],
@@ -153,15 +153,15 @@ describe('the table of bound resources', () => {
     ['a disk that only its tag links to the attempt', seenAs({ fixedAttemptToken: null }, { kind: 'disk', immutableId: 'd1' })],
   ])('does not skip %s', (_, seen) => {
     const table = filled()
-    expect(table.letsGo(seen, policy)).toBe(false)
+    expect(table.canSkip(seen, policy)).toBe(false)
     expect(table.wasSeen(ref)).toBe(false)
   })
 
   it('skips the bound resource and a disk of the same attempt, which does not count as that resource', () => {
     const table = filled()
-    expect(table.letsGo(seenAs({}, { kind: 'disk', immutableId: 'd1' }), policy)).toBe(true)
+    expect(table.canSkip(seenAs({}, { kind: 'disk', immutableId: 'd1' }), policy)).toBe(true)
     expect(table.wasSeen(ref)).toBe(false)
-    expect(table.letsGo(seenAs(), policy)).toBe(true)
+    expect(table.canSkip(seenAs(), policy)).toBe(true)
     expect(table.wasSeen(ref)).toBe(true)
   })
 
@@ -171,8 +171,8 @@ describe('the table of bound resources', () => {
     table.add({ ref: bare, place: null, identity: null })
     table.doubt(ref)
     table.doubt('abcdefghijk3')
-    expect(table.letsGo(seenAs(), policy)).toBe(false)
-    expect(table.letsGo(seenAs({ tags: { ...tags, ref: bare } }), policy)).toBe(false)
+    expect(table.canSkip(seenAs(), policy)).toBe(false)
+    expect(table.canSkip(seenAs({ tags: { ...tags, ref: bare } }), policy)).toBe(false)
     // A database lookup can still mark it as seen.
     table.markSeen(ref)
     expect(table.wasSeen(ref)).toBe(true)
@@ -195,7 +195,7 @@ describe('the table of bound resources', () => {
     table.markSeen(name(1))
     table.markSeen('not one of ours')
     for (let i = 2; i < 100_000; i++) put(table, name(i), { ...words, token: name(i) })
-    for (let i = 2; i < 100_000; i += 2) table.letsGo(seenAs({ tags: { ...tags, ref: name(i), attempt: name(i) } }), policy)
+    for (let i = 2; i < 100_000; i += 2) table.canSkip(seenAs({ tags: { ...tags, ref: name(i), attempt: name(i) } }), policy)
     let wrong = 0
     for (let i = 1; i < 110_000; i++) if (table.wasSeen(name(i)) !== (i === 1 || (i % 2 === 0 && i < 100_000))) wrong++
     expect(wrong).toBe(0)

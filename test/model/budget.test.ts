@@ -5,7 +5,7 @@ import {
   createShare,
   demands,
   isLimited,
-  learn,
+  applyRateReport,
   refilled,
   reserve,
   type Budget,
@@ -48,7 +48,7 @@ describe('a budget', () => {
   })
 
   it('honours the retry delay of the provider, up to an hour', () => {
-    const waits = (ms: number) => (learn({}, 'delete', throttled(ms), 5, t0).delete?.blockedUntil ?? 0) - t0
+    const waits = (ms: number) => (applyRateReport({}, 'delete', throttled(ms), 5, t0).delete?.blockedUntil ?? 0) - t0
     expect([waits(600_000), waits(365 * 86_400_000)]).toEqual([600_000, 3_600_000])
   })
 
@@ -92,9 +92,9 @@ describe('a budget', () => {
   })
 
   it('halves the rate when throttled, and recovers gradually until it is unlimited', () => {
-    const once = learn({}, 'delete', throttled(), 40, t0)
+    const once = applyRateReport({}, 'delete', throttled(), 40, t0)
     expect(once.delete).toMatchObject({ rate: 20, peak: 40, throttles: 1, blockedUntil: t0 + 1000 })
-    const twice = learn(once, 'delete', throttled(), 40, t0 + 5_000)
+    const twice = applyRateReport(once, 'delete', throttled(), 40, t0 + 5_000)
     expect(twice.delete?.rate).toBeCloseTo(10.5)
     expect(twice.delete?.blockedUntil).toBe(t0 + 7_000)
     const bucket = twice.delete
@@ -109,23 +109,23 @@ describe('a budget', () => {
 
   it('counts throttled responses to concurrent calls as one', () => {
     let budget: Budget = {}
-    for (let i = 0; i < 50; i++) budget = learn(budget, 'read', throttled(), 64, t0 + i)
+    for (let i = 0; i < 50; i++) budget = applyRateReport(budget, 'read', throttled(), 64, t0 + i)
     expect(budget.read?.throttles).toBe(1)
     expect(budget.read?.rate).toBeCloseTo(32, 0)
   })
 
   it('pauses for the retry delay of the provider, even with tokens available', () => {
-    const budget = learn({}, 'create', throttled(90_000), 12, t0)
+    const budget = applyRateReport({}, 'create', throttled(90_000), 12, t0)
     expect(reserve(budget, 'create', 1, null, t0 + 89_999)).toMatchObject({ granted: 0, until: t0 + 90_000 })
     const after = reserve(budget, 'create', 1, null, t0 + 90_000)
     expect(after.granted).toBe(1)
   })
 
   it('follows the headers: waits for the reset if no calls remain, spreads a few until then, and ignores many', () => {
-    expect(learn({}, 'read', headers(100, 0, 30_000), 5, t0).read?.blockedUntil).toBe(t0 + 30_000)
-    expect(learn({}, 'read', headers(100, 20, 40_000), 5, t0).read?.rate).toBe(0.5)
+    expect(applyRateReport({}, 'read', headers(100, 0, 30_000), 5, t0).read?.blockedUntil).toBe(t0 + 30_000)
+    expect(applyRateReport({}, 'read', headers(100, 20, 40_000), 5, t0).read?.rate).toBe(0.5)
     const none: Budget = {}
-    expect(learn(none, 'read', headers(100, 80, 40_000), 5, t0)).toBe(none)
+    expect(applyRateReport(none, 'read', headers(100, 80, 40_000), 5, t0)).toBe(none)
   })
 
   it('takes unused grants back into the bucket, and repays borrowed calls first', () => {

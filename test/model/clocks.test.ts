@@ -5,7 +5,7 @@ import {
   defaultIdleSeconds,
   defaultTtlSeconds,
   expiresAt,
-  forgiveness,
+  downtimeExtension,
   hardEnd,
   isExpired,
   normaliseSeconds,
@@ -95,11 +95,11 @@ describe('downtime does not count as idle time', () => {
   const now = Date.UTC(2026, 5, 1, 12)
 
   it('after an hour of downtime, deadlines within it move to two minutes from now', () => {
-    expect(forgiveness(now - 3_600_000, now)).toEqual({ from: now - 3_600_000, to: now + 120_000, until: now + 120_000 })
+    expect(downtimeExtension(now - 3_600_000, now)).toEqual({ from: now - 3_600_000, to: now + 120_000, until: now + 120_000 })
   })
 
   it('a deadline shortly after the gap, which a lost heartbeat would have moved, moves too, but a later one does not', () => {
-    expect(forgiveness(now - 30_000, now)).toEqual({ from: now - 30_000, to: now + 30_000, until: now + 120_000 })
+    expect(downtimeExtension(now - 30_000, now)).toEqual({ from: now - 30_000, to: now + 30_000, until: now + 120_000 })
   })
 
   it.each([
@@ -107,13 +107,13 @@ describe('downtime does not count as idle time', () => {
     ['the mark is at the current time', now],
     ['the mark is in the future', now + 1],
   ])('nothing moves when %s', (_what, mark) => {
-    expect(forgiveness(mark, now)).toBeNull()
+    expect(downtimeExtension(mark, now)).toBeNull()
   })
 
   it('a deadline before the last mark never moves, and none moves to an earlier time', () => {
     fc.assert(
       fc.property(time, fc.nat({ max: 10 * 86_400_000 }), (mark, gap) => {
-        const moved = forgiveness(mark, mark + gap)
+        const moved = downtimeExtension(mark, mark + gap)
         if (moved === null) {
           expect(gap).toBe(0)
           return

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { eventCodes, eventText, findingCodes, isLasting, type EventCode } from '../../src/model/codes.ts'
+import { eventCodes, eventText, findingCodes, isKeptForever, type EventCode } from '../../src/model/codes.ts'
 import { errorCodes, LeaseholdError } from '../../src/model/errors.ts'
 import { mentions } from '../support/mentions.ts'
 
@@ -45,8 +45,8 @@ describe('event texts', () => {
   })
 
   it('only deletion events are kept forever', () => {
-    expect(codes.filter(isLasting)).toEqual(codes.filter((code) => /^(removal|terminate)\./.test(code)))
-    expect(isLasting('lease.created')).toBe(false)
+    expect(codes.filter(isKeptForever)).toEqual(codes.filter((code) => /^(removal|terminate)\./.test(code)))
+    expect(isKeptForever('lease.created')).toBe(false)
   })
 
   it('every code has a level and the form object.event', () => {

@@ -36,7 +36,7 @@ describe('a fleet', () => {
     expect(decideFleet(fleet(), [], now)).toMatchObject({ create: 2, remove: [], hold: null })
     expect(decideFleet(fleet(), [taken(), taken()], now).create).toBe(2)
     expect(decideFleet(fleet(), [member({ state: 'pending' }), taken({ wiping: true })], now).create).toBe(0)
-    expect(decideFleet(fleet({ size: 50 }), [], now)).toMatchObject({ create: 20, lookMs: 0 })
+    expect(decideFleet(fleet({ size: 50 }), [], now)).toMatchObject({ create: 20, recheckMs: 0 })
   })
 
   it('does not count set-aside boxes, does not delete them as old or surplus, and replaces each only once', () => {
@@ -78,7 +78,7 @@ describe('a fleet', () => {
       remove: [{ id: idle.id, cause: 'fleet-deleted' }],
       settle: [pending.id],
     })
-    expect(decideFleet(fleet({ deleted: true }), [], now).lookMs).toBeNull()
+    expect(decideFleet(fleet({ deleted: true }), [], now).recheckMs).toBeNull()
   })
 
   it('is held after three boxes in 30 min ended early without being leased', () => {

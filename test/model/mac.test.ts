@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { makeMac } from '../../src/engine/keyring.ts'
-import { claimedEpoch, formatMac, macText, parseMac, whyNotOurs, type MacClaim } from '../../src/model/mac.ts'
+import { claimedEpoch, formatMac, macText, parseMac, whyMacRejected, type MacClaim } from '../../src/model/mac.ts'
 
 const claim: MacClaim = { installation: 'inst0001', scope: 'machine:0f3a', ref: 'rabcdefghijk', attempt: 'token-1', epoch: 3 }
 const key = { id: 'a1b2c3', secret: 's'.repeat(43) }
@@ -57,12 +57,12 @@ describe('the signed tag', () => {
   })
 
   it('is a problem if it is wrong, has an unknown key, or was written and is missing, but not if it was never written', () => {
-    expect(whyNotOurs({ kind: 'valid', epoch: 3 }, true)).toBeNull()
-    expect(whyNotOurs({ kind: 'none' }, false)).toBeNull()
-    expect(whyNotOurs({ kind: 'none' }, true)).toMatch(/is missing/)
+    expect(whyMacRejected({ kind: 'valid', epoch: 3 }, true)).toBeNull()
+    expect(whyMacRejected({ kind: 'none' }, false)).toBeNull()
+    expect(whyMacRejected({ kind: 'none' }, true)).toMatch(/is missing/)
     for (const written of [true, false]) {
-      expect(whyNotOurs({ kind: 'wrong' }, written)).toMatch(/not a valid signature/)
-      expect(whyNotOurs({ kind: 'unknown-key', keyId: 'zzzzzz' }, written)).toMatch(/key zzzzzz/)
+      expect(whyMacRejected({ kind: 'wrong' }, written)).toMatch(/not a valid signature/)
+      expect(whyMacRejected({ kind: 'unknown-key', keyId: 'zzzzzz' }, written)).toMatch(/key zzzzzz/)
     }
   })
 })

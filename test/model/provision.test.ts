@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  judgeLookUp,
+  classifyLookUp,
   mostAttempts,
-  nextLookMs,
+  nextLookUpMs,
   nextStep,
-  provedAbsent,
+  isAbsenceVerified,
   type AttemptFacts,
   type Candidate,
   type Wanted,
@@ -70,7 +70,7 @@ describe('finding the resource of an attempt among those with its ref', () => {
     fixedAttemptToken: 'token-1',
     existence: 'exists',
   }
-  const judge = (...found: Candidate[]) => judgeLookUp(found, 'token-1', 'rabcdefghijk', 'inst0001')
+  const judge = (...found: Candidate[]) => classifyLookUp(found, 'token-1', 'rabcdefghijk', 'inst0001')
   const other: Candidate = { ...mine, tags: { ...mine.tags, attempt: 'token-2' }, fixedAttemptToken: 'token-2' }
 
   it('finds none in an empty list, or among the resources of another attempt', () => {
@@ -141,12 +141,12 @@ describe('when an attempt counts as absent', () => {
     ['one visibility window after the deadline', { ...looked, deadlineAt: settled + 1000 }, false, settled + 11_000, true],
     ['the create ended with its caller, before the deadline', { ...looked, deadlineAt: settled + 1000 }, true, settled, true],
   ] as const)('%s', (_what, own, dead, now, absent) => {
-    expect(provedAbsent(own, visibility, dead, now)).toBe(absent)
+    expect(isAbsenceVerified(own, visibility, dead, now)).toBe(absent)
   })
 
   it('without a consistency window, two look-ups are enough, and one is not', () => {
-    expect(provedAbsent(looked, 0, true, t0)).toBe(true)
-    expect(provedAbsent({ ...looked, absentCount: 1 }, 0, true, t0 + 86_400_000)).toBe(false)
+    expect(isAbsenceVerified(looked, 0, true, t0)).toBe(true)
+    expect(isAbsenceVerified({ ...looked, absentCount: 1 }, 0, true, t0 + 86_400_000)).toBe(false)
   })
 
   it.each([
@@ -156,6 +156,6 @@ describe('when an attempt counts as absent', () => {
     [300, 300_000],
     [900, 300_000],
   ])('with a visibility of %d s, it is looked up again after %d ms', (seconds, ms) => {
-    expect(nextLookMs(seconds)).toBe(ms)
+    expect(nextLookUpMs(seconds)).toBe(ms)
   })
 })

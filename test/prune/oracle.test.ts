@@ -11,7 +11,7 @@ import { createEngineClient, type EngineClient } from '../../src/lib/docker/clie
 import { byText } from '../../src/model/prune/compose/shapes.ts'
 import type { Json, JsonMap } from '../../src/model/prune/document.ts'
 import { planRelease } from '../../src/model/prune/diff/plan.ts'
-import type { Observed, Seen, SeenNetwork, SeenObject } from '../../src/model/prune/diff/observed.ts'
+import type { Observed, Listing, LiveNetwork, LiveObject } from '../../src/model/prune/diff/observed.ts'
 import type { ReleaseObjects } from '../../src/model/prune/swarm/types.ts'
 import { folderTree } from '../../src/prune/folder-tree.ts'
 import type { RecordsContext } from '../../src/prune/records/write.ts'
@@ -27,7 +27,7 @@ import { stacks, type StackFixture } from './fixtures/stacks.ts'
 
 const folder = join(import.meta.dirname, 'fixtures/full')
 
-const nameOf = (one: SeenObject): string => one.Spec['Name'] as string
+const nameOf = (one: LiveObject): string => one.Spec['Name'] as string
 
 /** Every value that is not empty, by its path; lists in order. */
 const leaves = (value: unknown, path = ''): Map<string, Json> => {
@@ -106,14 +106,14 @@ serviceOr(
     return result.objects
   }
 
-  const list = async <T>(path: string): Promise<Seen<T>> => ({ ok: true, list: (await swarm.get(path)) as T[] })
+  const list = async <T>(path: string): Promise<Listing<T>> => ({ ok: true, list: (await swarm.get(path)) as T[] })
   const observe = async (): Promise<Observed> => ({
-    services: await list<SeenObject>('/services'),
-    networks: await list<SeenNetwork>('/networks'),
-    configs: await list<SeenObject>('/configs'),
-    secrets: await list<SeenObject>('/secrets'),
+    services: await list<LiveObject>('/services'),
+    networks: await list<LiveNetwork>('/networks'),
+    configs: await list<LiveObject>('/configs'),
+    secrets: await list<LiveObject>('/secrets'),
   })
-  const all = <T>(seen: Seen<T>): readonly T[] => {
+  const all = <T>(seen: Listing<T>): readonly T[] => {
     if (!seen.ok) throw new Error(seen.why)
     return seen.list
   }
@@ -194,7 +194,7 @@ serviceOr(
     for (const one of services.filter(({ Spec }) => Spec['Name'] === 'app_web')) {
       for (const path of leaves(one.Spec).keys()) {
         if (/\.(?:Runtime|SecretID|ConfigID)$|^Name$/.test(path)) continue
-        const changed = JSON.parse(JSON.stringify(one)) as SeenObject
+        const changed = JSON.parse(JSON.stringify(one)) as LiveObject
         if (!set(changed.Spec, path)) throw new Error(`no ${path}`)
         const again = planRelease(wanted, { ...observed, services: { ok: true, list: [changed] } }, 'u1')
         const entry = again.entries.find(({ name }) => name === 'app_web')
@@ -254,8 +254,8 @@ serviceOr(
 
   /** Reads the spec of a stack's service, without the stack's name, its network's id and ownership labels, and removes the service. */
   const takeSpec = async (stack: string): Promise<JsonMap> => {
-    const { Spec } = (await swarm.get(`/services/${stack}_main`)) as SeenObject
-    const network = all(await list<SeenNetwork>('/networks')).find((one) => one.Name === `${stack}_default`)
+    const { Spec } = (await swarm.get(`/services/${stack}_main`)) as LiveObject
+    const network = all(await list<LiveNetwork>('/networks')).find((one) => one.Name === `${stack}_default`)
     await swarm.docker(['service', 'rm', `${stack}_main`])
     const text = JSON.stringify(Spec, (key, value: Json) => (key.startsWith('leasehold.') ? undefined : value))
     return JSON.parse(text.replaceAll(stack, 'STACK').replaceAll(network?.Id ?? stack, 'NETWORK')) as JsonMap

@@ -38,7 +38,7 @@ export const applyTest = async (
 
 export const planTest = async (context: RecordsContext, declared: Declared, application = 'edge'): Promise<PlannedRelease> => {
   const observation = await observe(context.swarm, context.signal)
-  const read = recordsIn(observation, context.clusterId, context.own)
+  const read = recordsIn(observation, context.clusterId, context.trustedKeys)
   return planFor(observation, {
     clusterId: context.clusterId,
     controllerId: context.controllerId,

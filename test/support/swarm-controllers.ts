@@ -3,13 +3,13 @@ import { createSwarm, type EngineCalls } from '../../src/providers/swarm/index.t
 import { installationOf } from '../../src/engine/installation/index.ts'
 import { identityOf, ownKeys } from '../../src/prune/controller/identity.ts'
 import { createController, type ControllerSession } from '../../src/prune/controller/session.ts'
-import type { ControllerWord } from '../../src/prune/controller/reclaim.ts'
+import type { ReclaimContext } from '../../src/prune/controller/reclaim.ts'
 import type { RecordsContext } from '../../src/prune/records/write.ts'
 import type { Store } from '../../src/store/store.ts'
 
 export interface TestController {
   session: ControllerSession
-  word: ControllerWord
+  word: ReclaimContext
   /** For its records, as its lease stands now. */
   records(): Promise<RecordsContext>
 }
@@ -48,9 +48,9 @@ export const testController = async (
         clusterId: info.clusterId,
         controllerId: identity.controllerId,
         signer: identity.signer,
-        own: await store.read((db) => ownKeys(db, identity.instanceUid)),
+        trustedKeys: await store.read((db) => ownKeys(db, identity.instanceUid)),
         epoch: standing.mode === 'act' ? standing.epoch : 0,
-        stands: () => session.stands(),
+        ownsLease: () => session.ownsLease(),
         now: () => store.now(),
         signal,
       }

@@ -28,7 +28,7 @@ const never = new AbortController().signal
 
 export const testContext = async (
   engine: EngineCalls,
-  options: { controllerId?: string; key?: StoredKey; own?: readonly KnownKey[]; epoch?: number; stands?: () => boolean } = {},
+  options: { controllerId?: string; key?: StoredKey; trustedKeys?: readonly KnownKey[]; epoch?: number; ownsLease?: () => boolean } = {},
 ): Promise<RecordsContext> => {
   const swarm = createSwarm(engine)
   const info = await swarm.info({ signal: never })
@@ -41,9 +41,9 @@ export const testContext = async (
     clusterId: info.clusterId,
     controllerId,
     signer,
-    own: options.own ?? [{ publicKey: signer.publicKey, controllerId, standing: 'own' }],
+    trustedKeys: options.trustedKeys ?? [{ publicKey: signer.publicKey, controllerId, standing: 'own' }],
     epoch: options.epoch ?? 1,
-    stands: options.stands ?? (() => true),
+    ownsLease: options.ownsLease ?? (() => true),
     now: () => Promise.resolve(now++),
     signal: never,
   }

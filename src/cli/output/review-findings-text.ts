@@ -1,6 +1,6 @@
 /** The findings that need manual review, shown after a sweep whatever its outcome. */
 import { counted } from '../../lib/counted.ts'
-import { needsPerson } from '../../model/codes.ts'
+import { needsManualReview } from '../../model/codes.ts'
 import type { FindingView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Client } from '../support/http.ts'
@@ -13,7 +13,7 @@ const most = 500
  * The findings of the swept backends and those without a backend, such as a stopped removal or a copied database. Most recently seen first.
  */
 export const findingsForPerson = async (client: Client, sweeps: readonly SweepView[]): Promise<FindingView[]> => {
-  const query = { state: 'open', code: [...needsPerson].join(','), limit: most }
+  const query = { state: 'open', code: [...needsManualReview].join(','), limit: most }
   const { findings } = await client.get<{ findings: FindingView[] }>('/v1/findings', { query })
   const concerns = (one: FindingView): boolean =>
     one.project === null || sweeps.some(({ project, backend }) => one.project === project && (one.backend ?? backend) === backend)

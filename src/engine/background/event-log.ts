@@ -2,7 +2,7 @@
  * Logs each event after its transaction commits. If event storage is off, the log is the only record, except for deletion events, which are
  * always stored.
  */
-import { isLasting } from '../../model/codes.ts'
+import { isKeptForever } from '../../model/codes.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import type { News, Session, Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
@@ -63,4 +63,4 @@ class EventLoggingStore implements Store {
 
 /** @param ttlMs how long events are kept; 0 or less: they are logged and not stored */
 export const withEventLog = (store: Store, ttlMs: number, log: Log): Store =>
-  new EventLoggingStore(store, (code) => ttlMs > 0 || isLasting(code), log)
+  new EventLoggingStore(store, (code) => ttlMs > 0 || isKeptForever(code), log)

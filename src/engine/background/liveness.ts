@@ -3,7 +3,7 @@
  * heartbeats are extended before the API responds and before expiry runs, whether the process was down, stopped or suspended. A clock jump
  * pauses expiry.
  */
-import { forgiveness } from '../../model/clocks.ts'
+import { downtimeExtension } from '../../model/clocks.ts'
 import { errorText } from '../../lib/redact.ts'
 import { appendEvents } from '../../store/events.ts'
 import { extendIdleDeadlines } from '../../store/leases.ts'
@@ -34,7 +34,7 @@ export interface Liveness extends Pick<Periodic, 'runDue'> {
 }
 
 const extendDeadlines = async (tx: Tx, last: number | null, self: Self): Promise<void> => {
-  const gap = forgiveness(last, tx.now)
+  const gap = downtimeExtension(last, tx.now)
   if (gap === null || last === null) return
   const moved = await extendIdleDeadlines(tx, gap.from, gap.to, gap.until)
   if (moved === 0) return

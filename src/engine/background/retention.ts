@@ -4,7 +4,7 @@
  */
 import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
-import { isLasting } from '../../model/codes.ts'
+import { isKeptForever } from '../../model/codes.ts'
 import { defaultRetainDays } from '../../model/settings/config.ts'
 import { compact, compactReturned, dropResolvedFindings, dropSweepsAfter, readEnded, type Place } from '../../store/compacted.ts'
 import { expireEventsAfter } from '../../store/events.ts'
@@ -38,7 +38,7 @@ export const expireEvents = async (
 ): Promise<string> => {
   const cutoff = (await context.store.now()) - Math.max(0, ttlMs)
   for (let from = after; ;) {
-    const next = stopped() ? null : await expireEventsAfter(context.store, from, cutoff, (code) => !isLasting(code))
+    const next = stopped() ? null : await expireEventsAfter(context.store, from, cutoff, (code) => !isKeptForever(code))
     if (next === null) return from
     from = next
   }

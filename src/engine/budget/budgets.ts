@@ -7,7 +7,7 @@ import {
   classOf,
   demands,
   isLimited,
-  learn,
+  applyRateReport,
   reserve,
   withRemaining,
   type Budget,
@@ -237,11 +237,12 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
       const local = localOf(account)
       const now = await store.now()
       // Most responses do not change the budget, so skip the write.
-      if (!report.throttled && learn(local.budget, operation, report, observed(local, operation), now) === local.budget) return null
+      if (!report.throttled && applyRateReport(local.budget, operation, report, observed(local, operation), now) === local.budget)
+        return null
       return inTurn(local, async () => {
         const answer = await store.write(async (tx) => {
           const before = await lockBudget(tx, account.provider, account.scope)
-          const budget = learn(before, operation, report, observed(local, operation), tx.now)
+          const budget = applyRateReport(before, operation, report, observed(local, operation), tx.now)
           if (budget !== before) await saveBudget(tx, account.provider, account.scope, budget)
           return { budget, now: tx.now }
         })

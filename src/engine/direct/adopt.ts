@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
 import { expiresAt } from '../../model/clocks.ts'
-import { judgeAdoption, type Adoptable, type AdoptionEvidence } from '../../model/direct/adopt.ts'
+import { decideAdoption, type Adoptable, type AdoptionEvidence } from '../../model/direct/adopt.ts'
 import { authorityOf } from '../../model/direct/claim.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -73,7 +73,7 @@ const fromProvider = async (runtime: DirectRuntime, leaseID: string, only: strin
   if (read.kind !== 'present' || !read.found.labels) throw refusal(leaseID, `${cloudID} was listed but cannot be read now`)
   const { labels } = read.found
   const lease = { leaseID, provider: provider.name }
-  const verdict = judgeAdoption(read.found, labels, lease)
+  const verdict = decideAdoption(read.found, labels, lease)
   if (verdict.kind === 'refused') throw refusal(leaseID, verdict.why)
   const evidence = {
     ...lease,

@@ -1,13 +1,13 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
-import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
+import { absenceCountsFrom, notVisibleYetText } from '../../model/absence.ts'
 import { otherAccount } from '../../model/account.ts'
 import { expiresAt } from '../../model/clocks.ts'
-import type { Sight } from '../../model/direct/cleanup.ts'
+import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { movingLabels, type MovingFacts } from '../../model/direct/labels.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { judgeLookUp } from '../../model/provision.ts'
+import { classifyLookUp } from '../../model/provision.ts'
 import { preflight } from '../../model/removal/index.ts'
 import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { adoptedFrom, identityOf } from '../../store/attempts.ts'
@@ -26,7 +26,7 @@ const present = async (
   { attempt }: LeaseRecord,
   resource: ResourceIdentity,
   found: FoundResource,
-): Promise<Sight> => {
+): Promise<BoxRead> => {
   const maker = adoptedFrom(attempt)
   const bound = { resource, ref: attempt.ref, installation: maker ?? context.installation.installation_id, attemptToken: attempt.token }
   const verdict = preflight(bound, found, found.existence === 'exists')
@@ -35,10 +35,10 @@ const present = async (
   return forged === null ? { kind: 'present', labels: found.labels ?? null, guard: found.guard ?? null } : { kind: 'not_ours', why: forged }
 }
 
-const lookUp = async (runtime: DirectRuntime, record: LeaseRecord, provider: Provider): Promise<Sight> => {
+const lookUp = async (runtime: DirectRuntime, record: LeaseRecord, provider: Provider): Promise<BoxRead> => {
   const { attempt, config } = record
   const answer = await callProvider(provider, 'looking up the create attempt', (call) => provider.find(attempt.ref, config, call))
-  const verdict = judgeLookUp(answer.found ?? [], attempt.token, attempt.ref, runtime.context.installation.installation_id)
+  const verdict = classifyLookUp(answer.found ?? [], attempt.token, attempt.ref, runtime.context.installation.installation_id)
   if (verdict.kind === 'one') return present(runtime, record, verdict.candidate.resource, verdict.candidate)
   if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
   return answer.kind === 'incomplete' ? { kind: 'unreadable', why: redact(answer.why) } : { kind: 'unbound' }
@@ -48,14 +48,14 @@ const lookUp = async (runtime: DirectRuntime, record: LeaseRecord, provider: Pro
 export const outOfReach = async (
   runtime: DirectRuntime,
   { lease, attempt, config }: LeaseRecord,
-): Promise<Extract<Sight, { why: string }> | null> => {
+): Promise<Extract<BoxRead, { why: string }> | null> => {
   const account = await scopeOf(providerOf(runtime.context, lease.provider), config)
   if (account.kind === 'unknown') return { kind: 'unreadable', why: redact(account.error) }
   if (account.scope !== attempt.scope) return { kind: 'other_account', why: otherAccount(account.scope, attempt.scope) }
   return null
 }
 
-const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Sight> => {
+const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<BoxRead> => {
   const { lease, instance, attempt, config } = record
   const provider = providerOf(runtime.context, lease.provider)
   const unreached = await outOfReach(runtime, record)
@@ -68,11 +68,11 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Sig
   if (read.kind === 'present') return present(runtime, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
   if (read.kind === 'unknown') return { kind: 'unreadable', why: redact(read.error) }
-  return until !== null ? { kind: 'absence_unproved', why: tooYoung(until) } : { kind: 'absent', proof: read.proof }
+  return until !== null ? { kind: 'absence_unproved', why: notVisibleYetText(until) } : { kind: 'absent', proof: read.proof }
 }
 
 /** Writes nothing. Checks the account first, because a not-found in another account proves nothing. */
-export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<Sight> =>
+export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<BoxRead> =>
   observe(runtime, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
 
 export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
@@ -113,7 +113,7 @@ export const updateLabels = async (
 }
 
 /** The warning for a box whose guard cannot end it. */
-export const guardWarning = (leaseID: string, observed: Sight): string | null =>
+export const guardWarning = (leaseID: string, observed: BoxRead): string | null =>
   observed.kind === 'present' && observed.guard?.kind === 'unarmed'
     ? `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: use "leasehold stop" or "leasehold cleanup"`
     : null

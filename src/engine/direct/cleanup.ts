@@ -78,7 +78,7 @@ const classify = async (
     sight: observed,
     removal: removalOf(record),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
-    heldBy: await deletionBlock(run.runtime, record, members),
+    blockedBy: await deletionBlock(run.runtime, record, members),
   })
   return { ...verdict, guard: observed.kind === 'present' ? observed.guard : null }
 }

@@ -1,6 +1,6 @@
 /** Explains a removal from its stored state: what blocks it, and when it ends. */
 import { waitText } from '../../model/budget.ts'
-import type { HeldBack } from '../../model/explain.ts'
+import type { Blocker } from '../../model/explain.ts'
 import { enableDeleteMode, reportOnly, stamp, step, whileBlocked, type Outlook } from '../../model/explain-outlook.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { asksWhy } from '../../model/removal/stopped.ts'
@@ -14,7 +14,7 @@ import { baselineOf, identitiesOf, leftTexts, progressOf, stoppedOf } from '../r
 import type { Conclusion } from './types.ts'
 
 /** Stops, freezes and holds block every removal, whatever ordered it. */
-export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow[], stops: readonly StopRow[] = []): HeldBack[] => [
+export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow[], stops: readonly StopRow[] = []): Blocker[] => [
   ...stops.map((one) => ({
     what: stopText(one.code, one.scope),
     until: null,
@@ -58,15 +58,15 @@ const givenUpOutlook = (removal: RemovalRow, mode: SweepMode): Outlook => {
 export const final = 'nothing: this state is final. If a resource with this ref appears later, a sweep will evaluate it'
 
 /** The call is waiting for its account's rate limit. */
-export const waiting = (until: number): HeldBack => ({ what: waitText(until), until })
+export const waiting = (until: number): Blocker => ({ what: waitText(until), until })
 
-const lastFailure = (removal: RemovalRow): HeldBack => ({
+const lastFailure = (removal: RemovalRow): Blocker => ({
   what: `failed deletion (consecutive failures: ${removal.failures}): ${removal.error ?? 'no reason recorded'}${removal.retry_at === null ? '' : '; backing off'}`,
   until: removal.retry_at,
 })
 
 /** Once retries are exhausted, the records alone make the resource an orphan, whether or not a sweep has seen it. */
-const concludeGivenUp = (removal: RemovalRow, stops: readonly HeldBack[], mode: SweepMode): Conclusion => ({
+const concludeGivenUp = (removal: RemovalRow, stops: readonly Blocker[], mode: SweepMode): Conclusion => ({
   verdict: 'orphan',
   reason: 'orphan.gave-up',
   text: isFound(removal.cause)
@@ -92,14 +92,14 @@ const progressText = (removal: RemovalRow): string => {
 }
 
 /** @param byMode the outlook if the sweep mode forbids the deletion */
-const blockedRemoval = (removal: RemovalRow, stops: readonly HeldBack[], byMode: Outlook | null): Outlook => {
+const blockedRemoval = (removal: RemovalRow, stops: readonly Blocker[], byMode: Outlook | null): Outlook => {
   const resumes: Outlook = { result: 'Deletion resumes automatically.', next: [] }
   if (stops.length > 0) return whileBlocked(stops, byMode ?? resumes)
   return byMode ?? whileBlocked([{ what: '', until: null, lift: inspect(removal) }], resumes)
 }
 
 /** What an open removal waits for, and until when. */
-export const concludeRemoval = (removal: RemovalRow, stops: readonly HeldBack[], mode: SweepMode): Conclusion => {
+export const concludeRemoval = (removal: RemovalRow, stops: readonly Blocker[], mode: SweepMode): Conclusion => {
   const base = { verdict: 'inFlight', reason: 'inFlight.removal-open' }
   if (removal.state === 'gone')
     return {

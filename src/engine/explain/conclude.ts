@@ -1,6 +1,6 @@
 /** Explains an instance, its lease or one of its attempts from their stored state, without a sweep's verdict. */
 import { stuckAt } from '../../model/sweep/evidence.ts'
-import type { HeldBack } from '../../model/explain.ts'
+import type { Blocker } from '../../model/explain.ts'
 import { outlooks, stamp, step, whileBlocked, type Outlook } from '../../model/explain-outlook.ts'
 import { isLive } from '../../model/lease.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
@@ -163,7 +163,7 @@ const concludeCompacted = (row: CompactedRow): Conclusion => {
 }
 
 /** @param stops the holds, freezes and stops that block its removals */
-export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: SweepMode, now: number): Conclusion => {
+export const concludeOwner = (owner: Owner, stops: readonly Blocker[], mode: SweepMode, now: number): Conclusion => {
   const { instance, lease } = owner
   const open = owner.removals.findLast((one) => isOpenRemoval(one.state)) ?? owner.removals.findLast((one) => one.state === 'gave-up')
   const closed = owner.removals.findLast((one) => one.state === 'closed' && one.closed_at !== null)
@@ -228,7 +228,7 @@ export const concludeOwner = (owner: Owner, stops: readonly HeldBack[], mode: Sw
 export const concludeAttempt = (
   owner: Owner,
   attempt: AttemptRow,
-  stops: readonly HeldBack[],
+  stops: readonly Blocker[],
   mode: SweepMode,
   now: number,
 ): Conclusion | null => {

@@ -1,10 +1,10 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
-import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
+import type { ExplanationNode, Blocker } from '../../model/explain.ts'
 import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain-outlook.ts'
 import { isOpenRemoval } from '../../model/removal/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { counted } from '../../lib/counted.ts'
-import { findingCodes, needsPerson, type FindingCode } from '../../model/codes.ts'
+import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -110,7 +110,7 @@ const absenceNode = (row: FindingRow): ExplanationNode | null =>
 /** The codes that can lead to a removal. Other findings are over once resolved, whatever happens to the resource. */
 const ofRemovals: readonly string[] = ['orphan', 'protected', 'left-behind'] satisfies FindingCode[]
 
-const concludeResolved = (row: FindingRow, owner: Owner | undefined, stops: readonly HeldBack[], mode: SweepMode): Conclusion => {
+const concludeResolved = (row: FindingRow, owner: Owner | undefined, stops: readonly Blocker[], mode: SweepMode): Conclusion => {
   const open = owner?.removals.findLast((one) => one.attempt_id === row.attempt_id && isOpenRemoval(one.state))
   if (open && ofRemovals.includes(row.code)) return concludeRemoval(open, stops, mode)
   const gone = owner?.removals.some((one) => one.state === 'gone' && one.attempt_id === row.attempt_id) === true
@@ -167,12 +167,12 @@ const outlookOf = (row: FindingRow): Outlook | undefined => {
   if (row.code === 'contradiction') return outlooks.contradiction
   if (row.code === 'not-seen')
     return { result: 'No deletion is scheduled. The resource may already be gone.', next: [step('sweep', 'check again now')] }
-  return needsPerson.has(row.code as FindingCode)
+  return needsManualReview.has(row.code as FindingCode)
     ? { result: 'Needs manual review. This finding causes no deletion by itself.', next: [] }
     : undefined
 }
 
-const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly HeldBack[]): Explained => {
+const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly Blocker[]): Explained => {
   const { verdict, change } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', change: 'resolving the finding' }
   const text = `${row.message} (${findingCodes[row.code as FindingCode] ?? row.code})`
   const tree = conclusionNode({ verdict, reason: null, text }, row.last_seen_at, [...evidenceNodes(row), absenceNode(row), ...rest])

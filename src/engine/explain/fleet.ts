@@ -1,6 +1,6 @@
 /** Explains a fleet's current size, and a lease whose box was returned to its fleet. */
 import { step } from '../../model/explain-outlook.ts'
-import { decideFleet, isReady, youngEnds } from '../../model/fleet.ts'
+import { decideFleet, isReady, earlyEnds } from '../../model/fleet.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'
@@ -70,7 +70,7 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
   const retained = new Set<string | null>(
     leases.filter((lease) => lease.state === 'released' && lease.release_deletes === 0).map(({ id }) => id),
   )
-  const earlyFailures = youngEnds(fleetFacts(row), all, now)
+  const earlyFailures = earlyEnds(fleetFacts(row), all, now)
   return {
     type: 'fleet',
     project: row.project,

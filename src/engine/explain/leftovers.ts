@@ -1,5 +1,5 @@
 /** Explains the resources that remain after their machine is gone. */
-import { enableDeleteMode, step, whileBlocked, type HeldBack, type Outlook } from '../../model/explain-outlook.ts'
+import { enableDeleteMode, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain-outlook.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { goneOf, identitiesOf } from '../remove/row.ts'
@@ -54,7 +54,7 @@ export const withLeftovers = (gone: Conclusion, owner: Owner, finding: FindingRo
 }
 
 /** Adds the leftovers that an open `missing` finding names, except those whose deletion has been verified since. */
-export const withUnswept = (gone: Conclusion, owner: Owner, mode: SweepMode, stops: readonly HeldBack[]): Conclusion => {
+export const withUnswept = (gone: Conclusion, owner: Owner, mode: SweepMode, stops: readonly Blocker[]): Conclusion => {
   const finding = owner.findings.find((row) => row.code === 'missing')
   if (!finding) return gone
   const evidence = JSON.parse(finding.evidence) as { left?: string[]; untagged?: string[] }

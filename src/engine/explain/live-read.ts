@@ -154,7 +154,7 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   // The inventory sanity check applies to whole accounts, not to one location.
   const unreadable = [...listing.unreadable.values()].reduce((sum, ids) => sum + ids.length, 0)
   const hadTags = [...listing.resources.values()].reduce((sum, count) => sum + count, 0)
-  const inventory = seal(work, listing, { expected: 0, seen: 0, explained: 0, hadTags, unreadable, letPassBy: null })
+  const inventory = seal(work, listing, { expected: 0, seen: 0, explained: 0, hadTags, unreadable, overriddenBy: null })
   const classified = (await classifyAll(context, listing, inventory, policy)).find(({ group }) =>
     group.members.some((member) => member.resource.location === key.location && member.resource.nativeId === key.nativeId),
   )

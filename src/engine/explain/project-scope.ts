@@ -1,7 +1,7 @@
 /** Explains a project or an account: its managed resources, what blocks its removals, and its latest sweeps. */
 import { counted } from '../../lib/counted.ts'
 import { isoOrNull } from '../../lib/iso-time.ts'
-import type { ExplanationNode, HeldBack } from '../../model/explain.ts'
+import type { ExplanationNode, Blocker } from '../../model/explain.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { BackendRow } from '../../store/backends.ts'
@@ -86,7 +86,7 @@ const commonNodes = async (
   ...place.freezes.map(freezeNode),
 ]
 
-const stopsChange = (heldBack: readonly HeldBack[], otherwise: string): string =>
+const stopsChange = (heldBack: readonly Blocker[], otherwise: string): string =>
   heldBack.length === 0 ? otherwise : 'lifting the hold or freeze, which resumes deletions immediately'
 
 export const explainProject = async (session: Session, context: EngineContext, row: ProjectRow, now: number): Promise<Explained> => {
@@ -148,7 +148,7 @@ export const explainScope = async (
   const freezes = (await listFreezes(session)).filter((freeze) => freeze.scope === everyScope || freeze.scope === scope)
   const circuits = (await listCircuits(session)).filter((row) => row.scope === scope)
   const stops = obstacles(holds, freezes)
-  const open = circuits.flatMap((row): HeldBack[] => {
+  const open = circuits.flatMap((row): Blocker[] => {
     const until = circuitOpenUntil({ openUntil: row.open_until }, now)
     return until === null ? [] : [{ what: `open circuit breaker (${row.provider}): scheduled sweeps are paused`, until }]
   })

@@ -1,6 +1,6 @@
 /** The internal form of an explanation, and shared helpers. Times are in ms. */
 import type { Outlook } from '../../model/explain-outlook.ts'
-import type { Explanation, ExplanationNode, HeldBack } from '../../model/explain.ts'
+import type { Explanation, ExplanationNode, Blocker } from '../../model/explain.ts'
 
 export interface Explained extends Explanation {
   /** The kind of thing that the key resolved to. */
@@ -17,7 +17,7 @@ export interface Conclusion {
   verdict: string
   reason: string | null
   text: string
-  heldBack: readonly HeldBack[]
+  heldBack: readonly Blocker[]
   change: string
   outlook?: Outlook | undefined
 }

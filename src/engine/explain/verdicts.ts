@@ -1,6 +1,6 @@
 /** The sweep verdicts stored in findings, with everything that blocks the deletion. Shared by `explain`, `sweep` and `orphans`. */
 import type { PlanDecision } from '../../model/sweep/limits.ts'
-import { explain, type Explanation, type HeldBack } from '../../model/explain.ts'
+import { explain, type Explanation, type Blocker } from '../../model/explain.ts'
 import { isEligible, type Quarantine } from '../../model/sweep/quarantine.ts'
 import { heldBy } from '../../model/removal/index.ts'
 import type { HoldFacts } from '../../model/removal/holds-index.ts'
@@ -150,7 +150,7 @@ export const explainStatus = (
   one: OrphanStatus,
   subject: string,
   now: number,
-  stops: readonly HeldBack[] = [],
+  stops: readonly Blocker[] = [],
 ): Explanation & { reason: VerdictReason } => ({
   ...explain({
     subject,

@@ -1,7 +1,7 @@
 /** Assigns a ready fleet box to a lease. */
 import { counted } from '../../lib/counted.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { looksCountMs } from '../../model/fleet.ts'
+import { checkValidMs } from '../../model/fleet.ts'
 import type { LeaseId } from '../../model/ids.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { fleetById, fleetId, idleMembers, takeReady, type FleetRow } from '../../store/fleets.ts'
@@ -41,7 +41,7 @@ export const takeFromFleet = async (tx: Tx, project: string, name: string, lease
   const blocked = isClear(obstacles) ? new Map<string, string>() : await blockedBoxes(tx, await idleMembers(tx, fleet), obstacles)
   const instance = await takeReady(tx, fleet, leaseId, {
     liveUntil: tx.now + ttlSeconds * 1000,
-    seenSince: tx.now - looksCountMs,
+    seenSince: tx.now - checkValidMs,
     except: [...blocked.keys()],
   })
   if (!instance) return { ready: undefined, warning: blockedText(name, await blockedBoxes(tx, await idleMembers(tx, fleet), obstacles)) }

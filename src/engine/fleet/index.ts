@@ -109,10 +109,10 @@ const apply = async (tx: Tx, lock: RowLock, place: Place | null): Promise<FleetD
   for (const id of decision.settle) await wakeRow(tx, 'instances', id)
   if (decision.hold !== null) await hold(tx, fleet, decision.hold)
   if (decision.create > 0 && place !== null && (await mayCreate(tx, fleet))) await create(tx, fleet, place, decision.create)
-  const lookMs = place === null && decision.create > 0 ? unreachedMs : decision.lookMs
+  const recheckMs = place === null && decision.create > 0 ? unreachedMs : decision.recheckMs
   await tx.db
     .updateTable('fleets')
-    .set(unlocked(lookMs === null ? null : tx.now + lookMs))
+    .set(unlocked(recheckMs === null ? null : tx.now + recheckMs))
     .where('id', '=', fleet.id)
     .execute()
   return decision

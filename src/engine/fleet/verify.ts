@@ -2,7 +2,7 @@
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
+import { absenceCountsFrom, notVisibleYetText } from '../../model/absence.ts'
 import { preflight } from '../../model/removal/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
@@ -38,7 +38,7 @@ export const verifyBox = async (
     )
     switch (seen.kind) {
       case 'absent':
-        return until === null ? { kind: 'ended', why: 'it no longer exists' } : { kind: 'unknown', error: tooYoung(until) }
+        return until === null ? { kind: 'ended', why: 'it no longer exists' } : { kind: 'unknown', error: notVisibleYetText(until) }
       case 'unknown':
         return seen
       case 'replaced':

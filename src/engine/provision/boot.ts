@@ -1,7 +1,7 @@
 /** Polls a created box until it is ready, and replaces one that fails to boot. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { redact } from '../../lib/redact.ts'
-import { defaultBootDeadlineSeconds, judgeBoot, type BootRead } from '../../model/boot.ts'
+import { defaultBootDeadlineSeconds, classifyBoot, type BootRead } from '../../model/boot.ts'
 import { nextPlacement } from '../../model/machine.ts'
 import type { CallContext, FoundResource, OperationOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
@@ -70,7 +70,7 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
   const pending = operationAs(operation)
   const read = pending === null ? await ask((call) => provider.read(identity, config, call)) : undefined
   const seen = pending ?? readAs(provider, read)
-  const verdict = judgeBoot(seen, ageMs, {
+  const verdict = classifyBoot(seen, ageMs, {
     visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,
     bootDeadlineMs: (provider.bootDeadlineSeconds ?? defaultBootDeadlineSeconds) * 1000,
   })

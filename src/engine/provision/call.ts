@@ -1,7 +1,7 @@
 /** The transactions before and after a create call. */
 import { isLive } from '../../model/lease.ts'
 import { nextPlacement, placementText, type Placement } from '../../model/machine.ts'
-import { mostRepeats, nextLookMs, repeatDelayMs } from '../../model/provision.ts'
+import { mostRepeats, nextLookUpMs, repeatDelayMs } from '../../model/provision.ts'
 import { redact } from '../../lib/redact.ts'
 import type { CreateOutcome, Provider } from '../../providers/contract.ts'
 import { pinInstallation } from '../../store/installation.ts'
@@ -170,7 +170,7 @@ export const applyUncertain = async (
   const fresh = await reload(tx, lock, work)
   if (!fresh?.attempt) return
   const { repeats } = fresh.attempt
-  const waitMs = provider.createIsRepeatable && repeats < mostRepeats ? repeatDelayMs(repeats) : nextLookMs(provider.visibilitySeconds)
+  const waitMs = provider.createIsRepeatable && repeats < mostRepeats ? repeatDelayMs(repeats) : nextLookUpMs(provider.visibilitySeconds)
   await tx.db
     .updateTable('instances')
     .set({ ...unlocked(tx.now + waitMs), changed_at: tx.now })

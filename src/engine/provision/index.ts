@@ -5,7 +5,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import type { Placement } from '../../model/machine.ts'
-import { judgeLookUp, mayRepeat, nextStep, type NextStep } from '../../model/provision.ts'
+import { classifyLookUp, mayRepeat, nextStep, type NextStep } from '../../model/provision.ts'
 import type { CreateOutcome, CreateRequest, FindOutcome, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { recordMembers, type AttemptRow } from '../../store/attempts.ts'
 import { isKnownDead } from '../../store/replicas.ts'
@@ -177,7 +177,7 @@ export const provisionPipeline = (
     const unclear = found.kind === 'incomplete' ? found : null
     const isHost = work.instance.host_zone !== null
     const owners = (found.found ?? []).filter((one) => one.resource.kind === (isHost ? provider.hosts?.kind : provider.ownerKind))
-    const verdict = judgeLookUp(owners, work.attempt.token, work.instance.ref, context.installation.installation_id)
+    const verdict = classifyLookUp(owners, work.attempt.token, work.instance.ref, context.installation.installation_id)
     // A match by ref and token counts even in an incomplete lookup, but no match proves nothing (I5).
     if (unclear !== null && verdict.kind !== 'one')
       return store.write((tx) => applyUnclear(tx, lock, work, unclear.why, unclear.unreadable ?? []))

@@ -1,5 +1,5 @@
 /** Applies the result of looking up an attempt: adopt the box, delete it, close the attempt as absent, or retry. */
-import { nextLookMs, provedAbsent } from '../../model/provision.ts'
+import { nextLookUpMs, isAbsenceVerified } from '../../model/provision.ts'
 import { redact } from '../../lib/redact.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityColumns, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
@@ -76,7 +76,7 @@ export interface LookupStart {
 /** Whether one more lookup that finds nothing proves the attempt absent. */
 export const closesAttempt = (attempt: AttemptRow, provider: Provider, { at, callEnded }: LookupStart): boolean => {
   const facts = { absentSince: attempt.absent_since ?? at, absentCount: attempt.absent_count + 1, deadlineAt: attempt.deadline_at }
-  return provedAbsent(facts, provider.visibilitySeconds, callEnded, at)
+  return isAbsenceVerified(facts, provider.visibilitySeconds, callEnded, at)
 }
 
 /** @param remains what the attempt created besides its machine; it is removed when the attempt closes */
@@ -100,7 +100,7 @@ export const applyNotFound = async (
     absent_count: sighted.absent_count,
     ...(absent ? { outcome: 'absent' as const, ended_at: tx.now } : {}),
   })
-  await retryAfter(tx, lock, fresh, closesNext ? 0 : nextLookMs(provider.visibilitySeconds))
+  await retryAfter(tx, lock, fresh, closesNext ? 0 : nextLookUpMs(provider.visibilitySeconds))
   if (!absent) return
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.absent', { number: fresh.attempt.number })])
   if (leftovers.length > 0)

@@ -6,7 +6,7 @@ import { coalesce } from '../../lib/coalesce.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { heldBy, isFound, isOverRemoval, resourceKey } from '../../model/removal/index.ts'
-import { judgeLookUp } from '../../model/provision.ts'
+import { classifyLookUp } from '../../model/provision.ts'
 import { isItself } from '../../model/removal/member-key.ts'
 import { whyUnreadable } from '../../model/removal/record.ts'
 import { keyMismatch, type RemovalKey } from '../../model/removal/key.ts'
@@ -69,7 +69,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       // Not found in another account is not found nowhere.
       const elsewhere = await tools.reach(work, provider, signal, 'now')
       if (elsewhere !== null) return { error: elsewhere.why, final: false }
-      const verdict = judgeLookUp(
+      const verdict = classifyLookUp(
         found.found.filter((one) => one.resource.kind === provider.ownerKind),
         token,
         work.removal.ref,

@@ -3,7 +3,7 @@ import { decideDirect } from '../../model/direct/table.ts'
 import { adoptedFrom } from '../../store/attempts.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { changedSince, labelsHash, protectedNow } from '../../model/removal/fresh-protection.ts'
-import { tooYoung } from '../../model/absence.ts'
+import { notVisibleYetText } from '../../model/absence.ts'
 import type { MemberRead } from '../../model/removal/group.ts'
 import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import { isFound, preflight } from '../../model/removal/index.ts'
@@ -98,7 +98,7 @@ export const memberRead = (judged: Judged): MemberRead => {
     case 'absent':
       return { kind: 'absent', proof: judged.proof }
     case 'unseen':
-      return { kind: 'unknown', error: tooYoung(judged.until) }
+      return { kind: 'unknown', error: notVisibleYetText(judged.until) }
     case 'failed':
       return judged.contradiction ? { kind: 'contradiction', why: judged.error } : { kind: 'unknown', error: judged.error }
     case 'present': {

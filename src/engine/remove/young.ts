@@ -2,7 +2,7 @@
  * A not-found soon after the making is no absence: it is waited for, and nothing has failed (decisions, Defaults; I5). What a call of this removal is on record to
  * have ended, or to be ending, is gone by that however young it is.
  */
-import { absenceCountsFrom, tooYoung } from '../../model/absence.ts'
+import { absenceCountsFrom, notVisibleYetText } from '../../model/absence.ts'
 import type { BoundMember } from '../../model/removal/group.ts'
 import { wholeKey } from '../../model/removal/member-key.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
@@ -71,7 +71,7 @@ export const applyUnseen = async (tx: Tx, lock: RowLock, { removal }: RemovalWor
   if ((await stillLocked(tx, 'removals', [lock])).size === 0) return
   await tx.db
     .updateTable('removals')
-    .set({ ...unlocked(Math.max(tx.now, Math.min(until, tx.now + againMs))), error: tooYoung(until), held_by: null })
+    .set({ ...unlocked(Math.max(tx.now, Math.min(until, tx.now + againMs))), error: notVisibleYetText(until), held_by: null })
     .where('id', '=', removal.id)
     .execute()
 }

@@ -4,9 +4,9 @@ import type { RefEvidence, SweepPolicy } from '../../model/sweep/evidence.ts'
 import { eachGroup, leader, type Group } from '../../model/sweep/group.ts'
 import { isRef } from '../../model/ids.ts'
 import { sealInventory, type Expectation, type Inventory } from '../../model/sweep/inventory.ts'
-import { rewindOf, type Rewind } from '../../model/sweep/own.ts'
+import { rewindOf, type Rewind } from '../../model/sweep/own-identity.ts'
 import { resourceKey } from '../../model/removal/index.ts'
-import { judge } from '../../model/sweep/verdict.ts'
+import { classifyGroup } from '../../model/sweep/verdict.ts'
 import type { Verdict } from '../../model/sweep/verdict-case.ts'
 import { evidenceOf } from '../../store/evidence.ts'
 import type { EngineContext } from '../context.ts'
@@ -61,7 +61,7 @@ export const classifyAll = async (
       const known = (group.ref === null ? undefined : evidence.get(group.ref)) ?? null
       const { location, nativeId } = leader(group).resource
       const clock = { listingStartedAt: listing.startedAt, now }
-      const verdict = judge(group, known, inventory, clock, policy)
+      const verdict = classifyGroup(group, known, inventory, clock, policy)
       classified.push({
         target: resourceKey(policy.provider, location, nativeId),
         group,

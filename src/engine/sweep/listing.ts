@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { giveWay } from '../../lib/turns.ts'
 import { showsBound, type SweepPolicy } from '../../model/sweep/evidence.ts'
-import type { SeenResource } from '../../model/sweep/seen.ts'
+import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
 import { cellKey, type CoverageReport } from '../../model/sweep/inventory.ts'
 import { isRef } from '../../model/ids.ts'
 import { isPlainlyTracked } from '../../model/sweep/plainly-tracked.ts'
@@ -28,7 +28,7 @@ export interface Listing {
   /** The hash of the last page, which covers all before it, by `cellKey`. */
   pageChains: Map<string, string>
   /** The resources that are not plainly tracked, to be grouped and classified. */
-  kept: SeenResource[]
+  kept: ObservedResource[]
   /** The number of plainly tracked owner resources. */
   tracked: number
   /** The resources of active instances. It also records which were listed, in any state. */
@@ -57,7 +57,7 @@ const lookUp = async (context: EngineContext, listing: Listing, policy: SweepPol
   }
 }
 
-const addId = (ids: Map<string, string[]>, key: string, { resource }: SeenResource): void => {
+const addId = (ids: Map<string, string[]>, key: string, { resource }: ObservedResource): void => {
   const known = ids.get(key)
   if (known) known.push(resource.immutableId)
   else ids.set(key, [resource.immutableId])
@@ -70,7 +70,7 @@ const sift = async (context: EngineContext, listing: Listing, policy: SweepPolic
     listing.resources.set(key, (listing.resources.get(key) ?? 0) + 1)
     if (seen.labels === null) addId(listing.unreadable, key, seen)
     else if (isBare(seen.labels)) addId(listing.bare, key, seen)
-    if (!listing.bound.table.letsGo(seen, policy)) rest.push(seen)
+    if (!listing.bound.table.canSkip(seen, policy)) rest.push(seen)
     else if (seen.resource.kind === policy.ownerKind) listing.tracked++
   }
   if (rest.length > 0) await lookUp(context, listing, policy, rest)

@@ -2,7 +2,7 @@
  * Keeps a group protected if the member that protected it in an earlier sweep cannot be listed now. A denied kind does not normally block
  * other kinds, but a known protection must not be forgotten. The same applies to a member that had labels before and shows none now.
  */
-import type { SeenResource } from '../../model/sweep/seen.ts'
+import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
 import { isBare } from '../../model/sweep/tag-shape.ts'
 import { conclude, fact, type Verdict } from '../../model/sweep/verdict-case.ts'
@@ -19,7 +19,7 @@ const storedReason = (row: FindingRow): string | undefined =>
 /** The protection lasts until a label is read again, because the finding itself now records the member without labels. */
 const labelsLost = (row: FindingRow, { group }: Classified, { facts }: Verdict): Verdict | null => {
   const previous = membersOf(row)
-  const hadLabels = ({ kind, nativeId }: SeenResource['resource']): boolean =>
+  const hadLabels = ({ kind, nativeId }: ObservedResource['resource']): boolean =>
     storedReason(row) === 'protected.labels-unreadable' ||
     previous.some((one) => one.kind === kind && one.nativeId === nativeId && one.labels !== undefined && !isBare(one.labels))
   const lost = group.members.find(({ labels, resource }) => isBare(labels) && hadLabels(resource))

@@ -2,7 +2,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { SweepPolicy } from '../../model/sweep/evidence.ts'
-import { isProvedOurs } from '../../model/sweep/verdict-case.ts'
+import { isVerifiedManaged } from '../../model/sweep/verdict-case.ts'
 import { usedLocations } from '../../store/attempts.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
@@ -91,7 +91,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
   const verdicts: Inspected['verdicts'] = {}
   for (const { verdict } of classified) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
   const may = classified.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
-  const managed = classified.filter(({ verdict }) => isProvedOurs(verdict)).length
+  const managed = classified.filter(({ verdict }) => isVerifiedManaged(verdict)).length
   return {
     kind: 'inspected',
     scope,

@@ -1,5 +1,5 @@
 /** The inputs of the inventory sanity check: the ledger, earlier listings, exact reads and any operator override. */
-import { cellKey, countsText, letPassBy, type Expectation, type LetPass } from '../../model/sweep/inventory.ts'
+import { cellKey, countsText, overriddenBy, type Expectation, type SanityOverride } from '../../model/sweep/inventory.ts'
 import { tagShape, type TagsNow } from '../../model/sweep/tag-shape.ts'
 import { cellsOf } from '../../store/cells.ts'
 import type { Session, Tx } from '../../store/store.ts'
@@ -11,7 +11,8 @@ import type { Listing } from './listing.ts'
 import type { SweepWork } from './load.ts'
 import type { Inspected } from './inspected.ts'
 
-const overrideOf = (cleanup: CleanupRow): LetPass | null => (cleanup.let_pass === null ? null : (JSON.parse(cleanup.let_pass) as LetPass))
+const overrideOf = (cleanup: CleanupRow): SanityOverride | null =>
+  cleanup.let_pass === null ? null : (JSON.parse(cleanup.let_pass) as SanityOverride)
 
 export const tagsIn = (listing: Listing, location: string, kind: string): Required<TagsNow> => {
   const key = cellKey(location, kind)
@@ -53,7 +54,7 @@ export const expectationOf = async (
     explained: [...reads.values()].filter((read) => read === 'absent').length,
     ...(await tagsOf(session, work, scope, listing)),
   }
-  return { ...counts, letPassBy: letPassBy(overrideOf(work.cleanup), counts) }
+  return { ...counts, overriddenBy: overriddenBy(overrideOf(work.cleanup), counts) }
 }
 
 const backendTarget = (work: SweepWork) => ({
@@ -67,7 +68,7 @@ export const recordSanityCheck = async (tx: Tx, work: SweepWork, inspected: Insp
   const { guard } = inspected.inventory
   const target = backendTarget(work)
   if (guard.kind !== 'tripped') return resolveAbout(tx, 'backend', [target.id], 'counts-implausible')
-  const { letPassBy: _, ...counts } = inspected.counts
+  const { overriddenBy: _, ...counts } = inspected.counts
   await reportFinding(tx, {
     code: 'counts-implausible',
     project: work.backend.project,

@@ -3,7 +3,7 @@
  * stop until an operator decides.
  */
 import { counted } from '../../lib/counted.ts'
-import type { Rewind } from '../../model/sweep/own.ts'
+import type { Rewind } from '../../model/sweep/own-identity.ts'
 import { appendEvents } from '../../store/events.ts'
 import { addStop, everywhere, listStops } from '../../store/stops.ts'
 import type { Session, Tx } from '../../store/store.ts'

@@ -17,7 +17,7 @@ export interface Adoptable {
 const whole = (text: string | undefined): number => (/^[1-9]\d{0,11}$/.test(text ?? '') ? Number(text) : Number.NaN)
 
 /** Tags can be copied, so an immutable attribute must name the same attempt (I6). A coordinator's box is never adopted. */
-export const judgeAdoption = (
+export const decideAdoption = (
   { tags, fixedAttemptToken }: Candidate,
   labels: Readonly<Record<string, string>>,
   lease: { leaseID: string; provider: string },

@@ -46,7 +46,7 @@ export const verdictOf = (reason: CleanupReason, detail?: string): CleanupVerdic
 }
 
 /** What a fresh read of a lease's box shows. */
-export type Sight =
+export type BoxRead =
   | { kind: 'present'; labels: Record<string, string> | null; guard: GuardState | null }
   | { kind: 'absent'; proof: string }
   /** Its create recorded no identity, and no box is found by its ref. */
@@ -60,10 +60,10 @@ export interface CleanupFacts {
    * accepted part of that removal. `closed`: it ended without verification.
    */
   removal: 'none' | 'ordered' | 'expiring' | 'begun' | 'closed'
-  sight: Sight
+  sight: BoxRead
   /** Why the listing of its account was incomplete; null if it was complete. */
   listingGap: string | null
-  heldBy: string | null
+  blockedBy: string | null
   /** A `run` on this machine is executing a command in the box. */
   liveRun: boolean
   nowMs: number
@@ -82,7 +82,7 @@ const byLabels = (labels: Record<string, string> | null, { claim, liveRun, nowMs
   return verdictOf(decision.reason, `state=${labels['state'] ?? ''}, expires_at=${labels['expires_at'] ?? ''}`)
 }
 
-const unlessHeld = (facts: CleanupFacts): CleanupVerdict => {
+const unblockedVerdict = (facts: CleanupFacts): CleanupVerdict => {
   const { claim, removal, sight, listingGap } = facts
   if (removal === 'closed') return verdictOf('removal_closed')
   if ('why' in sight && sight.kind !== 'absence_unproved') return verdictOf(sight.kind, sight.why)
@@ -98,8 +98,8 @@ export const changesSomething = ({ action }: CleanupVerdict): boolean => action 
 
 /** Call this while the claim is locked. */
 export const decideCleanup = (facts: CleanupFacts): CleanupVerdict => {
-  const verdict = unlessHeld(facts)
-  return changesSomething(verdict) && facts.heldBy !== null ? verdictOf('held', facts.heldBy) : verdict
+  const verdict = unblockedVerdict(facts)
+  return changesSomething(verdict) && facts.blockedBy !== null ? verdictOf('held', facts.blockedBy) : verdict
 }
 
 export interface CleanupRow extends CleanupVerdict {

@@ -53,7 +53,7 @@ export const currentLabels = (created: Labels, file: string | null): Record<stri
   ])
 }
 
-export interface GuardSight {
+export interface GuardRead {
   /** The guard's process. `lost`: it has exited, but other processes of the box still run. */
   process: 'running' | 'paused' | 'lost' | 'stopped'
   /** The `status` file; null: it can't be read. */
@@ -62,7 +62,7 @@ export interface GuardSight {
 }
 
 /** A guard is armed only if it is running, reports `armed`, and has readable labels. */
-export const guardState = ({ process, status, labels }: GuardSight): GuardState => {
+export const guardState = ({ process, status, labels }: GuardRead): GuardState => {
   // Printable ASCII only: code in the box may have written this, and it is printed to a terminal.
   const [, word, why = ''] = /^(armed|unarmed|ended)(?: ([ -~]{1,200}))?\n$/.exec(status ?? '') ?? []
   if (process === 'paused') return { kind: 'unarmed', why: 'the box and its guard are paused' }

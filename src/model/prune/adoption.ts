@@ -21,8 +21,8 @@ export const isLeftoverSecret = (spec: JsonMap, name: string, release: string, h
  * The labels that an existing object should have. A network's labels are immutable, so an adopted one never gets ownership labels.
  * An adopted secret is never marked as created, so pruning it needs an approval: git may not have its content.
  */
-export const labelsFor = (kind: SwarmKind, wanted: Labels, seen: JsonMap): Labels => {
-  const lacks = (label: string): boolean => labelsIn(seen)[label] === undefined
+export const labelsFor = (kind: SwarmKind, wanted: Labels, live: JsonMap): Labels => {
+  const lacks = (label: string): boolean => labelsIn(live)[label] === undefined
   const omitted =
     kind === 'network' && lacks(uidLabel) ? [uidLabel, claimLabel] : kind === 'secret' && lacks(createdLabel) ? [createdLabel] : []
   return Object.fromEntries(Object.entries(wanted).filter(([label]) => !omitted.includes(label)))

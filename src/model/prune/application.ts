@@ -67,7 +67,7 @@ export const driftOfAll = (releases: readonly Drift[]): Drift =>
 const longestBackoffMs = 1_800_000
 
 /** The ms until the next reconciliation: the interval, doubled for every failure after the first, up to half an hour. */
-export const nextPassMs = (intervalMs: number, failures: number): number =>
+export const nextReconcileMs = (intervalMs: number, failures: number): number =>
   failures < 2 ? intervalMs : Math.max(intervalMs, Math.min(intervalMs * 2 ** Math.min(failures - 1, 30), longestBackoffMs))
 
 export interface SyncQuestion {

@@ -13,7 +13,7 @@ export interface Claim {
 }
 
 /** A claim with the Swarm's id of the object; null if it is not created yet or unknown. A volume has none, or `adoptedVolume`. */
-export interface HeldClaim extends Claim {
+export interface BoundClaim extends Claim {
   object: string | null
 }
 
@@ -24,13 +24,13 @@ export type ClaimObjects = Readonly<Record<string, string>>
 export interface ClaimSource {
   number: number
   claims: readonly Claim[]
-  carried: readonly HeldClaim[]
+  carried: readonly BoundClaim[]
   objects: ClaimObjects
 }
 
 export const isSwarmKind = (text: unknown): text is SwarmKind => swarmKinds.some((kind) => kind === text)
 
-const held = (claim: Claim, objects: ClaimObjects): HeldClaim => {
+const withObjectId = (claim: Claim, objects: ClaimObjects): BoundClaim => {
   const object = objects[claim.id] ?? ''
   return { id: claim.id, kind: claim.kind, name: claim.name, object: object === '' ? null : object }
 }
@@ -38,21 +38,21 @@ const has = (objects: ClaimObjects, id: string): boolean => Object.hasOwn(object
 const everyClaim = (source: ClaimSource): Claim[] => [...source.claims, ...source.carried]
 
 /** The claims of one revision that have not ended. */
-export const standing = (source: ClaimSource): HeldClaim[] =>
+export const activeClaims = (source: ClaimSource): BoundClaim[] =>
   everyClaim(source)
     .filter((claim) => has(source.objects, claim.id))
-    .map((claim) => held(claim, source.objects))
+    .map((claim) => withObjectId(claim, source.objects))
 
 /**
  * All active claims of a release. The newest revision that mentions a claim decides; the folded claims decide the rest.
  * @param sources in any order
  */
-export const liveClaims = (sources: readonly ClaimSource[], folded: readonly HeldClaim[]): HeldClaim[] => {
-  const decided = new Map<string, HeldClaim | null>()
+export const liveClaims = (sources: readonly ClaimSource[], folded: readonly BoundClaim[]): BoundClaim[] => {
+  const decided = new Map<string, BoundClaim | null>()
   for (const source of sources.toSorted((a, b) => b.number - a.number)) {
     for (const claim of everyClaim(source)) {
       if (decided.has(claim.id)) continue
-      decided.set(claim.id, has(source.objects, claim.id) ? held(claim, source.objects) : null)
+      decided.set(claim.id, has(source.objects, claim.id) ? withObjectId(claim, source.objects) : null)
     }
   }
   for (const claim of folded) if (!decided.has(claim.id)) decided.set(claim.id, claim)
@@ -60,13 +60,13 @@ export const liveClaims = (sources: readonly ClaimSource[], folded: readonly Hel
 }
 
 /** The claims that a new revision carries over: all active ones that it does not declare itself. */
-export const carriedBy = (declared: readonly Claim[], live: readonly HeldClaim[]): HeldClaim[] => {
+export const carriedBy = (declared: readonly Claim[], live: readonly BoundClaim[]): BoundClaim[] => {
   const own = new Set(declared.map((claim) => claim.id))
   return live.filter((claim) => !own.has(claim.id))
 }
 
 /** A new revision's object map: every claim is active, with the ids that are already known. */
-export const objectsAtStart = (declared: readonly Claim[], live: readonly HeldClaim[]): ClaimObjects => {
+export const objectsAtStart = (declared: readonly Claim[], live: readonly BoundClaim[]): ClaimObjects => {
   const known = new Map(live.map((claim) => [claim.id, claim.object ?? '']))
   const own = declared.map((claim): [string, string] => [claim.id, known.get(claim.id) ?? ''])
   return Object.fromEntries<string>([...own, ...known])
@@ -77,7 +77,7 @@ export const withObjects = (objects: ClaimObjects, made: ReadonlyMap<string, str
   Object.fromEntries(Object.entries(objects).map(([id, object]) => [id, made.get(id) ?? object]))
 
 /** Clears the object ids of these claims, and keeps the claims. */
-export const forgetting = (objects: ClaimObjects, gone: ReadonlySet<string> = new Set()): ClaimObjects =>
+export const withoutObjectIds = (objects: ClaimObjects, gone: ReadonlySet<string> = new Set()): ClaimObjects =>
   Object.fromEntries(Object.entries(objects).map(([id, object]) => [id, gone.has(id) ? '' : object]))
 
 /** Drops the claims whose objects are verified deleted. This must come after the deletion, never before. */
@@ -88,7 +88,7 @@ export const withoutClaims = (objects: ClaimObjects, gone: ReadonlySet<string>):
  * Folds the oldest revision into the compacted claims: its active claims are kept and its ended ones dropped. Revisions are folded oldest
  * first, each before it is deleted.
  */
-export const foldInto = (folded: readonly HeldClaim[], oldest: ClaimSource): HeldClaim[] => {
-  const spoken = new Set(everyClaim(oldest).map((claim) => claim.id))
-  return [...folded.filter((claim) => !spoken.has(claim.id)), ...standing(oldest)]
+export const foldInto = (folded: readonly BoundClaim[], oldest: ClaimSource): BoundClaim[] => {
+  const mentioned = new Set(everyClaim(oldest).map((claim) => claim.id))
+  return [...folded.filter((claim) => !mentioned.has(claim.id)), ...activeClaims(oldest)]
 }

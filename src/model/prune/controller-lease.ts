@@ -8,7 +8,7 @@ import type { Registration } from './controller.ts'
 export const renewEveryMs = { sweeping: 15_000, idle: 60_000 } as const
 export const leaseTtlMs = 180_000
 /** How many lease TTLs a rival waits before it takes over. */
-export const patience = 3
+export const takeoverTtls = 3
 
 /** What this process has observed of the lease. */
 export interface Observation {
@@ -25,7 +25,7 @@ export const observe = (before: Observation | null, seen: Pick<Registration, 'id
     : { id: seen.id, version: seen.version, sinceMs: monotonicMs }
 
 /** This process, and what its database records about the previous one. */
-export interface Asking {
+export interface Requester {
   nonce: string
   /** Recorded under the database's lock before each write to the Swarm; null if there was none. */
   recorded: { nonce: string; beat: number } | null
@@ -41,17 +41,17 @@ export type LeaseStep =
  */
 export const leaseStep = (
   registration: Registration,
-  asking: Asking,
+  requester: Requester,
   observed: Observation,
   monotonicMs: number,
   ttlMs: number,
 ): LeaseStep => {
   const { holder, beat, epoch } = registration
-  if (holder === asking.nonce) return { kind: 'renew', epoch }
+  if (holder === requester.nonce) return { kind: 'renew', epoch }
   if (holder === null) return { kind: 'take', epoch: epoch + 1 }
-  if (asking.recorded !== null && holder === asking.recorded.nonce && beat <= asking.recorded.beat)
+  if (requester.recorded !== null && holder === requester.recorded.nonce && beat <= requester.recorded.beat)
     return { kind: 'take', epoch: epoch + 1 }
-  const leftMs = observed.sinceMs + patience * ttlMs - monotonicMs
+  const leftMs = observed.sinceMs + takeoverTtls * ttlMs - monotonicMs
   return leftMs <= 0 ? { kind: 'take', epoch: epoch + 1 } : { kind: 'stand-by', holder, leftMs }
 }
 

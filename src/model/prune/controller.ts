@@ -66,26 +66,26 @@ export type RegistrationVerdict =
   | { kind: 'another'; rival: RivalView }
   | { kind: 'unreadable'; why: string }
 
-export type SeenRegistration = { kind: 'absent' } | { kind: 'read'; registration: Registration } | { kind: 'unreadable'; why: string }
+export type RegistrationRead = { kind: 'absent' } | { kind: 'read'; registration: Registration } | { kind: 'unreadable'; why: string }
 
-export const judgeRegistration = (seen: SeenRegistration, mine: { publicKey: string; appSet: AppSetSource }): RegistrationVerdict => {
+export const classifyRegistration = (seen: RegistrationRead, local: { publicKey: string; appSet: AppSetSource }): RegistrationVerdict => {
   if (seen.kind === 'absent') return { kind: 'unregistered' }
   if (seen.kind === 'unreadable') return seen
   const { registration } = seen
-  if (ownerOf(registration).publicKey === mine.publicKey)
-    return { kind: 'ours', registration, appSetChanged: registration.appSet.fingerprint !== mine.appSet.fingerprint }
+  if (ownerOf(registration).publicKey === local.publicKey)
+    return { kind: 'ours', registration, appSetChanged: registration.appSet.fingerprint !== local.appSet.fingerprint }
   const rival = rivalOf(registration)
-  return { kind: keysOf(registration).includes(mine.publicKey) ? 'given-away' : 'another', rival }
+  return { kind: keysOf(registration).includes(local.publicKey) ? 'given-away' : 'another', rival }
 }
 
 export const rivalText = ({ controllerId, instance, appSet, lastBeatAt }: RivalView): string =>
   `the controller id "${controllerId}" is owned by instance ${instance}, which runs ${appSet} and last sent a heartbeat at ${lastBeatAt}`
 
 /** Whether the controller may write (exit status 0) or only reports (usually 3). */
-export type Standing =
+export type ControllerMode =
   | { mode: 'act'; epoch: number; appSetChanged: boolean }
   | { mode: 'report'; code: ReportOnly; why: string; rival: RivalView | null }
 export type ReportOnly = 'another-controller' | 'given-away' | 'unreadable-registration' | 'standing-by' | 'no-answer' | 'refused'
 
 /** Standing by for another replica or a clone is not a configuration error, so it exits with 0. */
-export const standingExitCode = (standing: Standing): number => (standing.mode === 'act' || standing.code === 'standing-by' ? 0 : 3)
+export const modeExitCode = (standing: ControllerMode): number => (standing.mode === 'act' || standing.code === 'standing-by' ? 0 : 3)

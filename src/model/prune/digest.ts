@@ -12,10 +12,10 @@ export type Digest = (what: string, data: Uint8Array) => string
 const form = /\b([0-9a-f]{16})\.[0-9a-f]{64}\b/g
 
 /** `unknown`: a digest is missing, or they were made with different keys. */
-export const compareDigests = (wanted: string | undefined, seen: string | undefined): 'same' | 'other' | 'unknown' => {
-  const [ours, theirs] = [wanted?.split('.', 1)[0], seen?.split('.', 1)[0]]
-  if (ours === undefined || ours === '' || ours !== theirs) return 'unknown'
-  return wanted === seen ? 'same' : 'other'
+export const compareDigests = (wanted: string | undefined, live: string | undefined): 'same' | 'other' | 'unknown' => {
+  const [wantedKey, liveKey] = [wanted?.split('.', 1)[0], live?.split('.', 1)[0]]
+  if (wantedKey === undefined || wantedKey === '' || wantedKey !== liveKey) return 'unknown'
+  return wanted === live ? 'same' : 'other'
 }
 
 /** Masks all digests, to compare texts whose digests were made with different keys. */

@@ -1,8 +1,8 @@
 /** Drift: whether the live objects still match what the current revision deployed. It is independent of sync and health. */
-import type { HeldClaim } from './claims.ts'
+import type { BoundClaim } from './claims.ts'
 import type { Change } from './diff/changes.ts'
 import { rolledBackText, serviceChanges, wasRolledBack } from './diff/compare.ts'
-import { labelsIn, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject } from './diff/observed.ts'
+import { labelsIn, nameIn, type Observed, type Listing, type LiveNetwork, type LiveObject } from './diff/observed.ts'
 import type { JsonMap } from './document.ts'
 import type { Manifest } from './manifest.ts'
 import type { SwarmKind } from './names.ts'
@@ -33,7 +33,7 @@ export interface DriftInput {
   release: string
   uid: string
   /** The objects that the current revision declares, each with its Swarm id if known. */
-  claims: readonly HeldClaim[]
+  claims: readonly BoundClaim[]
   /** The current revision's manifest; null if it has another format. */
   manifest: Manifest | null
   observed: Observed
@@ -48,18 +48,18 @@ const kinds = Object.keys(lists) as ListedKind[]
 
 export const noDrift: Drift = { state: 'none', entries: [], unknown: [] }
 
-interface There {
+interface LiveEntry {
   id: string
   name: string
   labels: JsonMap
-  object: SeenObject
+  object: LiveObject
 }
 
-const thereOf = (observed: Observed, kind: ListedKind): There[] | null => {
-  const seen: Seen<SeenObject | SeenNetwork> = observed[lists[kind]]
+const liveEntriesOf = (observed: Observed, kind: ListedKind): LiveEntry[] | null => {
+  const seen: Listing<LiveObject | LiveNetwork> = observed[lists[kind]]
   if (!seen.ok) return null
   return seen.list.map((one) => {
-    const object: SeenObject = 'Spec' in one && 'ID' in one ? (one as SeenObject) : { ID: (one as SeenNetwork).Id, Spec: one as JsonMap }
+    const object: LiveObject = 'Spec' in one && 'ID' in one ? (one as LiveObject) : { ID: (one as LiveNetwork).Id, Spec: one as JsonMap }
     return { id: object.ID, name: nameIn(object.Spec), labels: labelsIn(object.Spec), object }
   })
 }
@@ -71,8 +71,8 @@ const thereOf = (observed: Observed, kind: ListedKind): There[] | null => {
 export const driftOf = (input: DriftInput): Drift => {
   const unknown: string[] = []
   const entries = kinds.flatMap((kind) => {
-    const there = thereOf(input.observed, kind)
-    if (there !== null) return driftOfKind(kind, there, input)
+    const liveEntries = liveEntriesOf(input.observed, kind)
+    if (liveEntries !== null) return driftOfKind(kind, liveEntries, input)
     unknown.push(`the ${lists[kind]} could not be listed`)
     return []
   })
@@ -80,11 +80,11 @@ export const driftOf = (input: DriftInput): Drift => {
   return { state: unknown.length > 0 ? 'unknown' : entries.length > 0 ? 'detected' : 'none', entries, unknown }
 }
 
-const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInput): DriftEntry[] => {
+const driftOfKind = (kind: ListedKind, liveEntries: readonly LiveEntry[], input: DriftInput): DriftEntry[] => {
   const declared = input.claims.filter((claim) => claim.kind === kind)
   const entry = (name: string, drift: DriftKind, why: string, changes: Change[] = []): DriftEntry => ({ kind, name, drift, changes, why })
   const found = declared.flatMap((claim): DriftEntry[] => {
-    const one = there.find((each) => each.name === claim.name)
+    const one = liveEntries.find((each) => each.name === claim.name)
     if (one === undefined) return [entry(claim.name, 'missing', 'was created but no longer exists')]
     // An adopted network has no ownership labels.
     const isLabelled = one.labels[uidLabel] === input.uid || (kind === 'network' && one.id === claim.object)
@@ -95,8 +95,8 @@ const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInpu
   })
   const names = new Set(declared.map((claim) => claim.name))
   const services = input.observed.services.ok ? input.observed.services.list : []
-  const isForRollback = ({ id, name }: There): boolean => services.some((one) => specUses(one.PreviousSpec, { kind, id, name }))
-  const unexpected = there
+  const isForRollback = ({ id, name }: LiveEntry): boolean => services.some((one) => specUses(one.PreviousSpec, { kind, id, name }))
+  const unexpected = liveEntries
     .filter((one) => !isSuperseded(declared, kind, one.name))
     .filter((one) => !names.has(one.name) && (one.labels[uidLabel] === input.uid || one.labels[namespaceLabel] === input.release))
     .filter((one) => !isForRollback(one))
@@ -113,7 +113,7 @@ const driftOfKind = (kind: ListedKind, there: readonly There[], input: DriftInpu
 }
 
 const driftOfService = (
-  one: SeenObject,
+  one: LiveObject,
   name: string,
   { manifest, comparable, networkName }: DriftInput,
   entry: (name: string, drift: DriftKind, why: string, changes?: Change[]) => DriftEntry,

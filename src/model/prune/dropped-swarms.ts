@@ -14,7 +14,7 @@ export interface OwnedSwarm {
  * - `dropped`: its name was removed, and no other name is known to point to it.
  * @param configured cluster ids by name; null if unknown
  */
-export const standingOfSwarm = (one: OwnedSwarm, configured: ReadonlyMap<string, string | null>): 'kept' | 'replaced' | 'dropped' => {
+export const classifySwarm = (one: OwnedSwarm, configured: ReadonlyMap<string, string | null>): 'kept' | 'replaced' | 'dropped' => {
   if (configured.get(one.name) === null || [...configured.values()].includes(one.clusterId)) return 'kept'
   return configured.has(one.name) ? 'replaced' : 'dropped'
 }

@@ -1,5 +1,5 @@
 /** The health of a release's services, based only on their tasks. It is independent of whether they match the declaration. */
-import { nameIn, type Seen, type SeenObject, type SeenTask } from './diff/observed.ts'
+import { nameIn, type Listing, type LiveObject, type LiveTask } from './diff/observed.ts'
 import { isMap, type Json, type JsonMap } from './document.ts'
 
 /** Ordered from worst to best. */
@@ -19,14 +19,14 @@ export interface ReleaseHealth {
 }
 
 /** @param names the Swarm names of the services that the release declares */
-export const healthOf = (names: readonly string[], services: Seen<SeenObject>, tasks: Seen<SeenTask>): ReleaseHealth => {
+export const healthOf = (names: readonly string[], services: Listing<LiveObject>, tasks: Listing<LiveTask>): ReleaseHealth => {
   const of = names.map((service): ServiceHealth => {
     if (!services.ok) return { service, health: 'unknown', why: `the services could not be listed: ${services.why}` }
-    const seen = services.list.find(({ Spec }) => nameIn(Spec) === service)
-    if (seen === undefined) return { service, health: 'missing', why: 'not found' }
+    const live = services.list.find(({ Spec }) => nameIn(Spec) === service)
+    if (live === undefined) return { service, health: 'missing', why: 'not found' }
     if (!tasks.ok) return { service, health: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
-    const own = tasks.list.filter((one) => one.serviceId === seen.ID)
-    return { service, ...healthOfService(seen, own) }
+    const own = tasks.list.filter((one) => one.serviceId === live.ID)
+    return { service, ...healthOfService(live, own) }
   })
   return { health: worst(of.map((one) => one.health)), services: of }
 }
@@ -37,15 +37,15 @@ export const healthReason = ({ services }: ReleaseHealth): string | null =>
 
 export const worst = (all: readonly Health[]): Health => order.find((one) => all.includes(one)) ?? 'healthy'
 
-type Judged = Pick<ServiceHealth, 'health' | 'why'>
-const healthy: Judged = { health: 'healthy', why: null }
+type HealthResult = Pick<ServiceHealth, 'health' | 'why'>
+const healthy: HealthResult = { health: 'healthy', why: null }
 
 const failed: ReadonlySet<string> = new Set(['failed', 'rejected', 'orphaned'])
 
 const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 const countOf = (value: Json | undefined, otherwise: number): number => (typeof value === 'number' ? value : otherwise)
 
-const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judged => {
+const healthOfService = (service: LiveObject, tasks: readonly LiveTask[]): HealthResult => {
   const mode = mapOf(service.Spec['Mode'])
   const template = mapOf(service.Spec['TaskTemplate'])
   const state = service.UpdateStatus?.State
@@ -62,14 +62,14 @@ const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judge
   const up = current.filter((one) => one.state === 'running' && one.desiredState === 'running')
   // A task that is not restarted after success is healthy once it has completed.
   const done = once ? current.filter((one) => one.state === 'complete') : []
-  const well = new Set([...up, ...done].map(placeOf))
-  const places = isMap(mode['Global']) ? nodesOf(tasks, current, well) : countOf(mapOf(mode['Replicated'])['Replicas'], 1)
-  if (well.size >= places) {
+  const healthyPlaces = new Set([...up, ...done].map(placeOf))
+  const places = isMap(mode['Global']) ? nodesOf(tasks, current, healthyPlaces) : countOf(mapOf(mode['Replicated'])['Replicas'], 1)
+  if (healthyPlaces.size >= places) {
     if (state === 'updating' || state === 'rollback_started') return { health: 'progressing', why: 'update in progress' }
     return healthy
   }
-  const missing = `${well.size} of ${places} running`
-  const trouble = current.filter((one) => failed.has(one.state) && !well.has(placeOf(one)))
+  const missing = `${healthyPlaces.size} of ${places} running`
+  const trouble = current.filter((one) => failed.has(one.state) && !healthyPlaces.has(placeOf(one)))
   const [last] = trouble.toReversed()
   if (last) return { health: 'degraded', why: `${missing}; ${trouble.length} failed: ${last.message}` }
   const waiting = current.find((one) => one.state === 'pending' && one.message !== '')
@@ -77,21 +77,21 @@ const healthOfService = (service: SeenObject, tasks: readonly SeenTask[]): Judge
 }
 
 /** Identifies a replica by its slot, or by its node if the service has no slots. */
-const placeOf = (one: SeenTask): string => (one.slot > 0 ? `slot ${one.slot}` : `node ${one.nodeId}`)
+const placeOf = (one: LiveTask): string => (one.slot > 0 ? `slot ${one.slot}` : `node ${one.nodeId}`)
 
 /**
  * The number of nodes that should run a global service: those with a wanted task, and those where the task exited and was not replaced.
  * While the service is healthy elsewhere, a node on which Swarm itself stopped a task (drained, down, no longer eligible) does not count.
  */
-const nodesOf = (tasks: readonly SeenTask[], current: readonly SeenTask[], well: ReadonlySet<string>): number => {
-  const isWanted = (one: SeenTask): boolean => one.desiredState !== 'shutdown' && one.desiredState !== 'remove'
-  const hasExited = (one: SeenTask): boolean => ['failed', 'rejected', 'complete'].includes(one.state)
-  const vacated = new Set(well.size === 0 ? [] : current.filter((one) => !isWanted(one) && !hasExited(one)).map(placeOf))
+const nodesOf = (tasks: readonly LiveTask[], current: readonly LiveTask[], healthyPlaces: ReadonlySet<string>): number => {
+  const isWanted = (one: LiveTask): boolean => one.desiredState !== 'shutdown' && one.desiredState !== 'remove'
+  const hasExited = (one: LiveTask): boolean => ['failed', 'rejected', 'complete'].includes(one.state)
+  const vacated = new Set(healthyPlaces.size === 0 ? [] : current.filter((one) => !isWanted(one) && !hasExited(one)).map(placeOf))
   const exited = current.filter((one) => hasExited(one) && !vacated.has(placeOf(one)))
-  return new Set([...well, ...[...tasks.filter(isWanted), ...exited].map(placeOf)]).size
+  return new Set([...healthyPlaces, ...[...tasks.filter(isWanted), ...exited].map(placeOf)]).size
 }
 
-const healthOfJob = (mode: JsonMap, tasks: readonly SeenTask[]): Judged => {
+const healthOfJob = (mode: JsonMap, tasks: readonly LiveTask[]): HealthResult => {
   const run = Math.max(0, ...tasks.map((one) => one.jobIteration ?? 0))
   const now = tasks.filter((one) => (one.jobIteration ?? 0) === run)
   const complete = now.filter((one) => one.state === 'complete')
@@ -102,8 +102,8 @@ const healthOfJob = (mode: JsonMap, tasks: readonly SeenTask[]): Judged => {
   const done = isMap(mode['GlobalJob']) ? new Set(complete.map(placeOf)).size : complete.length
   if (done >= wanted) return healthy
   const [last] = now.filter((one) => failed.has(one.state)).toReversed()
-  const said = `${done} of ${wanted} completed`
-  return last ? { health: 'degraded', why: `${said}; last failure: ${last.message}` } : { health: 'progressing', why: said }
+  const progress = `${done} of ${wanted} completed`
+  return last ? { health: 'degraded', why: `${progress}; last failure: ${last.message}` } : { health: 'progressing', why: progress }
 }
 
 /**

@@ -16,7 +16,7 @@ export const newestOf = <R extends Numbered>(revisions: readonly R[]): R | null 
  * Oldest first, the order in which they are folded and deleted.
  * @param historyMax how many to keep; 0 keeps all
  */
-export const tooMany = <R extends Numbered>(revisions: readonly R[], historyMax: number): R[] => {
+export const excessRevisions = <R extends Numbered>(revisions: readonly R[], historyMax: number): R[] => {
   const current = currentOf(revisions)
   if (historyMax === 0 || current === null) return []
   const older = revisions.filter((one) => one.number <= current.number).toSorted((a, b) => b.number - a.number)

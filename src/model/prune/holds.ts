@@ -31,7 +31,7 @@ export interface PruneHold {
   why: string
 }
 
-export interface Judged {
+export interface ApplicationFacts {
   application: string
   state: 'waiting' | 'active' | 'draining'
   /** Its current or last known destination; null if that Swarm never reported its id. */
@@ -67,24 +67,24 @@ export const planChange = (
   return from.commit === now.commit ? null : 'new-commit'
 }
 
-const reasonOf = ({ state, clusterId, specHash, resolved, declared, declaredFrom }: Judged): HoldReason | null => {
+const reasonOf = ({ state, clusterId, specHash, resolved, declared, declaredFrom }: ApplicationFacts): HoldReason | null => {
   if (state === 'draining') return 'leaving'
   if (state === 'waiting' || declared === null || declaredFrom === null) return 'never-planned'
   return planChange(declaredFrom, { clusterId, specHash, commit: resolved })
 }
 
 /** What blocks a sweep and what it must spare, from one snapshot of all applications. */
-export interface Judgement {
+export interface PruneBlocks {
   /** Sorted by name. If it is empty, undeclared releases may be classified. */
-  heldBy: PruneHold[]
+  blockedBy: PruneHold[]
   /** `releases` is null for an application that blocks pruning. */
   desired: Desired[]
 }
 
-export const judge = (applications: readonly Judged[]): Judgement => {
+export const pruneBlocksOf = (applications: readonly ApplicationFacts[]): PruneBlocks => {
   const each = applications.map((one) => ({ one, reason: reasonOf(one) }))
   return {
-    heldBy: each
+    blockedBy: each
       .flatMap(({ one: { application, clusterId }, reason }) =>
         reason === null ? [] : [{ application, reason, clusterId, why: whys[reason] }],
       )

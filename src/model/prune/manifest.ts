@@ -3,7 +3,7 @@
  * contents of secrets and configs, and any value that looks like a secret.
  */
 import { holdsSecret } from '../../lib/redact.ts'
-import { hushCommand, isHushed } from './diff/changes.ts'
+import { maskCommand, isSensitiveName } from './diff/changes.ts'
 import { withoutDigests, type Digest } from './digest.ts'
 import { isMap, type Json, type JsonMap } from './document.ts'
 import { encryptedNames } from './swarm/encrypted.ts'
@@ -32,20 +32,22 @@ const maps = new Set(['Labels', 'Options', 'DriverOpts'])
 const encoder = new TextEncoder()
 
 /** Replaces decrypted values, and values that look like secrets, with keyed digests that differ from place to place. */
-export const hush = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
+export const maskSecrets = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
   const of = (name: string, value: string): string => digest(`${where} ${name}`, encoder.encode(value))
   const encrypted = encryptedNames(spec)
   const text = (one: Json): Json => {
     if (typeof one !== 'string' || !one.includes('=')) return one
     const name = one.slice(0, one.indexOf('='))
-    return encrypted.includes(name) || isHushed(name) || holdsSecret(one) ? `${name}=${of(name, one.slice(name.length + 1))}` : one
+    return encrypted.includes(name) || isSensitiveName(name) || holdsSecret(one) ? `${name}=${of(name, one.slice(name.length + 1))}` : one
   }
   const entry = (name: string, value: Json, inMap: boolean): Json => {
     if (inMap)
-      return typeof value === 'string' && (isHushed(name) || holdsSecret(value)) && !name.startsWith('leasehold.') ? of(name, value) : value
+      return typeof value === 'string' && (isSensitiveName(name) || holdsSecret(value)) && !name.startsWith('leasehold.')
+        ? of(name, value)
+        : value
     if (name === 'Env' && Array.isArray(value)) return value.map(text)
     return walk(
-      hushCommand(name, value, (word) => of(name, word)),
+      maskCommand(name, value, (word) => of(name, word)),
       maps.has(name),
     )
   }
@@ -69,7 +71,7 @@ const unstamped = (value: Json): Json => {
 
 /** Converts a live service spec to its manifest form. */
 export const asDeclared = (spec: JsonMap, release: string, service: string, digest: Digest): JsonMap =>
-  hush(unstamped(spec) as JsonMap, serviceWhere(release, service), digest)
+  maskSecrets(unstamped(spec) as JsonMap, serviceWhere(release, service), digest)
 
 /** The context of a service's digests. */
 const serviceWhere = (release: string, service: string): string => `service ${release}/${service}`
@@ -89,16 +91,16 @@ export const manifestText = (objects: ReleaseObjects, digest: Digest): string =>
           : kind === 'secret'
             ? secretDigest(release, one, digest)
             : digest(`config ${release}/${one.Name}`, data.reveal())
-      return { ...hush(plain(rest), `${kind} ${release}/${one.Name}`, digest), content }
+      return { ...maskSecrets(plain(rest), `${kind} ${release}/${one.Name}`, digest), content }
     }
   return sortedText({
     format,
     release,
-    services: objects.services.map((one) => hush(plain(one), serviceWhere(release, one.Name), digest)),
-    networks: objects.networks.map((one) => hush(plain(one), `network ${release}/${one.Name}`, digest)),
+    services: objects.services.map((one) => maskSecrets(plain(one), serviceWhere(release, one.Name), digest)),
+    networks: objects.networks.map((one) => maskSecrets(plain(one), `network ${release}/${one.Name}`, digest)),
     configs: objects.configs.map(file('config')),
     secrets: objects.secrets.map(file('secret')),
-    volumes: objects.volumes.map(({ Name, Labels }) => hush(plain({ Name, Labels }), `volume ${release}/${Name}`, digest)),
+    volumes: objects.volumes.map(({ Name, Labels }) => maskSecrets(plain({ Name, Labels }), `volume ${release}/${Name}`, digest)),
     external: plain(objects.external),
   })
 }

@@ -43,7 +43,7 @@ export const sameSwarm = (found: readonly { name: string; clusterId: string }[])
  * - `unmanaged`: no application of this controller owns it.
  * - `unknown`: an application has no plan, or its Swarm could not be identified, so nothing is concluded.
  */
-export type ReleaseStanding = 'declared' | 'orphaned' | 'moved' | 'departed' | 'unmanaged' | 'unknown'
+export type ReleaseClass = 'declared' | 'orphaned' | 'moved' | 'departed' | 'unmanaged' | 'unknown'
 
 export interface Desired {
   application: string
@@ -54,7 +54,7 @@ export interface Desired {
 }
 
 /** @param owner the application in the release's newest stamp; null if it is not this controller's */
-export const standingOfRelease = (place: Place, owner: string | null, desired: readonly Desired[]): ReleaseStanding => {
+export const classifyRelease = (place: Place, owner: string | null, desired: readonly Desired[]): ReleaseClass => {
   const name = place.release.toLowerCase()
   const declares = desired.some((one) => one.clusterId === place.clusterId && one.releases?.some((each) => each.toLowerCase() === name))
   if (declares) return 'declared'

@@ -60,5 +60,5 @@ export const parseRecordName = (name: string): ParsedName | null => {
 }
 
 /** Whether a config looks like a record by its name or label. If so, it is either read as one or reported. */
-export const pretends = (config: { name: string; labels: Readonly<Record<string, string>> }): boolean =>
+export const looksLikeRecord = (config: { name: string; labels: Readonly<Record<string, string>> }): boolean =>
   /^leasehold\./i.test(config.name) || Object.hasOwn(config.labels, recordLabels.record)

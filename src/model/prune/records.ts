@@ -1,6 +1,6 @@
 /** The contents of release records, and their parsers. A record that is only partly valid is rejected. */
 import { type Json, canonical } from './canonical.ts'
-import { type Claim, type ClaimObjects, type HeldClaim, isSwarmKind } from './claims.ts'
+import { type Claim, type ClaimObjects, type BoundClaim, isSwarmKind } from './claims.ts'
 import { type ReleaseName, type ReleaseUid, isReleaseUid } from './record-names.ts'
 
 /** The format version. Records of another version are neither read nor modified. */
@@ -41,7 +41,7 @@ export interface RevisionBody {
   /** The wave that it was deployed in. Missing if an older version wrote it. */
   wave?: number
   claims: readonly Claim[]
-  carried: readonly HeldClaim[]
+  carried: readonly BoundClaim[]
 }
 
 export interface ClaimsBody {
@@ -130,7 +130,7 @@ const isClaim = (value: unknown): value is Claim => {
   const { id, kind, name } = fieldsOf(value)
   return isText(id) && isSwarmKind(kind) && isText(name)
 }
-const isHeld = (value: unknown): value is HeldClaim => {
+const isBoundClaim = (value: unknown): value is BoundClaim => {
   const { object } = fieldsOf(value)
   return isClaim(value) && (object === null || isText(object))
 }
@@ -153,7 +153,7 @@ const parsers: { [T in keyof Bodies]: (fields: Fields) => boolean } = {
     Array.isArray(f['claims']) &&
     f['claims'].every(isClaim) &&
     Array.isArray(f['carried']) &&
-    f['carried'].every(isHeld),
+    f['carried'].every(isBoundClaim),
   claims: isRelease,
   controller: (f) =>
     isText(f['controllerId']) &&
@@ -181,4 +181,4 @@ export const parseObjects = (value: unknown, body: RevisionBody): ClaimObjects |
   return entries.every(([id, object]) => own.has(id) && typeof object === 'string') ? (Object.fromEntries(entries) as ClaimObjects) : null
 }
 
-export const parseFolded = (value: unknown): HeldClaim[] | null => (Array.isArray(value) && value.every(isHeld) ? value : null)
+export const parseFolded = (value: unknown): BoundClaim[] | null => (Array.isArray(value) && value.every(isBoundClaim) ? value : null)

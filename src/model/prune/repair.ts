@@ -1,5 +1,5 @@
 /** Services that are broken although their declaration has not changed, and that a new update can fix. */
-import type { Observed, Seen, SeenObject, SeenTask } from './diff/observed.ts'
+import type { Observed, Listing, LiveObject, LiveTask } from './diff/observed.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
 import { isMap, valueAt } from './document.ts'
 import { healthOf } from './health.ts'
@@ -16,8 +16,8 @@ export type Repair = keyof typeof reasons
 export type Repairs = ReadonlyMap<string, Repair>
 
 /** A config that was deleted and created again has the same name but a new id, so comparing specs by name misses this. */
-const hasDeadReference = ({ Spec: spec }: SeenObject, { configs, secrets }: Observed): boolean => {
-  const isDead = (list: string, key: string, files: Seen<SeenObject>): boolean => {
+const hasDeadReference = ({ Spec: spec }: LiveObject, { configs, secrets }: Observed): boolean => {
+  const isDead = (list: string, key: string, files: Listing<LiveObject>): boolean => {
     const used = valueAt(spec, ['TaskTemplate', 'ContainerSpec', list])
     return files.ok && Array.isArray(used) && used.some((one) => isMap(one) && !files.list.some(({ ID }) => ID === one[key]))
   }
@@ -26,11 +26,11 @@ const hasDeadReference = ({ Spec: spec }: SeenObject, { configs, secrets }: Obse
 
 const pullError = /no such image|pull access denied|failed to resolve reference/i
 
-const failedToPull = (service: SeenObject, task: SeenTask): boolean =>
+const failedToPull = (service: LiveObject, task: LiveTask): boolean =>
   task.state === 'rejected' && pullError.test(task.message) && imageOf({ TaskTemplate: task.spec }) === imageOf(service.Spec)
 
 /** @param swarm all objects of the Swarm, because a rolled-back spec may use some that the release no longer names */
-export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceIds: string[]) => Seen<SeenTask>): Repairs => {
+export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceIds: string[]) => Listing<LiveTask>): Repairs => {
   const repairs = new Map<string, Repair>()
   for (const { kind, name, action, id } of plan.entries) {
     if (kind !== 'service' || (action !== 'unchanged' && action !== 'rolled-back') || !swarm.services.ok) continue

@@ -43,8 +43,9 @@ const ofMapping = (what: What, name: string, value: unknown): Given => {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     return wrong(`must give ${calledIn(what, name)} an address, or a mapping of ${known.join(', ')}`)
   const fields = value as Record<string, unknown>
-  const stranger = Object.keys(fields).find((key) => !known.some((one) => one === key))
-  if (stranger !== undefined) return wrong(`has the unknown key "${stranger}" for ${calledIn(what, name)}; valid keys: ${known.join(', ')}`)
+  const unknownKey = Object.keys(fields).find((key) => !known.some((one) => one === key))
+  if (unknownKey !== undefined)
+    return wrong(`has the unknown key "${unknownKey}" for ${calledIn(what, name)}; valid keys: ${known.join(', ')}`)
   const text = (key: string): string | null => {
     const field = fields[key] ?? null
     if (field === null) return null

@@ -1,5 +1,5 @@
 /** What a removal waits for, for people: what is stuck is shown with its next step, and never becomes "terminated" by itself (case E4). */
-import { credentialsAgain } from '../account.ts'
+import { restoreCredentialsText } from '../account.ts'
 import { waitText } from '../budget.ts'
 import { canWithdraw, failsOn, isFound, isOverRemoval, stuckAfter, type Failing } from './index.ts'
 import type { SweepMode } from '../settings/sweep.ts'
@@ -58,7 +58,7 @@ export const nextStep = (one: RemovalStanding, mode: SweepMode): string => {
     return `none: installation ${one.leftTo} manages it since this database was forked; do not delete it manually. ${close} removes it from this list`
   if (one.missing)
     return `find out why the resource is missing, then run leasehold admin removals acknowledge ${one.id} --fingerprint ${one.fingerprint.slice(0, 12)} --reason TEXT`
-  if (one.unreached !== null) return `${credentialsAgain(one.unreached)}, and the removal resumes; or ${close}`
+  if (one.unreached !== null) return `${restoreCredentialsText(one.unreached)}, and the removal resumes; or ${close}`
   const ended = `delete it manually${one.byHand === '' ? '' : ` (${one.byHand})`}`
   if (one.state === 'gave-up')
     return mode === 'delete' && !one.unlisted

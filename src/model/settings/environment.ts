@@ -20,7 +20,7 @@ const others = [
 ] as const
 
 /** Variables of the project's own tests and benchmarks. */
-const house = /^LEASEHOLD_(TEST_|BENCH_|CI_RUN$|SEED$|KILL_ROUNDS$)/
+const testVariable = /^LEASEHOLD_(TEST_|BENCH_|CI_RUN$|SEED$|KILL_ROUNDS$)/
 
 export interface UnknownVariable {
   name: string
@@ -31,7 +31,7 @@ export interface UnknownVariable {
 }
 
 const safetySettings = ['limitPerSweep', 'limitSharePercent', 'limitPerDay', 'fourEyes', 'pruneGraceSeconds', 'controllerStack'] as const
-const looksSafe = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES|DRY_?RUN|DELET|REMOV|PROTECT|^LEASEHOLD_(?:MODE|KEEP|HOLDS?)$/
+const deletionSetting = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES|DRY_?RUN|DELET|REMOV|PROTECT|^LEASEHOLD_(?:MODE|KEEP|HOLDS?)$/
 /** A sweep variable for a provider that is not installed is harmless, unless it misspells an installed provider's name. */
 const ofProvider = /^LEASEHOLD_([A-Z0-9_]+)_ORPHAN_SWEEP_(?:ENABLED|DELETE|INTERVAL_SECONDS|GRACE_SECONDS)$/
 
@@ -43,7 +43,7 @@ const isSafety = (name: string, near: string | null, safe: ReadonlySet<string>, 
   const [, provider] = ofProvider.exec(name) ?? []
   const mine = providers.map((one) => one.toUpperCase().replace(/[^A-Z0-9]/g, '_'))
   if (provider !== undefined && nearest(provider, mine) === null) return false
-  return looksSafe.test(name) || (near !== null && safe.has(near))
+  return deletionSetting.test(name) || (near !== null && safe.has(near))
 }
 
 /** Non-empty `LEASEHOLD_` variables that are not settings and were not injected by Kubernetes. */
@@ -54,7 +54,8 @@ export const unknownVariables = (environment: Environment, providers: readonly s
   const safe = new Set([...safetySettings.map(environmentOf), ...sweeps])
   return Object.entries(environment)
     .filter(
-      ([name, value]) => name.startsWith('LEASEHOLD_') && value !== undefined && value !== '' && !known.has(name) && !house.test(name),
+      ([name, value]) =>
+        name.startsWith('LEASEHOLD_') && value !== undefined && value !== '' && !known.has(name) && !testVariable.test(name),
     )
     .filter(([name, value = '']) => !ofService.test(name) && !isServiceLink(name, value))
     .map(([name]) => {

@@ -7,10 +7,10 @@
  * of hash, salted per sweep, so that a chance collision affects only one sweep and cannot be provoked.
  */
 import type { SweepPolicy } from './evidence.ts'
-import type { SeenResource } from './seen.ts'
+import type { ObservedResource } from './observed-resource.ts'
 import { claimedEpoch } from '../mac.ts'
 
-export interface BoundWords {
+export interface BoundEntry {
   ref: string
   /** `token\nscope\nlocation` of the attempt. Null if nothing is recorded; the entry then never matches. */
   place: string | null
@@ -19,9 +19,9 @@ export interface BoundWords {
 }
 
 export interface BoundTable {
-  add(words: BoundWords): void
+  add(entry: BoundEntry): void
   /** Whether the resource is plainly tracked. If it is the bound resource itself, its ref is marked as seen. False proves nothing. */
-  letsGo(seen: SeenResource, policy: Pick<SweepPolicy, 'installation' | 'ownerKind' | 'own'>): boolean
+  canSkip(observed: ObservedResource, policy: Pick<SweepPolicy, 'installation' | 'ownerKind' | 'own'>): boolean
   /** Marks an entry whose owner changed after it was added, so that it no longer matches. */
   doubt(ref: string): void
   /** For a ref that was looked up in the database. */
@@ -143,10 +143,10 @@ export const createBoundTable = (salt: number): BoundTable => {
       shard.slots[at + 3] = finish(mixText(salt, identity ?? ''))
       if (shard.count * wide * 3 > shard.slots.length * 2) grow(shard)
     },
-    letsGo(seen, { installation, ownerKind, own }) {
-      const { tags, resource } = seen
+    canSkip(observed, { installation, ownerKind, own }) {
+      const { tags, resource } = observed
       if (tags.ref === null || tags.attempt === null || tags.installation !== installation) return false
-      if (seen.labels === null || seen.existence !== 'exists') return false
+      if (observed.labels === null || observed.existence !== 'exists') return false
       // An unverified tag claims a newer epoch, which needs full classification.
       if ((claimedEpoch(tags.mac) ?? 0) > own.epoch) return false
       const found = find(tags.ref)
@@ -155,7 +155,7 @@ export const createBoundTable = (salt: number): BoundTable => {
       const place = mixText(mixCode(mixText(mixCode(mixText(salt, tags.attempt), newline), resource.scope), newline), resource.location)
       if (withoutMarks(finish(place)) !== withoutMarks(slots[at + 2] as number)) return false
       const itself = finish(mixText(mixCode(mixText(salt, resource.kind), newline), resource.immutableId)) === slots[at + 3]
-      const tracked = resource.kind === ownerKind ? itself : seen.fixedAttemptToken === tags.attempt
+      const tracked = resource.kind === ownerKind ? itself : observed.fixedAttemptToken === tags.attempt
       if (tracked && itself) mark(found, seenMark)
       return tracked
     },

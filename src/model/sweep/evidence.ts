@@ -1,12 +1,12 @@
 /**
  * The inputs of a verdict as plain values, from the listing and from the database. The provider contract's `ListedResource` fits
- * `SeenResource`. The engine builds the rest from rows that it reads in one statement. Times are in ms.
+ * `ObservedResource`. The engine builds the rest from rows that it reads in one statement. Times are in ms.
  */
-import type { Own } from './own.ts'
+import type { OwnIdentity } from './own-identity.ts'
 import type { HoldFacts } from '../removal/holds-index.ts'
 import type { Topology } from '../removal/topology.ts'
 import type { InstanceState, LeaseState } from '../wire/index.ts'
-import type { SeenResource } from './seen.ts'
+import type { ObservedResource } from './observed-resource.ts'
 
 export interface LedgerEvidence {
   project: string
@@ -42,7 +42,7 @@ export interface AttemptEvidence {
   /** The key of its signed tag; null if none was written. */
   macKey: string | null
   /** The companions whose ids were recorded at creation. */
-  companions?: readonly SeenResource['resource'][]
+  companions?: readonly ObservedResource['resource'][]
 }
 
 export interface LeaseEvidence {
@@ -102,7 +102,7 @@ export interface SweepPolicy {
   attemptMs: number
   /** The active holds. */
   holds: readonly HoldFacts[]
-  own: Own
+  own: OwnIdentity
   /** The group shapes that may be deleted as a whole; missing if the provider defines none. */
   topology?: Topology
 }
@@ -132,20 +132,20 @@ export const boundAttempt = (evidence: RefEvidence): AttemptEvidence | undefined
 }
 
 /** Compares scope, location, kind and immutable id. A name alone is not an identity. */
-export const isResourceOf = (attempt: AttemptEvidence, seen: SeenResource): boolean =>
+export const isResourceOf = (attempt: AttemptEvidence, observed: ObservedResource): boolean =>
   attempt.immutableId !== null &&
-  attempt.immutableId === seen.resource.immutableId &&
-  attempt.scope === seen.resource.scope &&
-  attempt.location === seen.resource.location &&
-  attempt.kind === seen.resource.kind
+  attempt.immutableId === observed.resource.immutableId &&
+  attempt.scope === observed.resource.scope &&
+  attempt.location === observed.resource.location &&
+  attempt.kind === observed.resource.kind
 
 /**
  * Whether this is the resource that the ref's instance is bound to. The inventory sanity check and the search for missing boxes apply it to
  * everything listed, including resources that are protected, being deleted or have unreadable labels, since those all exist.
  */
-export const showsBound = (seen: SeenResource, evidence: RefEvidence): boolean => {
+export const showsBound = (observed: ObservedResource, evidence: RefEvidence): boolean => {
   const bound = boundAttempt(evidence)
-  return bound !== undefined && seen.existence !== 'gone' && isResourceOf(bound, seen)
+  return bound !== undefined && observed.existence !== 'gone' && isResourceOf(bound, observed)
 }
 
 /** An open attempt is stuck after twice its allowed duration. */

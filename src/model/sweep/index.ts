@@ -148,8 +148,8 @@ export const sweepOutcome = (facts: SweepFacts): Ended => {
     `groups were skipped (${reasons})`,
   )
   if (facts.settlingUntil) {
-    const young = `too young to be classified until ${new Date(facts.settlingUntil).toISOString()}`
-    count(facts.verdicts['settling.changed'] ?? 0, `group is ${young}`, `groups are ${young} at the latest`)
+    const settlingText = `too young to be classified until ${new Date(facts.settlingUntil).toISOString()}`
+    count(facts.verdicts['settling.changed'] ?? 0, `group is ${settlingText}`, `groups are ${settlingText} at the latest`)
   }
   count(facts.deletionsInProgress, 'deletion is in progress', 'deletions are in progress')
   count(facts.deletionsToBegin ?? 0, 'deletion would begin', 'deletions would begin')

@@ -51,7 +51,7 @@ export interface Expectation {
   /** Of these, how many have unreadable tags now. */
   unreadable: number
   /** The operator who overrides a failed check; null if there is no override. */
-  letPassBy: string | null
+  overriddenBy: string | null
 }
 
 export interface Inventory {
@@ -80,32 +80,32 @@ export interface ListingReport {
 export const cellKey = (location: string, kind: string): string => `${location}\n${kind}`
 
 /** An operator's override for one sweep, valid only for the counts that were shown. */
-export interface LetPass {
+export interface SanityOverride {
   by: string
   reason: string
   /** The `countsText` of those counts. */
   numbers: string
 }
 
-export const countsText = (counts: Omit<Expectation, 'letPassBy'>): string =>
+export const countsText = (counts: Omit<Expectation, 'overriddenBy'>): string =>
   JSON.stringify([counts.expected, counts.seen, counts.explained, counts.hadTags, counts.unreadable])
 
 /** Who overrode the check for these counts; null if there is no override, or it is for other counts. */
-export const letPassBy = (pass: LetPass | null, counts: Omit<Expectation, 'letPassBy'>): string | null =>
+export const overriddenBy = (pass: SanityOverride | null, counts: Omit<Expectation, 'overriddenBy'>): string | null =>
   pass !== null && pass.numbers === countsText(counts) ? pass.by : null
 
 /** With fewer expected refs than this, missing refs do not fail the check. */
-const guardedFrom = 5
+const checkedFrom = 5
 
 /** How many unlisted refs a lookup by id must verify as absent for the check on refs to pass. */
 export const readsNeeded = ({ expected, seen }: Pick<Expectation, 'expected' | 'seen'>): number =>
-  expected < guardedFrom ? 0 : Math.max(0, Math.ceil((expected * 4) / 5) - seen)
+  expected < checkedFrom ? 0 : Math.max(0, Math.ceil((expected * 4) / 5) - seen)
 
 /** The inventory sanity check. Unreadable tags are not the same as absent tags. */
-export const judgeCounts = (counts: Expectation): Guard => {
+export const checkCounts = (counts: Expectation): Guard => {
   const accounted = counts.seen + counts.explained
   const implausible: { rule: 'refs' | 'tags'; why: string } | null =
-    counts.expected >= guardedFrom && accounted * 5 < counts.expected * 4
+    counts.expected >= checkedFrom && accounted * 5 < counts.expected * 4
       ? { rule: 'refs', why: `only ${accounted} of the ${counts.expected} refs in the ledger were listed or verified absent` }
       : counts.unreadable * 5 > counts.hadTags
         ? {
@@ -114,7 +114,7 @@ export const judgeCounts = (counts: Expectation): Guard => {
           }
         : null
   if (implausible === null) return { kind: 'passed' }
-  if (counts.letPassBy !== null) return { kind: 'let-pass', by: counts.letPassBy, why: implausible.why }
+  if (counts.overriddenBy !== null) return { kind: 'let-pass', by: counts.overriddenBy, why: implausible.why }
   return { kind: 'tripped', ...implausible }
 }
 
@@ -154,7 +154,7 @@ export const sealInventory = (listing: ListingReport): Inventory => {
     startedAt: listing.startedAt,
     endedAt: listing.endedAt,
     cells: list,
-    guard: judgeCounts(listing.expectation),
+    guard: checkCounts(listing.expectation),
     pages: list.reduce((sum, cell) => sum + cell.pages, 0),
     resources: list.reduce((sum, cell) => sum + cell.resources, 0),
   }

@@ -142,11 +142,11 @@ const beyond = (
       why: `the plan deletes ${count} of ${context.oursInScope} groups, and the limit per sweep is ${allowed} (based on ${policy.sharePercent}% of all groups)`,
     }
   }
-  const left = Math.max(0, policy.perDay - context.begunInLastDay)
-  if (count > left)
+  const remaining = Math.max(0, policy.perDay - context.begunInLastDay)
+  if (count > remaining)
     return {
       limit: 'day',
-      allowed: left,
+      allowed: remaining,
       why: `the plan deletes ${count} groups, and ${context.begunInLastDay} of the ${policy.perDay} removals allowed per day were started in the last 24 h`,
     }
   return null
@@ -157,22 +157,22 @@ const beyond = (
  * that they take no slot from an untried one.
  */
 const staged = <E extends PlanEntry>(entries: readonly E[], canaries: ReadonlyMap<string, Canary>): { now: E[]; later: E[] } => {
-  const left = new Map<string, number>()
+  const remaining = new Map<string, number>()
   const now: E[] = []
   const later: E[] = []
   for (const entry of entries.toSorted((a, b) => Number(a.dropped ?? false) - Number(b.dropped ?? false))) {
     const key = canaryKey(entry)
     const canary = canaries.get(key) ?? freshCanary
-    const room = left.get(key) ?? allowances[canary.stage] - canary.inFlight
+    const room = remaining.get(key) ?? allowances[canary.stage] - canary.inFlight
     if (room >= 1) now.push(entry)
     else later.push(entry)
-    left.set(key, room >= 1 ? room - 1 : room)
+    remaining.set(key, room >= 1 ? room - 1 : room)
   }
   return { now, later }
 }
 
 const tooMany = 'that is too many to review: find out why so much is orphaned, and put a hold on what must stay'
-const lookAndApprove = (id: string): string =>
+const reviewAndApprove = (id: string): string =>
   `review it with "leasehold plans ${shortPlanId(id)}", then run "leasehold plans approve ${shortPlanId(id)} --reason TEXT"`
 
 /** @param eligible orphans whose quarantine has ended, in `delete` mode */
@@ -192,7 +192,7 @@ export const planRemovals = <E extends PlanEntry>(
       id,
       entries,
       ...limit,
-      whatToDo: entries.length > mostApprovable ? `${tooMany}${wait}` : `${lookAndApprove(id)}${wait}`,
+      whatToDo: entries.length > mostApprovable ? `${tooMany}${wait}` : `${reviewAndApprove(id)}${wait}`,
     }
   }
   const { now, later } = staged(entries, context.canaries)

@@ -8,7 +8,7 @@
  */
 import { isItself } from '../removal/member-key.ts'
 import { isResourceOf, type AttemptEvidence, type RefEvidence, type SweepPolicy } from './evidence.ts'
-import type { SeenResource } from './seen.ts'
+import type { ObservedResource } from './observed-resource.ts'
 import type { Group } from './group.ts'
 import type { ReasonOf } from './verdict-reasons.ts'
 
@@ -19,18 +19,18 @@ export interface Proof {
   by: 'recorded-id' | 'fixed-token' | 'bound-by-removal' | 'made-with-its-owner'
 }
 
-export type Ownership = { kind: 'proved'; proof: Proof } | { kind: 'unproved'; reason: ReasonOf<'contradiction'>; member: SeenResource }
+export type Ownership = { kind: 'proved'; proof: Proof } | { kind: 'unproved'; reason: ReasonOf<'contradiction'>; member: ObservedResource }
 
-const unproved = (member: SeenResource, reason: ReasonOf<'contradiction'>): Ownership => ({ kind: 'unproved', reason, member })
+const unproved = (member: ObservedResource, reason: ReasonOf<'contradiction'>): Ownership => ({ kind: 'unproved', reason, member })
 
 /** Whether the signed tag is invalid or has an unknown key. `lacksMac` checks for one that was written and is now missing. */
-const macProblem = (member: SeenResource, policy: SweepPolicy): ReasonOf<'contradiction'> | null => {
-  const { kind } = policy.own.judgeMac(member.tags, member.resource.scope)
+const macProblem = (member: ObservedResource, policy: SweepPolicy): ReasonOf<'contradiction'> | null => {
+  const { kind } = policy.own.verifyMac(member.tags, member.resource.scope)
   return kind === 'wrong' || kind === 'unknown-key' ? 'contradiction.wrong-mac' : null
 }
-const lacksMac = (member: SeenResource, attempt: AttemptEvidence): boolean => attempt.macKey !== null && member.tags.mac === null
+const lacksMac = (member: ObservedResource, attempt: AttemptEvidence): boolean => attempt.macKey !== null && member.tags.mac === null
 
-const agreed = (member: SeenResource, attempt: AttemptEvidence, by: Proof['by'], installation: string): Ownership => {
+const agreed = (member: ObservedResource, attempt: AttemptEvidence, by: Proof['by'], installation: string): Ownership => {
   const disagree =
     member.tags.installation !== installation ||
     member.tags.attempt !== attempt.token ||
@@ -41,7 +41,7 @@ const agreed = (member: SeenResource, attempt: AttemptEvidence, by: Proof['by'],
   return { kind: 'proved', proof: { immutableId, kind, attemptId: attempt.id, by } }
 }
 
-const boundBefore = (member: SeenResource, evidence: RefEvidence): AttemptEvidence | undefined => {
+const boundBefore = (member: ObservedResource, evidence: RefEvidence): AttemptEvidence | undefined => {
   const { scope, location, kind, immutableId } = member.resource
   const removal = evidence.removals.find((one) =>
     one.bound.some((id) => id.immutableId === immutableId && id.kind === kind && id.location === location && id.scope === scope),
@@ -50,7 +50,7 @@ const boundBefore = (member: SeenResource, evidence: RefEvidence): AttemptEviden
 }
 
 /** Verifies one resource on its own. */
-export const proveMember = (member: SeenResource, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
+export const proveMember = (member: ObservedResource, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
   const forged = macProblem(member, policy)
   if (forged !== null) return unproved(member, forged)
   const recorded = evidence.attempts.find(
@@ -75,7 +75,7 @@ export const proveMember = (member: SeenResource, evidence: RefEvidence, policy:
   return agreed(member, attempt, 'fixed-token', policy.installation)
 }
 
-const madeWith = (member: SeenResource, group: Group, owner: Proof, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
+const madeWith = (member: ObservedResource, group: Group, owner: Proof, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
   const attempt = evidence.attempts.find((one) => one.id === owner.attemptId)
   const created = member.createdAt
   const isCascade = group.owner?.takesAlong?.includes(member.resource.nativeId) === true

@@ -65,14 +65,14 @@ export const planWith = <E extends PlanEntry>(
   context: PlanContext,
   policy?: LimitPolicy,
 ): { granted: Granted<E>[]; decision: PlanDecision<E> } => {
-  const left = new Map(eligible.map((entry) => [entry.target, entry]))
+  const remaining = new Map(eligible.map((entry) => [entry.target, entry]))
   const all = approved.map((plan) => {
-    const one = granted(plan, left, counts, now)
+    const one = granted(plan, remaining, counts, now)
     // An entry that changed after its review must not start through the limits in the same sweep.
-    for (const entry of [...one.begin, ...one.dropped]) left.delete(entry.target)
+    for (const entry of [...one.begin, ...one.dropped]) remaining.delete(entry.target)
     return one
   })
   const begun = all.reduce((sum, one) => sum + one.begin.length, 0)
-  const rest = planRemovals([...left.values()], { ...context, begunInLastDay: context.begunInLastDay + begun }, policy)
+  const rest = planRemovals([...remaining.values()], { ...context, begunInLastDay: context.begunInLastDay + begun }, policy)
   return { granted: all, decision: rest }
 }

@@ -36,5 +36,5 @@ export interface Case {
  * Whether the group's ownership is verified, so that clones with copied tags cannot raise a limit (I8). A group with unreadable labels may
  * not have been verified.
  */
-export const isProvedOurs = ({ kind, reason }: Pick<Verdict, 'kind' | 'reason'>): boolean =>
+export const isVerifiedManaged = ({ kind, reason }: Pick<Verdict, 'kind' | 'reason'>): boolean =>
   kind === 'tracked' || kind === 'orphan' || (kind === 'protected' && reason !== 'protected.labels-unreadable')

@@ -3,7 +3,7 @@
  * `verdict.ts`.
  */
 import type { Fact, RefEvidence, RemovalEvidence } from './evidence.ts'
-import type { SeenResource } from './seen.ts'
+import type { ObservedResource } from './observed-resource.ts'
 import { expiryLabel } from '../expiry-label.ts'
 import { goneBefore } from '../removal/gone-before.ts'
 import type { Group } from './group.ts'
@@ -32,7 +32,7 @@ export const shapeOfGroup = (
   group: Group,
   evidence: RefEvidence | null,
   topology: Topology | undefined,
-): Shape<ShapeMember & { seen: SeenResource }> => {
+): Shape<ShapeMember & { seen: ObservedResource }> => {
   const members = group.members.map((seen) => ({
     kind: seen.resource.kind,
     nativeId: seen.resource.nativeId,
@@ -50,8 +50,8 @@ export const shapeOfGroup = (
 
 /** The attempt's latest removal that an operator closed without verification. */
 const closedRemoval = ({ group, evidence }: Case): RemovalEvidence | undefined => {
-  const mine = evidence.attempts.find((attempt) => attempt.token === group.token)
-  const closed = evidence.removals.filter((removal) => removal.attemptId === mine?.id && removal.closed != null)
+  const groupAttempt = evidence.attempts.find((attempt) => attempt.token === group.token)
+  const closed = evidence.removals.filter((removal) => removal.attemptId === groupAttempt?.id && removal.closed != null)
   return closed.toSorted((a, b) => (a.closed?.at ?? 0) - (b.closed?.at ?? 0)).at(-1)
 }
 
@@ -68,7 +68,7 @@ const whyNotInThisShape = (one: Case): { reason: Other; fact: string } | null =>
 }
 
 /** If an operator closed the group's removal, the verdict reports that, with who closed it and what to delete manually. */
-const judgeShape = (one: Case): Verdict | null => {
+const classifyShape = (one: Case): Verdict | null => {
   const { group, clock, listed } = one
   const why = whyNotInThisShape(one)
   if (why === null) return null
@@ -86,19 +86,19 @@ const judgeShape = (one: Case): Verdict | null => {
 }
 
 /** An unreadable record of any of the attempt's removals protects the group, whatever that removal's state. */
-const judgeRecords = ({ group, evidence, listed }: Case): Verdict | null => {
-  const mine = evidence.attempts.find((attempt) => attempt.token === group.token)
-  const broken = evidence.removals.find((removal) => removal.attemptId === mine?.id && removal.unreadable != null)
+const classifyRecords = ({ group, evidence, listed }: Case): Verdict | null => {
+  const groupAttempt = evidence.attempts.find((attempt) => attempt.token === group.token)
+  const broken = evidence.removals.find((removal) => removal.attemptId === groupAttempt?.id && removal.unreadable != null)
   if (broken === undefined) return null
   return conclude('protected.removal-unreadable', [listed, fact('removal', evidence.readAt, `removal ${broken.id}: ${broken.unreadable}`)])
 }
 
 /** An expiry label on any member protects the group until that time. */
-const judgeExpiry = ({ group, clock, listed }: Case): Verdict | null => {
+const classifyExpiry = ({ group, clock, listed }: Case): Verdict | null => {
   for (const { labels, createdAt, resource } of group.members) {
-    const word = labels === null ? null : expiryLabel(labels, { createdAt, now: clock.now })
-    if (word === null) continue
-    const { label, until } = word
+    const found = labels === null ? null : expiryLabel(labels, { createdAt, now: clock.now })
+    if (found === null) continue
+    const { label, until } = found
     const text = `${resource.kind} ${resource.nativeId}: label ${label}=${labels?.[label] ?? ''}`
     const how = until === null ? ', which is not a readable time' : ''
     return conclude('protected.expiry', [listed, fact('listing', clock.listingStartedAt, text + how)], until)
@@ -107,22 +107,22 @@ const judgeExpiry = ({ group, clock, listed }: Case): Verdict | null => {
 }
 
 /** The group's protection, if any. One protected member protects the whole group. */
-export const judgeProtection = (one: Case): Verdict | null => {
+export const classifyProtection = (one: Case): Verdict | null => {
   const { group, clock, listed } = one
   const hold = holdOn(one)
   if (hold) return conclude('protected.hold', [listed, fact('hold', clock.now, `hold ${hold.id} on ${hold.targetType} ${hold.targetId}`)])
-  const told = (member: SeenResource, text: string): Fact[] => [
+  const factsAbout = (member: ObservedResource, text: string): Fact[] => [
     listed,
     fact('listing', clock.listingStartedAt, `${member.resource.kind} ${member.resource.nativeId}: ${text}`),
   ]
   for (const member of group.members) {
     const label = member.labels === null ? null : keepLabel(member.labels)
-    if (label !== null) return conclude('protected.keep', told(member, `label ${label}=${member.labels?.[label] ?? ''}`))
+    if (label !== null) return conclude('protected.keep', factsAbout(member, `label ${label}=${member.labels?.[label] ?? ''}`))
   }
-  const expiry = judgeExpiry(one)
+  const expiry = classifyExpiry(one)
   if (expiry !== null) return expiry
   // A fleet's box has no lease labels, so its lease's keep setting exists only in the database.
   const { lease, readAt } = one.evidence
   if (lease?.keep != null) return conclude('protected.keep', [listed, fact('lease', readAt, `its lease ${lease.id} has "${lease.keep}"`)])
-  return judgeRecords(one) ?? judgeShape(one)
+  return classifyRecords(one) ?? classifyShape(one)
 }

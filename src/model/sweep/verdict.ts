@@ -24,10 +24,10 @@ import { isRef } from '../ids.ts'
 import { completeCell, type Inventory } from './inventory.ts'
 import { isLive } from '../lease.ts'
 import { proofTexts, proveGroup, proveMember } from './ownership.ts'
-import { lostOurLabels } from '../labels.ts'
-import { macExpected } from './own.ts'
+import { lostOwnershipLabels } from '../labels.ts'
+import { macExpected } from './own-identity.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
-import { judgeProtection } from './verdict-protection.ts'
+import { classifyProtection } from './verdict-protection.ts'
 import { reasonOf, type ReasonOf } from './verdict-reasons.ts'
 
 const shown = (group: Group, clock: SweepClock): Fact => {
@@ -47,7 +47,7 @@ const shown = (group: Group, clock: SweepClock): Fact => {
  * (rotated since the backup). A ref without such evidence is unmanaged.
  */
 const unknownRefReason = (group: Group, { own }: SweepPolicy): Other => {
-  const macs = group.members.map((member) => own.judgeMac(member.tags, member.resource.scope).kind)
+  const macs = group.members.map((member) => own.verifyMac(member.tags, member.resource.scope).kind)
   if (macs.includes('valid')) return 'contradiction.unknown-ref-of-ours'
   if (group.installation === null) return 'foreign.unknown-ref'
   if (macs.includes('wrong')) return 'contradiction.wrong-mac'
@@ -58,7 +58,7 @@ const unknownRefReason = (group: Group, { own }: SweepPolicy): Other => {
 }
 
 /** The verdict if the group belongs to another installation or project, or its owner is unknown. */
-const judgeStranger = (group: Group, evidence: RefEvidence | null, clock: SweepClock, policy: SweepPolicy): Verdict | null => {
+const classifyForeign = (group: Group, evidence: RefEvidence | null, clock: SweepClock, policy: SweepPolicy): Verdict | null => {
   const listed = shown(group, clock)
   if (group.ref === null) return conclude('protected.labels-unreadable', [listed])
   if (!isRef(group.ref)) return conclude('foreign.malformed-ref', [listed])
@@ -89,16 +89,16 @@ const judgeStranger = (group: Group, evidence: RefEvidence | null, clock: SweepC
 }
 
 /** Detects a resource that this installation created after the latest start that this database records. */
-const judgeEpoch = (group: Group, clock: SweepClock, { own }: SweepPolicy): Verdict | null => {
+const classifyEpoch = (group: Group, clock: SweepClock, { own }: SweepPolicy): Verdict | null => {
   for (const member of group.members) {
-    const mac = own.judgeMac(member.tags, member.resource.scope)
+    const mac = own.verifyMac(member.tags, member.resource.scope)
     if (mac.kind !== 'valid' || mac.epoch <= own.epoch) continue
-    const told = fact(
+    const epochFact = fact(
       'listing',
       clock.listingStartedAt,
       `its signed tag names epoch ${mac.epoch}; the latest in this database is ${own.epoch}`,
     )
-    return conclude('contradiction.newer-epoch', [shown(group, clock), told])
+    return conclude('contradiction.newer-epoch', [shown(group, clock), epochFact])
   }
   return null
 }
@@ -113,7 +113,7 @@ const describeBound = (attempt: AttemptEvidence, readAt: number): Fact =>
     `attempt ${attempt.number} recorded ${attempt.kind ?? 'a resource'} ${attempt.nativeId ?? '?'} (${attempt.immutableId ?? 'no immutable id'}) in ${attempt.location}`,
   )
 
-const holderOf = (evidence: RefEvidence): 'held.live-lease' | 'held.retained' | null => {
+const leaseReasonOf = (evidence: RefEvidence): 'held.live-lease' | 'held.retained' | null => {
   if (evidence.lease === null) return null
   if (isLive(evidence.lease.state)) return 'held.live-lease'
   return evidence.lease.retained ? 'held.retained' : null
@@ -131,7 +131,7 @@ const isBoundGroup = (group: Group, bound: AttemptEvidence): boolean =>
       (bound.nativeId !== null && group.location === bound.location && group.outside.includes(bound.nativeId))
 
 /** Classifies a group that an active instance uses. Null if the instance uses a different one. */
-const judgeActive = (one: Case, instance: InstanceEvidence): Verdict | null => {
+const classifyActive = (one: Case, instance: InstanceEvidence): Verdict | null => {
   const { group, evidence, listed } = one
   const bound = boundAttempt(evidence)
   const state = describeInstance(instance, evidence.readAt)
@@ -152,13 +152,13 @@ const judgeActive = (one: Case, instance: InstanceEvidence): Verdict | null => {
 }
 
 /** A blocked removal may stay half done indefinitely, so its progress is reported. */
-const heldFacts = ({ id, stoppedBy, bound, progress = [] }: RemovalEvidence, readAt: number): Fact[] => [
+const blockedFacts = ({ id, stoppedBy, bound, progress = [] }: RemovalEvidence, readAt: number): Fact[] => [
   fact('removal', readAt, `removal ${id} started and is now blocked by ${stoppedBy}`),
   ...(progress.length === 0 ? [] : [fact('removal', readAt, `${progress.length} of its ${bound.length} members are verified gone`)]),
 ]
 
 /** The verdict if a create or a removal is in progress. */
-const judgeUnderWay = (one: Case): Verdict | null => {
+const classifyInFlight = (one: Case): Verdict | null => {
   const { group, evidence, clock, policy, listed } = one
   const { instance } = evidence
   const openAttempts = evidence.attempts.filter((attempt) => attempt.outcome === 'open')
@@ -170,14 +170,19 @@ const judgeUnderWay = (one: Case): Verdict | null => {
   }
   if (instance?.state === 'terminating' && instance.gaveUpAt === null) return conclude('inFlight.terminating', facts)
   const ids = new Set(group.members.map((member) => member.resource.immutableId))
-  const mine = evidence.attempts.find((attempt) => attempt.token === group.token)
+  const groupAttempt = evidence.attempts.find((attempt) => attempt.token === group.token)
   const removal = evidence.removals.find(
-    (candidate) => candidate.open && (candidate.attemptId === mine?.id || candidate.bound.some((bound) => ids.has(bound.immutableId))),
+    (candidate) =>
+      candidate.open && (candidate.attemptId === groupAttempt?.id || candidate.bound.some((bound) => ids.has(bound.immutableId))),
   )
-  if (removal?.stoppedBy != null) return conclude('protected.removal-held', [...facts, ...heldFacts(removal, evidence.readAt)])
+  if (removal?.stoppedBy != null) return conclude('protected.removal-held', [...facts, ...blockedFacts(removal, evidence.readAt)])
   if (removal) return conclude('inFlight.removal-open', [...facts, fact('removal', evidence.readAt, `removal ${removal.id} is open`)])
-  if (mine?.outcome === 'open' && clock.now < stuckAt(mine))
-    return conclude('inFlight.attempt-open', [...facts, fact('attempt', evidence.readAt, `attempt ${mine.number} is open`)], stuckAt(mine))
+  if (groupAttempt?.outcome === 'open' && clock.now < stuckAt(groupAttempt))
+    return conclude(
+      'inFlight.attempt-open',
+      [...facts, fact('attempt', evidence.readAt, `attempt ${groupAttempt.number} is open`)],
+      stuckAt(groupAttempt),
+    )
   if (group.members.some((member) => member.existence === 'going')) return conclude('inFlight.going', facts)
   return null
 }
@@ -211,7 +216,7 @@ const changesOf = (one: Case): Change[] => {
 }
 
 /** A change at or after the listing's start minus the margin may be newer than what the listing shows. */
-const judgeMargin = (one: Case): Verdict | null => {
+const classifyMargin = (one: Case): Verdict | null => {
   const { clock, policy, evidence } = one
   const newest = changesOf(one).at(-1)
   if (!newest || newest.at < clock.listingStartedAt - policy.marginMs) return null
@@ -228,7 +233,7 @@ const orphanReason = (instance: InstanceEvidence | null, bound: AttemptEvidence 
 }
 
 /** Checks every reason not to call the group an orphan, in order, ending with ownership and protection. */
-const judgeCandidate = (one: Case): Verdict => {
+const classifyCandidate = (one: Case): Verdict => {
   const { group, evidence, ledger, inventory, clock, policy, listed } = one
   const { instance } = evidence
   const bound = boundAttempt(evidence)
@@ -236,18 +241,18 @@ const judgeCandidate = (one: Case): Verdict => {
     ? describeInstance(instance, evidence.readAt)
     : fact('ledger', evidence.readAt, `its owner ${ledger.ownerName} (${ledger.ownerId}) is gone`)
   // Active instances were handled earlier. Here, a lease takes precedence over an instance that has ended (I10).
-  const holder = instance && isActive(instance) ? null : holderOf(evidence)
+  const leaseReason = instance && isActive(instance) ? null : leaseReasonOf(evidence)
   // An expired lease stays live in its row until its removal succeeds, so a failing removal is not a contradiction.
-  if (holder === 'held.live-lease' && bound && isBoundGroup(group, bound) && isEnding(evidence, bound))
+  if (leaseReason === 'held.live-lease' && bound && isBoundGroup(group, bound) && isEnding(evidence, bound))
     return conclude('inFlight.terminating', [
       listed,
       state,
       fact('removal', evidence.readAt, 'its removal was requested and is being retried'),
     ])
-  if (holder !== null && bound && isBoundGroup(group, bound))
-    return conclude(holder, [listed, state, fact('lease', evidence.readAt, `lease ${evidence.lease?.id} is ${evidence.lease?.state}`)])
-  const underWay = judgeUnderWay(one)
-  if (underWay) return underWay
+  if (leaseReason !== null && bound && isBoundGroup(group, bound))
+    return conclude(leaseReason, [listed, state, fact('lease', evidence.readAt, `lease ${evidence.lease?.id} is ${evidence.lease?.state}`)])
+  const inFlight = classifyInFlight(one)
+  if (inFlight) return inFlight
   if (group.inconsistent) return conclude('unseen.inconsistent', [listed])
   // A disk may belong to a live machine whose page of the listing failed.
   if (group.owner === null && completeCell(inventory, group.location, policy.ownerKind) === null)
@@ -255,7 +260,7 @@ const judgeCandidate = (one: Case): Verdict => {
       listed,
       fact('coverage', inventory.endedAt, `the listing of ${policy.ownerKind} in ${group.location} is incomplete`),
     ])
-  const margin = judgeMargin(one)
+  const margin = classifyMargin(one)
   if (margin) return margin
   if (group.members.some((member) => member.labels === null)) return conclude('protected.labels-unreadable', [listed, state])
   if (group.members.some((member) => member.resource.scope !== policy.scope)) return conclude('contradiction.other-scope', [listed])
@@ -270,9 +275,9 @@ const judgeCandidate = (one: Case): Verdict => {
       fact('listing', clock.listingStartedAt, `ownership of ${kind} ${nativeId} is not verified`),
     ])
   }
-  if (policy.writesLabels && group.members.some(({ labels }) => labels !== null && lostOurLabels(labels)))
+  if (policy.writesLabels && group.members.some(({ labels }) => labels !== null && lostOwnershipLabels(labels)))
     return conclude('protected.labels-unreadable', [listed, state])
-  const protection = judgeProtection(one)
+  const protection = classifyProtection(one)
   if (protection) return protection
   const facts = [listed, state]
   if (bound) facts.push(describeBound(bound, evidence.readAt))
@@ -285,15 +290,15 @@ const judgeCandidate = (one: Case): Verdict => {
  * Only `orphan` can lead to a removal, and only after the quarantine, a plan and a fresh read.
  * @param evidence null if the ref cannot be looked up
  */
-export const judge = (
+export const classifyGroup = (
   group: Group,
   evidence: RefEvidence | null,
   inventory: Inventory,
   clock: SweepClock,
   policy: SweepPolicy,
 ): Verdict => {
-  const stranger = judgeStranger(group, evidence, clock, policy) ?? judgeEpoch(group, clock, policy)
-  if (stranger) return stranger
+  const foreign = classifyForeign(group, evidence, clock, policy) ?? classifyEpoch(group, clock, policy)
+  if (foreign) return foreign
   const known = evidence as RefEvidence
   const one: Case = {
     group,
@@ -305,10 +310,10 @@ export const judge = (
     listed: shown(group, clock),
   }
   if (known.instance && isActive(known.instance)) {
-    const verdict = judgeActive(one, known.instance)
+    const verdict = classifyActive(one, known.instance)
     if (verdict) return verdict
   }
-  return judgeCandidate(one)
+  return classifyCandidate(one)
 }
 
 /** False if the group must be checked again soon. */

@@ -1,6 +1,6 @@
 /** The settings `tags` and `ownerTag`: what a company's policies require on every resource of a backend. */
 import { keepTagWarnings } from '../../model/keep.ts'
-import { isReserved, isWrittenByUs } from '../../model/labels.ts'
+import { isReserved, isLeaseholdLabel } from '../../model/labels.ts'
 import { movingKeys } from '../../model/direct/labels.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { ConfigError } from '../contract.ts'
@@ -36,7 +36,7 @@ export const readTagSettings = (read: SettingsReader, rules: TagRules): TagSetti
       throw new ConfigError(`tags: "${key}" ${why}`)
     }
     const name = rules.ignoresCase ? key.toLowerCase() : key
-    const isWritten = (isWrittenByUs(name) && name === name.toLowerCase()) || [...movingKeys, ...(rules.written ?? [])].includes(name)
+    const isWritten = (isLeaseholdLabel(name) && name === name.toLowerCase()) || [...movingKeys, ...(rules.written ?? [])].includes(name)
     if (key.toLowerCase() === 'owner') {
       if (settings.ownerTag) refuse("conflicts with Leasehold's owner tag; set ownerTag to false to omit Leasehold's")
     } else if (isReserved(key) || isWritten) refuse('is set by Leasehold; use another key')
@@ -54,7 +54,7 @@ export const withBackendTags = ({ tags, ownerTag }: TagSettings, own: Readonly<T
   const kept = Object.entries(own).filter(([key]) => ownerTag || key !== 'owner')
   return {
     ...tags,
-    ...Object.fromEntries(kept.map(([key, value]) => [isWrittenByUs(key) ? key : (spelling.get(key.toLowerCase()) ?? key), value])),
+    ...Object.fromEntries(kept.map(([key, value]) => [isLeaseholdLabel(key) ? key : (spelling.get(key.toLowerCase()) ?? key), value])),
   }
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { bootId, uptimeSeconds } from '../../lib/host.ts'
 import {
-  type GuardSight,
+  type GuardRead,
   clockLine,
   currentLabels,
   guardFiles,
@@ -30,7 +30,7 @@ export const labelsText = (labels: Record<string, string>, nowMs: number): strin
 const fileOf = (box: Box, name: string): string | null => readSmallFile(join(box.folder, name), largestGuardFile)
 
 /** What a read of a direct box shows besides its identity. */
-export const directSight = (box: Box, process: GuardSight['process']): Pick<FoundResource, 'labels' | 'guard'> => {
+export const directSight = (box: Box, process: GuardRead['process']): Pick<FoundResource, 'labels' | 'guard'> => {
   // A folder that is being deleted loses its files one by one: there is nothing left for them to protect.
   const labels = currentLabels(box.record.labels, fileOf(box, guardFiles.labels)) ?? (box.removing ? box.record.labels : null)
   return { labels, guard: guardState({ process, labels, status: fileOf(box, guardFiles.status) }) }

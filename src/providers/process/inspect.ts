@@ -3,7 +3,7 @@ import { readFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { bootId, innermostPid, processEnvironment, processStat } from '../../lib/host.ts'
-import type { GuardSight } from '../../model/direct/guard-files.ts'
+import type { GuardRead } from '../../model/direct/guard-files.ts'
 import type { Contradiction, FoundResource, OwnershipTags, ResourceIdentity } from '../contract.ts'
 import { directSight } from './direct.ts'
 import { type Box, readInit } from './folder.ts'
@@ -137,7 +137,7 @@ const tagsOf = ({ box, init }: Inspection): OwnershipTags => {
   return { ref, installation, attempt: attemptToken, mac: mac ?? null }
 }
 
-const guardProcess = ({ box, init, tenants }: Inspection): GuardSight['process'] => {
+const guardProcess = ({ box, init, tenants }: Inspection): GuardRead['process'] => {
   if (box.init !== null && init === 'alive') return processStat(box.init.pid)?.state === 'T' ? 'paused' : 'running'
   return box.record.mode === 'session' && tenants.length > 0 ? 'lost' : 'stopped'
 }

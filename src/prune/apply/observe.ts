@@ -9,13 +9,13 @@ import {
   nameIn,
   networksIn,
   type Observed,
-  type Seen,
-  type SeenNetwork,
-  type SeenObject,
-  type SeenTask,
+  type Listing,
+  type LiveNetwork,
+  type LiveObject,
+  type LiveTask,
 } from '../../model/prune/diff/observed.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
-import { pretends } from '../../model/prune/record-names.ts'
+import { looksLikeRecord } from '../../model/prune/record-names.ts'
 import { uidLabel } from '../../model/prune/swarm/stamp.ts'
 import type { NamedObject } from '../../model/prune/twins.ts'
 import type { EngineCalls, FileSpec, ListOutcome, Swarm, SwarmObject, SwarmService, SwarmTask } from '../../providers/swarm/index.ts'
@@ -24,7 +24,7 @@ import { type SwarmRecords, readRecords } from '../records/read.ts'
 
 export interface Observation {
   objects: Observed
-  tasks: Seen<SeenTask>
+  tasks: Listing<LiveTask>
   /** The objects and tasks, indexed by release. */
   releases: ByRelease
   /** The raw listing, which includes the records. */
@@ -33,32 +33,32 @@ export interface Observation {
   apiVersion: string | null
 }
 
-const seen = <From, To>(listed: ListOutcome<From>, to: (one: From) => To): Seen<To> =>
+const listingOf = <From, To>(listed: ListOutcome<From>, to: (one: From) => To): Listing<To> =>
   listed.kind === 'complete' ? { ok: true, list: listed.objects.map(to) } : { ok: false, why: listed.why }
 
 const jsonOf = (spec: unknown): JsonMap => spec as JsonMap
 
-export const seenObject = ({ id, version, spec }: Pick<SwarmObject<unknown>, 'id' | 'version' | 'spec'>): SeenObject => ({
+export const liveObject = ({ id, version, spec }: Pick<SwarmObject<unknown>, 'id' | 'version' | 'spec'>): LiveObject => ({
   ID: id,
   Spec: jsonOf(spec),
   ...(version !== null && { Version: { Index: version } }),
 })
 
-export const seenService = (one: SwarmService): SeenObject => ({
-  ...seenObject(one),
+export const liveService = (one: SwarmService): LiveObject => ({
+  ...liveObject(one),
   ...(one.update !== null && { UpdateStatus: one.update }),
   ...(one.previous !== null && { PreviousSpec: jsonOf(one.previous) }),
 })
 
-const seenTask = ({ spec, labels: _, ...rest }: SwarmTask): SeenTask => ({ ...rest, spec: jsonOf(spec) })
+const liveTask = ({ spec, labels: _, ...rest }: SwarmTask): LiveTask => ({ ...rest, spec: jsonOf(spec) })
 
 /** Lists only the services and their tasks, which is all that a health wait needs. */
 export const observeServices = async (
   swarm: Swarm,
   signal: AbortSignal,
-): Promise<{ services: Seen<SeenObject>; tasks: Seen<SeenTask> }> => {
+): Promise<{ services: Listing<LiveObject>; tasks: Listing<LiveTask> }> => {
   const [services, tasks] = await Promise.all([swarm.services.list({}, { signal }), swarm.tasks({}, { signal })])
-  return { services: seen(services, seenService), tasks: seen(tasks, seenTask) }
+  return { services: listingOf(services, liveService), tasks: listingOf(tasks, liveTask) }
 }
 
 /** Names by id, for each Swarm. A network's name never changes. */
@@ -70,10 +70,10 @@ const unlistedNetworks = new WeakMap<Swarm, Map<string, string>>()
  */
 const withUnlisted = async (
   swarm: Swarm,
-  listed: Seen<SeenNetwork>,
-  services: Seen<SeenObject>,
+  listed: Listing<LiveNetwork>,
+  services: Listing<LiveObject>,
   signal: AbortSignal,
-): Promise<{ networks: Seen<SeenNetwork>; unlisted: ReadonlyMap<string, string> }> => {
+): Promise<{ networks: Listing<LiveNetwork>; unlisted: ReadonlyMap<string, string> }> => {
   const unlisted = unlistedNetworks.get(swarm) ?? new Map<string, string>()
   unlistedNetworks.set(swarm, unlisted)
   if (!listed.ok || !services.ok) return { networks: listed, unlisted }
@@ -100,17 +100,17 @@ export const observe = async (swarm: Swarm, signal: AbortSignal): Promise<Observ
     swarm.secrets.list({}, context),
     apiVersionOf(swarm.engine, signal),
   ])
-  const seenNetworks = seen(listed, ({ id, name, spec }): SeenNetwork => ({ ...jsonOf(spec), Id: id, Name: name }))
-  const { networks, unlisted } = await withUnlisted(swarm, seenNetworks, services, signal)
+  const liveNetworks = listingOf(listed, ({ id, name, spec }): LiveNetwork => ({ ...jsonOf(spec), Id: id, Name: name }))
+  const { networks, unlisted } = await withUnlisted(swarm, liveNetworks, services, signal)
   const objects: Observed = {
     services,
     networks,
     // Records are stored as configs, but belong to no release.
-    configs: seen(
-      configs.kind === 'complete' ? { ...configs, objects: configs.objects.filter((one) => !pretends(one)) } : configs,
-      seenObject,
+    configs: listingOf(
+      configs.kind === 'complete' ? { ...configs, objects: configs.objects.filter((one) => !looksLikeRecord(one)) } : configs,
+      liveObject,
     ),
-    secrets: seen(secrets, seenObject),
+    secrets: listingOf(secrets, liveObject),
   }
   return { objects, tasks, releases: byRelease(objects, tasks, unlisted), configs, apiVersion }
 }
@@ -119,15 +119,15 @@ export const observe = async (swarm: Swarm, signal: AbortSignal): Promise<Observ
 export const recordsIn = (
   { configs }: Observation,
   clusterId: string,
-  own: readonly KnownKey[],
+  trustedKeys: readonly KnownKey[],
 ): { kind: 'read'; records: SwarmRecords } | { kind: 'unknown'; error: string } =>
   configs.kind === 'complete'
-    ? { kind: 'read', records: readRecords(configs.objects, clusterId, own) }
+    ? { kind: 'read', records: readRecords(configs.objects, clusterId, trustedKeys) }
     : { kind: 'unknown', error: configs.why }
 
 /** The names of the live objects, against which a release's names are checked. */
 export const presentIn = (objects: Observed): NamedObject[] => {
-  const names = <T>(kind: NamedObject['kind'], list: Seen<T>, nameOf: (one: T) => string): NamedObject[] =>
+  const names = <T>(kind: NamedObject['kind'], list: Listing<T>, nameOf: (one: T) => string): NamedObject[] =>
     list.ok ? list.list.map((one) => ({ kind, name: nameOf(one) })) : []
   return [
     ...names('service', objects.services, (one) => nameIn(one.Spec)),

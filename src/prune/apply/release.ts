@@ -61,9 +61,9 @@ const chooseRepairs = async ({ repairs }: Situation, { drift, objects }: ApplyIn
 
 /** Must not run concurrently for one release on one Swarm. Checks `context.stands()` before every write. */
 export const applyRelease = async (context: RecordsContext, input: ApplyInput): Promise<ReleaseOutcome> => {
-  if (!context.stands()) return leaseLost
+  if (!context.ownsLease()) return leaseLost
   const observation = await observe(context.swarm, context.signal)
-  const read = recordsIn(observation, context.clusterId, context.own)
+  const read = recordsIn(observation, context.clusterId, context.trustedKeys)
   if (read.kind === 'unknown') return read
   const confirmed = await confirmSwarm(context)
   if (confirmed.kind !== 'done') return confirmed
@@ -78,7 +78,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const images = createImages(context, input.logins, notes)
   const repairs = await chooseRepairs(situation, input, images)
   const plan = withRepairs(situation.diff, repairs)
-  const told: ReleaseNotes = {
+  const report: ReleaseNotes = {
     wrote: [],
     rolledBack: plan.entries.filter((one) => one.action === 'rolled-back').map((one) => one.name),
     notes,
@@ -114,7 +114,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
         images,
         writing,
         exactly: input.approved !== null,
-        told,
+        report,
       })
       if (applied.kind !== 'lost') return applied
       lost = true
@@ -126,7 +126,7 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
     case 'deployed':
     case 'unchanged':
     case 'failed':
-      return { ...deployed, ...told }
+      return { ...deployed, ...report }
     case 'refused':
       return { kind: 'refused', why: [deployed.why].flat() }
     case 'lost':

@@ -1,5 +1,5 @@
 /** The barrier between waves: waits until a wave's services are healthy, or reports that they will not be. */
-import { nameIn, type Seen, type SeenObject, type SeenTask } from '../../model/prune/diff/observed.ts'
+import { nameIn, type Listing, type LiveObject, type LiveTask } from '../../model/prune/diff/observed.ts'
 import { rolledBackText, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
@@ -27,7 +27,7 @@ export type Settled =
   | { kind: 'failed'; releases: { release: string; services: string[]; why: string }[] }
   | { kind: 'cancelled' }
 
-const lookEveryMs = 1000
+const pollEveryMs = 1000
 
 /**
  * Each poll takes two listings, however many releases there are. Two consecutive polls must be healthy, because a Swarm starts an update
@@ -41,29 +41,29 @@ export const settle = async (swarm: Swarm, waiting: Waiting, releases: readonly 
     const { services, tasks } = await observeServices(swarm, waiting.signal)
     const stopped = stoppedIn(releases, services)
     if (stopped.length > 0) return { kind: 'failed', releases: stopped }
-    const left = unhealthyIn(releases, services, tasks)
-    if (left.length === 0 && before) return { kind: 'healthy' }
-    before = left.length === 0
+    const unhealthy = unhealthyIn(releases, services, tasks)
+    if (unhealthy.length === 0 && before) return { kind: 'healthy' }
+    before = unhealthy.length === 0
     // If this poll was healthy, allow the confirming one even after the deadline.
-    if (waiting.monotonic() >= end && !before) return { kind: 'timed-out', releases: left }
-    await waiting.pause(lookEveryMs)
+    if (waiting.monotonic() >= end && !before) return { kind: 'timed-out', releases: unhealthy }
+    await waiting.pause(pollEveryMs)
   }
 }
 
 const unhealthyIn = (
   releases: readonly Settling[],
-  services: Seen<SeenObject>,
-  tasks: Seen<SeenTask>,
+  services: Listing<LiveObject>,
+  tasks: Listing<LiveTask>,
 ): { release: string; health: ReleaseHealth }[] =>
   releases
     .map(({ release, services: names }) => ({ release, health: healthOf(names, services, tasks) }))
     .filter(({ health }) => health.health !== 'healthy')
 
-const stoppedIn = (releases: readonly Settling[], services: Seen<SeenObject>): Extract<Settled, { kind: 'failed' }>['releases'] => {
+const stoppedIn = (releases: readonly Settling[], services: Listing<LiveObject>): Extract<Settled, { kind: 'failed' }>['releases'] => {
   if (!services.ok) return []
   return releases.flatMap(({ release, services: names }) => {
-    const own = services.list.filter(({ Spec }) => names.includes(nameIn(Spec)))
-    const stopped = own.filter((one) => wasRolledBack(one) || one.UpdateStatus?.State === 'paused')
+    const declared = services.list.filter(({ Spec }) => names.includes(nameIn(Spec)))
+    const stopped = declared.filter((one) => wasRolledBack(one) || one.UpdateStatus?.State === 'paused')
     const [first] = stopped
     if (first === undefined) return []
     const why = wasRolledBack(first) ? rolledBackText(first) : `Swarm stopped the update: ${first.UpdateStatus?.Message ?? ''}`

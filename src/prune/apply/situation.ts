@@ -1,6 +1,6 @@
 /** A release's declared, recorded and live state at one moment. Both plans and applies start from it. */
-import type { HeldClaim } from '../../model/prune/claims.ts'
-import { standing } from '../../model/prune/claims.ts'
+import type { BoundClaim } from '../../model/prune/claims.ts'
+import { activeClaims } from '../../model/prune/claims.ts'
 import { planRelease, type OnRecord, type ReleasePlan } from '../../model/prune/diff/plan.ts'
 import { planHash } from '../../model/prune/diff/plan-hash.ts'
 import type { Observed } from '../../model/prune/diff/observed.ts'
@@ -79,8 +79,8 @@ const volumesOn = (one: ReleaseRecords | null): Map<string, 'made' | 'begun'> =>
 }
 
 /** The active claims that the revision itself declares. */
-export const declaredBy = (revision: RevisionRecord): HeldClaim[] =>
-  standing({ number: revision.number, claims: revision.body.claims, carried: [], objects: revision.objects })
+export const declaredBy = (revision: RevisionRecord): BoundClaim[] =>
+  activeClaims({ number: revision.number, claims: revision.body.claims, carried: [], objects: revision.objects })
 
 /** A config or secret gets a versioned name if it has one already, or if its content differs from the object with its plain name. */
 export const situationOf = (observation: Observation, input: PlanInput): Situation => {
@@ -157,7 +157,7 @@ export const isRecorded = ({ records, newest, owner, manifest }: Situation): 'wh
 export const goneClaims = ({ records, plan }: Situation): Set<string> => {
   const anew = plan.entries.filter((one) => one.action === 'create' || one.action === 'adopt')
   const live = records === null ? [] : claimsOf(records)
-  const isGone = ({ kind, name, object }: HeldClaim): boolean =>
+  const isGone = ({ kind, name, object }: BoundClaim): boolean =>
     object !== null && anew.some((one) => one.kind === kind && one.name === name && one.id !== object)
   return new Set(live.filter(isGone).map((claim) => claim.id))
 }

@@ -5,7 +5,7 @@
 import { labelsFor } from '../../model/prune/adoption.ts'
 import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
-import type { SeenObject } from '../../model/prune/diff/observed.ts'
+import type { LiveObject } from '../../model/prune/diff/observed.ts'
 import { valueAt, type JsonMap } from '../../model/prune/document.ts'
 import type { Repair } from '../../model/prune/repair.ts'
 import { claimId, claimLabel, contentLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
@@ -21,7 +21,7 @@ import type {
 } from '../../providers/swarm/index.ts'
 import type { RecordsContext } from '../records/write.ts'
 import type { Images } from './images.ts'
-import { seenObject, seenService } from './observe.ts'
+import { liveObject, liveService } from './observe.ts'
 
 /** `lost`: the controller lease was lost, and nothing was written. */
 export type ObjectOutcome =
@@ -50,7 +50,7 @@ const lookUp = async ({
   uid,
   kind,
   name,
-}: Target): Promise<{ kind: 'ours'; seen: SeenObject } | { kind: 'not'; why: string } | null> => {
+}: Target): Promise<{ kind: 'ours'; seen: LiveObject } | { kind: 'not'; why: string } | null> => {
   const found = await inspect(context.swarm, kind, name, context.signal)
   if (found.kind === 'absent') return null
   if (found.kind === 'unknown') return { kind: 'not', why: `cannot tell whether ${kind} ${name} was created: ${found.error}` }
@@ -60,7 +60,7 @@ const lookUp = async ({
   return { kind: 'not', why: `${kind} ${name} already exists, and no record shows that this release created it` }
 }
 
-type Found = { kind: 'present'; name: string; labels: Labels; seen: SeenObject } | { kind: 'absent' } | { kind: 'unknown'; error: string }
+type Found = { kind: 'present'; name: string; labels: Labels; seen: LiveObject } | { kind: 'absent' } | { kind: 'unknown'; error: string }
 
 const inspect = async (swarm: Swarm, kind: ListedKind, which: string, signal: AbortSignal): Promise<Found> => {
   const found = await swarm[places[kind]].inspect(which, { signal })
@@ -70,7 +70,7 @@ const inspect = async (swarm: Swarm, kind: ListedKind, which: string, signal: Ab
     kind: 'present',
     name: object.name,
     labels: object.labels,
-    seen: kind === 'service' ? seenService(object as SwarmService) : seenObject(object),
+    seen: kind === 'service' ? liveService(object as SwarmService) : liveObject(object),
   }
 }
 
@@ -82,7 +82,7 @@ const create = (swarm: Swarm, kind: ListedKind, spec: NamedSpec | FileSpec, cont
 /** An object that an earlier run of this deploy created counts as created, even if the response was lost. */
 export const makeObject = async (target: Target, spec: NamedSpec | FileSpec, registryAuth?: string): Promise<ObjectOutcome> => {
   const { context, kind, name } = target
-  if (!context.stands()) return { kind: 'lost' }
+  if (!context.ownsLease()) return { kind: 'lost' }
   const made = await create(context.swarm, kind, spec, { signal: context.signal, registryAuth })
   if (made.kind === 'created') return done(made.id, 'created', warned(target, made.warnings))
   if (made.kind === 'rejected') return failed(`Swarm rejected ${kind} ${name}: ${made.why}`)
@@ -99,11 +99,11 @@ export const relabelObject = async (target: Target, entry: PlanEntry, labels: La
   const id = entry.id ?? ''
   const now = await context.swarm[places[kind]].inspect(id, context)
   if (now.kind !== 'present') return failed(`${kind} ${name} no longer exists or cannot be read`)
-  const { [contentLabel]: _, ...rest } = labelsFor(kind, labels, seenObject(now.object).Spec)
+  const { [contentLabel]: _, ...rest } = labelsFor(kind, labels, liveObject(now.object).Spec)
   const content = now.object.labels[contentLabel]
   const wanted = content === undefined ? rest : { ...rest, [contentLabel]: content }
   if (sameLabels(now.object.labels, wanted)) return done(id, null)
-  if (!context.stands()) return { kind: 'lost' }
+  if (!context.ownsLease()) return { kind: 'lost' }
   // Conditional on the version that the plan saw.
   const updated = await context.swarm[places[kind]].update(id, entry.version ?? 0, { Name: name, Labels: wanted }, context)
   if (updated.kind === 'updated') return done(id, 'updated')
@@ -137,7 +137,7 @@ export interface ServiceUpdate {
   /** If set, the service is updated even if its spec matches or was rolled back. */
   repair: Repair | undefined
   networkName: (id: string) => string
-  wasPushed: (seen: SeenObject) => boolean
+  wasPushed: (seen: LiveObject) => boolean
   /** How many retries follow a concurrent change; 0 if an exact plan was approved. */
   tries: number
 }
@@ -150,14 +150,14 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
   const { context, name, uid } = target
   const id = entry.id ?? ''
   const notes: string[] = []
-  const matches = (seen: SeenObject): boolean => serviceChanges(seen.Spec, update.spec as JsonMap, update.networkName).length === 0
+  const matches = (seen: LiveObject): boolean => serviceChanges(seen.Spec, update.spec as JsonMap, update.networkName).length === 0
   let version = entry.version
   for (let left = update.tries; ; left--) {
     const now = await context.swarm.services.inspect(id, context)
     if (now.kind !== 'present') return failed(`service ${name} no longer exists or cannot be read`)
     if (now.object.labels[uidLabel] !== (entry.action === 'adopt' ? undefined : uid))
       return failed(`service ${name} was not updated because its ownership label changed`)
-    const seen = seenService(now.object)
+    const seen = liveService(now.object)
     const current = seen.Version?.Index ?? null
     if (current !== version) {
       if (left === 0 && update.tries === 0) return failed(`service ${name} changed after this plan was approved`)
@@ -169,7 +169,7 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
       if (wasRolledBack(seen) && update.wasPushed(seen)) return { kind: 'rolled-back', id, notes }
     }
     const { spec, registryAuth } = await update.images.request(update.spec, { spec: seen.Spec, refresh: update.repair === 'pull' })
-    if (!context.stands()) return { kind: 'lost' }
+    if (!context.ownsLease()) return { kind: 'lost' }
     const outcome = await context.swarm.services.update(id, version ?? 0, withForceUpdate(spec, seen.Spec), {
       signal: context.signal,
       registryAuth,
@@ -177,7 +177,7 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
     if (outcome.kind === 'updated') return done(id, 'updated', [...notes, ...warned(target, outcome.warnings)])
     if (outcome.kind === 'uncertain') {
       const after = await context.swarm.services.inspect(id, context)
-      const took = after.kind === 'present' && after.object.version !== version && matches(seenService(after.object))
+      const took = after.kind === 'present' && after.object.version !== version && matches(liveService(after.object))
       return took ? done(id, 'updated', notes) : failed(`cannot tell whether service ${name} was updated: ${outcome.error}`)
     }
     if (outcome.kind !== 'stale' || left <= 0) return failed(`failed to update service ${name}: ${updateText(outcome)}`)

@@ -1,7 +1,7 @@
 /** Writes a release's objects in dependency order: networks, configs, secrets, then the services that use them. */
 import { adoptedVolume, adopts } from '../../model/prune/adoption.ts'
 import type { ListedKind, PlanEntry, PlannedKind } from '../../model/prune/diff/plan.ts'
-import { nameIn, type Seen, type SeenObject } from '../../model/prune/diff/observed.ts'
+import { nameIn, type Listing, type LiveObject } from '../../model/prune/diff/observed.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import { claimId } from '../../model/prune/swarm/stamp.ts'
 import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
@@ -25,14 +25,14 @@ export interface Writing {
   /** Whether this exact plan was approved. If so, later changes are not overwritten. */
   exactly: boolean
   /** Filled in during the apply. */
-  told: ReleaseNotes
+  report: ReleaseNotes
 }
 
 /** How often a service update is retried after a concurrent change. */
 const tries = 3
 
 export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 'lost' }> => {
-  const { context, uid, situation, told } = writing
+  const { context, uid, situation, report } = writing
   const objects = stampObjects(situation.objects, { uid }, context.signer.digest)
   const made = new Map<string, string>()
   const ids = idsOf(situation)
@@ -74,9 +74,9 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
     const outcome = await write(kind, named, make)
     if (outcome.kind === 'lost') return outcome
     if (outcome.kind === 'failed') return outcome
-    told.notes.push(...outcome.notes)
-    if (outcome.kind === 'rolled-back') told.rolledBack.push(named.Name)
-    else if (outcome.did !== null) told.wrote.push({ kind, name: named.Name, did: outcome.did })
+    report.notes.push(...outcome.notes)
+    if (outcome.kind === 'rolled-back') report.rolledBack.push(named.Name)
+    else if (outcome.did !== null) report.wrote.push({ kind, name: named.Name, did: outcome.did })
     // An object that was not written may be missing. Its recorded id then stays.
     if (outcome.id === '') continue
     made.set(claimId(uid, kind, named.Name), outcome.id)
@@ -99,8 +99,8 @@ const updateOf = ({ situation, images, exactly }: Writing, name: string, spec: N
 
 /** The ids of all observed objects with names that the release uses, including external ones. */
 const idsOf = ({ observed }: Situation): Ids => {
-  const ids = <T>(seen: Seen<T>, pair: (one: T) => [string, string]): Map<string, string> => new Map(seen.ok ? seen.list.map(pair) : [])
-  const file = (one: SeenObject): [string, string] => [nameIn(one.Spec), one.ID]
+  const ids = <T>(seen: Listing<T>, pair: (one: T) => [string, string]): Map<string, string> => new Map(seen.ok ? seen.list.map(pair) : [])
+  const file = (one: LiveObject): [string, string] => [nameIn(one.Spec), one.ID]
   return {
     network: ids(observed.networks, (one) => [one.Name, one.Id]),
     config: ids(observed.configs, file),

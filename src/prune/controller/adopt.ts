@@ -10,7 +10,7 @@ import type { Store } from '../../store/store.ts'
 import { loadRecords } from '../records/deploy.ts'
 import { writeFolded } from '../records/history.ts'
 import type { ReleaseRecords } from '../records/read.ts'
-import { beginRevision, commitRevision, moveHead, saysSame } from '../records/release.ts'
+import { beginRevision, commitRevision, moveHead, matchesIntent } from '../records/release.ts'
 import type { RecordsContext, Write } from '../records/write.ts'
 import { mayChangeControllers } from './identity.ts'
 
@@ -48,7 +48,8 @@ export const adoptFromController = async (
 ): Promise<Adopted> => {
   mayChangeControllers(actor)
   if (from === context.controllerId) throw new LeaseholdError('bad_request', `"${from}" is this controller's own id`)
-  if (!context.stands()) throw new LeaseholdError('not_ready', 'cannot adopt releases: this controller does not own its lease on the Swarm')
+  if (!context.ownsLease())
+    throw new LeaseholdError('not_ready', 'cannot adopt releases: this controller does not own its lease on the Swarm')
   const loaded = await loadRecords(context)
   if (loaded.kind !== 'read') throw new LeaseholdError('not_ready', `cannot read the records on the Swarm: ${loaded.error}`)
   const registration = loaded.records.controllers.find((one) => one.body.controllerId === from)
@@ -93,7 +94,9 @@ const moveRelease = async (context: RecordsContext, one: ReleaseRecords, from: s
   const owner = ownerId(context.controllerId, application)
   const { manifest, commit, wave } = source.body
   const intent = { owner, manifest, commit, wave, claims: source.body.claims.filter(({ id }) => Object.hasOwn(source.objects, id)) }
-  const begun: Write<typeof newest> = saysSame(newest, intent) ? { kind: 'done', value: newest } : await beginRevision(context, one, intent)
+  const begun: Write<typeof newest> = matchesIntent(newest, intent)
+    ? { kind: 'done', value: newest }
+    : await beginRevision(context, one, intent)
   if (begun.kind !== 'done') return begun
   // An unfinished first deploy stays an intent, so that the next apply creates what is missing.
   const unfinished = source.state === 'intent'

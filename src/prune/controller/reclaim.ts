@@ -12,7 +12,7 @@ import { registrationLabels } from '../records/registration.ts'
 import { type Identity, mayChangeControllers } from './identity.ts'
 import { lookUp, stateOf } from './session.ts'
 
-export interface ControllerWord {
+export interface ReclaimContext {
   store: Store
   swarm: Swarm
   clusterId: string
@@ -26,22 +26,22 @@ export interface ControllerWord {
  * @throws LeaseholdError not_found, bad_request, already_exists, removal_changed
  */
 export const reclaimController = async (
-  word: ControllerWord,
+  context: ReclaimContext,
   actor: Actor,
   { instance, reason }: { instance: string; reason: string },
 ): Promise<{ epoch: number }> => {
   mayChangeControllers(actor)
-  const { store, swarm, clusterId, identity, signal } = word
+  const { store, swarm, clusterId, identity, signal } = context
   const { controllerId, signer, instanceUid } = identity
   const seen = await lookUp(swarm, clusterId, controllerId, signal)
   if (seen.kind === 'absent')
     throw new LeaseholdError('not_found', `controller "${controllerId}" is not registered on this Swarm, so there is nothing to reclaim`)
   if (seen.kind !== 'read') throw new LeaseholdError('bad_request', seen.why)
   const { registration } = seen
-  const holder = ownerOf(registration)
-  if (holder.publicKey === signer.publicKey)
+  const owner = ownerOf(registration)
+  if (owner.publicKey === signer.publicKey)
     throw new LeaseholdError('already_exists', `this installation already owns the controller id "${controllerId}"`)
-  if (holder.instanceUid !== instance)
+  if (owner.instanceUid !== instance)
     throw new LeaseholdError('bad_request', `${rivalText(rivalOf(registration))}; the owner is not ${instance}, so nothing was changed`)
   const epoch = registration.epoch + 1
   const fresh = { epoch, instanceUid, publicKey: signer.publicKey }

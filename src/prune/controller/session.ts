@@ -2,8 +2,14 @@
  * A controller's session on one Swarm: it registers there, is recognized after a restart, and is active in one process at a time. Every
  * tick takes the database's lock, then reads the Swarm, and renews the lease, stands by, or reports who owns the id.
  */
-import { type Asking, type Observation, leaseStep, leaseTtlMs, mayDelete, observe } from '../../model/prune/controller-lease.ts'
-import { type Registration, type SeenRegistration, type Standing, judgeRegistration, rivalText } from '../../model/prune/controller.ts'
+import { type Requester, type Observation, leaseStep, leaseTtlMs, mayDelete, observe } from '../../model/prune/controller-lease.ts'
+import {
+  type Registration,
+  type RegistrationRead,
+  type ControllerMode,
+  classifyRegistration,
+  rivalText,
+} from '../../model/prune/controller.ts'
 import { recordName } from '../../model/prune/record-names.ts'
 import type { AppSetSource, ControllerBody } from '../../model/prune/records.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
@@ -32,11 +38,11 @@ export interface ControllerOptions {
 
 export interface ControllerSession {
   /** The result of the last tick. */
-  standing(): Standing
+  standing(): ControllerMode
   /** Registers, renews or observes. Call it every 15 s during a sweep, every 60 s otherwise, and just before each batch of deletions. */
-  tick(): Promise<Standing>
+  tick(): Promise<ControllerMode>
   /** Whether a write or deletion may start now: half of the lease's TTL remains. */
-  stands(): boolean
+  ownsLease(): boolean
   /** When the last renewal was sent, in ms of the monotonic clock; null if this process does not own the lease. */
   renewedMs(): number | null
   /** Registers the current app set from now on. Call it after an operator has reviewed what departs with the old one. */
@@ -51,7 +57,7 @@ export const lookUp = async (
   clusterId: string,
   controllerId: string,
   signal: AbortSignal,
-): Promise<SeenRegistration | { kind: 'unknown'; why: string }> => {
+): Promise<RegistrationRead | { kind: 'unknown'; why: string }> => {
   const found = await swarm.configs.inspect(recordName.controller(controllerId), { signal })
   if (found.kind === 'absent') return { kind: 'absent' }
   if (found.kind === 'unknown') return { kind: 'unknown', why: found.error }
@@ -65,13 +71,18 @@ export const lookUp = async (
 
 export const stateOf = ({ epoch, holder, beat, appSet, reclaims }: Registration): LeaseState => ({ epoch, holder, beat, appSet, reclaims })
 
-const report = (code: Extract<Standing, { mode: 'report' }>['code'], why: string): Standing => ({ mode: 'report', code, why, rival: null })
+const report = (code: Extract<ControllerMode, { mode: 'report' }>['code'], why: string): ControllerMode => ({
+  mode: 'report',
+  code,
+  why,
+  rival: null,
+})
 
 export const createController = (options: ControllerOptions): ControllerSession => {
   const { store, swarm, clusterId, identity, nonce, monotonic, signal } = options
   const ttlMs = options.ttlMs ?? leaseTtlMs
   const key = { cluster_id: clusterId, controller_id: identity.controllerId }
-  let standing: Standing = report('no-answer', 'the Swarm has not been contacted yet')
+  let standing: ControllerMode = report('no-answer', 'the Swarm has not been contacted yet')
   let observed: Observation | null = null
   let renewedMs: number | null = null
   let locked: ControllerLeaseRow | null = null
@@ -95,7 +106,12 @@ export const createController = (options: ControllerOptions): ControllerSession 
    * Takes or renews the lease, conditional on the version that was read.
    * @returns null if that failed
    */
-  const write = async (row: ControllerLeaseRow, from: Registration, epoch: number, appSetChanged: boolean): Promise<Standing | null> => {
+  const write = async (
+    row: ControllerLeaseRow,
+    from: Registration,
+    epoch: number,
+    appSetChanged: boolean,
+  ): Promise<ControllerMode | null> => {
     const beat = from.beat + 1
     // Record in the database first, so that every heartbeat on the Swarm is known to its writer's database.
     if (!(await store.write((tx) => recordHeartbeat(tx, row, nonce, beat)))) return null
@@ -116,7 +132,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
     return { mode: 'act', epoch, appSetChanged: appSetChanged && !confirmed }
   }
 
-  const withRow = async (row: ControllerLeaseRow): Promise<Standing> => {
+  const withRow = async (row: ControllerLeaseRow): Promise<ControllerMode> => {
     const mine = { publicKey: identity.signer.publicKey, appSet: options.appSet }
     let seen = await lookUp(swarm, clusterId, identity.controllerId, signal)
     if (seen.kind === 'absent') {
@@ -128,7 +144,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
         return report('refused', `the Swarm did not keep the registration of controller ${identity.controllerId}`)
     }
     if (seen.kind === 'unknown') return report('no-answer', seen.why)
-    const verdict = judgeRegistration(seen, mine)
+    const verdict = classifyRegistration(seen, mine)
     switch (verdict.kind) {
       case 'unregistered':
         return report('no-answer', 'the registration no longer exists')
@@ -148,9 +164,9 @@ export const createController = (options: ControllerOptions): ControllerSession 
     }
   }
 
-  const atWork = async (row: ControllerLeaseRow, registration: Registration, appSetChanged: boolean): Promise<Standing> => {
+  const atWork = async (row: ControllerLeaseRow, registration: Registration, appSetChanged: boolean): Promise<ControllerMode> => {
     observed = observe(observed, registration, monotonic())
-    const asking: Asking = { nonce, recorded: row.nonce === null ? null : { nonce: row.nonce, beat: row.beat } }
+    const asking: Requester = { nonce, recorded: row.nonce === null ? null : { nonce: row.nonce, beat: row.beat } }
     const step = leaseStep(registration, asking, observed, monotonic(), ttlMs)
     if (step.kind === 'stand-by')
       return report(
@@ -172,7 +188,7 @@ export const createController = (options: ControllerOptions): ControllerSession 
       if (standing.mode === 'report') renewedMs = null
       return standing
     },
-    stands: () => standing.mode === 'act' && mayDelete(renewedMs, monotonic(), ttlMs),
+    ownsLease: () => standing.mode === 'act' && mayDelete(renewedMs, monotonic(), ttlMs),
     renewedMs: () => renewedMs,
     confirmAppSet: () => {
       confirmed = true

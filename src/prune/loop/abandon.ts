@@ -1,7 +1,7 @@
 /** Checks at startup that every Swarm with releases of this controller is either configured or explicitly abandoned. */
 import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { resolveAbout, systemActor } from '../../engine/record.ts'
-import { standingOfSwarm, strandedText, type OwnedSwarm } from '../../model/prune/dropped-swarms.ts'
+import { classifySwarm, strandedText, type OwnedSwarm } from '../../model/prune/dropped-swarms.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'
 import { ownedSwarms, saveOwnedSwarm } from '../../store/prune/owned-releases.ts'
 import { openPruneRemovals } from '../../store/prune/removals.ts'
@@ -35,7 +35,7 @@ export const requireOwnedSwarms = async (
 ): Promise<void> => {
   const owned = await store.read((session) => ownedSwarms(session, controllerId))
   const isNamed = (one: OwnedSwarm): boolean => abandoned.includes(one.clusterId) || abandoned.includes(one.name)
-  const standing = (one: OwnedSwarm) => standingOfSwarm(one, swarms.clusterIds())
+  const standing = (one: OwnedSwarm) => classifySwarm(one, swarms.clusterIds())
   if (owned.some((one) => isNamed(one) || standing(one) === 'dropped'))
     await Promise.all([...swarms.clusterIds().keys()].map((name) => swarms.find(name)))
   const refused = owned.filter((one) => standing(one) === 'dropped' && !isNamed(one))
@@ -49,7 +49,7 @@ export const requireOwnedSwarms = async (
     await store.write((tx) => abandon(tx, controllerId, one))
     log.warn({ swarm: one.clusterId, releases: one.releases }, 'Swarm abandoned; its releases are left unchanged')
   }
-  for (const word of abandoned)
-    if (!leaving.some(({ name, clusterId }) => word === name || word === clusterId))
-      log.warn({ swarm: word }, '--abandon has no effect: that Swarm is still configured or has no known releases')
+  for (const given of abandoned)
+    if (!leaving.some(({ name, clusterId }) => given === name || given === clusterId))
+      log.warn({ swarm: given }, '--abandon has no effect: that Swarm is still configured or has no known releases')
 }

@@ -5,9 +5,9 @@ import type { AppSet } from '../../model/prune/app-set.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import type { AppSetSource } from '../../model/prune/records.ts'
 import { appendEvents } from '../../store/events.ts'
-import { keepLastGood, type Standing } from '../last-good.ts'
+import { keepLastGood, type LoadState } from '../last-good.ts'
 import { loadAppSet, type AppSetPlace, type LoadedAppSet } from '../load-app-set.ts'
-import type { Holder } from './holder.ts'
+import type { Leader } from './leader.ts'
 import { locationText } from './options.ts'
 import type { AppSetLocation } from './context.ts'
 import type { AppSetView } from './service.ts'
@@ -24,23 +24,23 @@ export const sourceOf = (location: AppSetLocation): AppSetSource => ({
 
 export interface AppSetKeeper {
   /** @returns the app set in use; null if none has ever loaded */
-  refresh(now: number, holder: Holder): Promise<AppSet | null>
+  refresh(now: number, leader: Leader): Promise<AppSet | null>
   view(): AppSetView
 }
 
 export const createAppSetKeeper = (location: AppSetLocation, sources: Sources, controllerId: string): AppSetKeeper => {
   const kept = keepLastGood<LoadedAppSet>(() => loadAppSet(placeOf(location, sources)))
   let triedAt: number | null = null
-  let said = ''
+  let lastError = ''
   const source = locationText(location)
   const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
 
   /** Emits an event only when the app set or its errors change. */
-  const tell = async ({ good, faults, stale, changed }: Standing<LoadedAppSet>, holder: Holder): Promise<void> => {
+  const report = async ({ good, faults, stale, changed }: LoadState<LoadedAppSet>, leader: Leader): Promise<void> => {
     const why = faults.map(faultLine).join('; ')
-    if (why === said && !changed) return
-    said = why
-    await holder.write((tx) => {
+    if (why === lastError && !changed) return
+    lastError = why
+    await leader.write((tx) => {
       if (why !== '') return appendEvents(tx, [event(tx, 'applications.unreadable', { source, why, stale }, about)])
       if (good === null || !changed) return Promise.resolve()
       const { appSet, commit } = good.value
@@ -51,10 +51,10 @@ export const createAppSetKeeper = (location: AppSetLocation, sources: Sources, c
   }
 
   return {
-    async refresh(now, holder) {
+    async refresh(now, leader) {
       const standing = await kept.refresh(now)
       triedAt = now
-      await tell(standing, holder)
+      await report(standing, leader)
       return standing.good?.value.appSet ?? null
     },
     view: () => {

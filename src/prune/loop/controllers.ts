@@ -12,7 +12,7 @@ import type { DeclaredFrom } from '../../model/prune/holds.ts'
 import type { LoopContext } from './context.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
 
-export interface ControllerWords {
+export interface ControllerCommands {
   /**
    * Takes this installation's controller id over from the instance that owns it.
    * @param swarm its name in the settings
@@ -20,21 +20,21 @@ export interface ControllerWords {
    */
   reclaim(
     actor: Actor,
-    word: { instance: string; swarm: string; reason: string },
+    request: { instance: string; swarm: string; reason: string },
   ): Promise<{ swarm: string; clusterId: string; epoch: number }>
   /**
    * Moves the releases of another controller id to this one. Only the active process can do this.
    * @throws LeaseholdError forbidden, not_found, not_ready, bad_request
    */
-  adopt(actor: Actor, word: { from: string; swarm: string; reason: string }): Promise<{ swarm: string; clusterId: string } & Adopted>
+  adopt(actor: Actor, request: { from: string; swarm: string; reason: string }): Promise<{ swarm: string; clusterId: string } & Adopted>
   /**
    * Restores the stamps of a declared release's revisions. Only the active process can do this.
    * @throws LeaseholdError forbidden, not_found, not_ready, bad_request, records_changed
    */
-  claim(actor: Actor, word: ReleaseClaim): Promise<{ swarm: string; clusterId: string } & Claimed>
+  claim(actor: Actor, request: ReleaseClaim): Promise<{ swarm: string; clusterId: string } & Claimed>
 }
 
-export const createControllerWords = (context: LoopContext, swarms: Swarms, holds: () => boolean): ControllerWords => {
+export const createControllerCommands = (context: LoopContext, swarms: Swarms, isLeader: () => boolean): ControllerCommands => {
   const { store, identity, signal } = context
 
   const placeOf = async (actor: Actor, swarm: string): Promise<SwarmPlace> => {
@@ -45,7 +45,7 @@ export const createControllerWords = (context: LoopContext, swarms: Swarms, hold
   }
 
   const writing = async (place: SwarmPlace, what: string): Promise<RecordsContext> => {
-    const writer = await swarms.writer(place, holds, signal)
+    const writer = await swarms.writer(place, isLeader, signal)
     if (writer.kind !== 'may-not') return writer.context
     throw new LeaseholdError('not_ready', `nothing was ${what}, because this process may not write to the Swarm: ${writer.why}`)
   }
@@ -62,18 +62,18 @@ export const createControllerWords = (context: LoopContext, swarms: Swarms, hold
       const adopted = await adoptFromController(store, records, actor, { from, originalIsStopped: true, reason })
       return { swarm: name, clusterId: place.clusterId, ...adopted }
     },
-    async claim(actor, word) {
+    async claim(actor, request) {
       mayChangeControllers(actor)
-      const row = await store.read((session) => applicationRow(session, context.controllerId, word.application))
+      const row = await store.read((session) => applicationRow(session, context.controllerId, request.application))
       if (row === undefined || row.state === 'draining')
-        throw new LeaseholdError('not_found', `application "${word.application}" is not in the app set`)
+        throw new LeaseholdError('not_found', `application "${request.application}" is not in the app set`)
       const { swarm } = JSON.parse(row.spec) as Application
       const place = await placeOf(actor, swarm)
       const records = await writing(place, 'claimed')
       // A declaration for another Swarm does not count on this one.
       const from = row.declared_from === null ? null : (JSON.parse(row.declared_from) as DeclaredFrom)
       const declared = row.declared === null || from?.clusterId !== place.clusterId ? null : (JSON.parse(row.declared) as string[])
-      const claimed = await claimRelease(store, records, actor, word, declared)
+      const claimed = await claimRelease(store, records, actor, request, declared)
       return { swarm, clusterId: place.clusterId, ...claimed }
     },
   }

@@ -3,7 +3,7 @@ import type { Application } from '../../model/prune/app-set.ts'
 import type { Drift, Health, Sync } from '../../model/prune/application.ts'
 import { specHash } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
-import type { DeclaredFrom, Judged } from '../../model/prune/holds.ts'
+import type { DeclaredFrom, ApplicationFacts } from '../../model/prune/holds.ts'
 import type { ApplicationRow, ApplicationStatus } from '../../store/prune/applications.ts'
 import type { Rendered } from './render.ts'
 import type { ReleasePlanView, ReleaseView } from './service.ts'
@@ -53,7 +53,7 @@ export interface Entry {
   /** The pending sync request, as the JSON in its row; null if there is none. */
   request: string | null
   /** The last request that had to be deferred. It does not wake the application again. */
-  heldRequest: string | null
+  deferredRequest: string | null
   /** The commit whose apply waits for dropped objects to be deleted (`pruneFirst`); null if there is none. */
   prunesFirstAt: string | null
   /** A commit that a sweep resolved (null if that failed) and that no reconciliation has seen yet. */
@@ -118,7 +118,7 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     dueAt: now,
     running: null,
     request: row?.request ?? null,
-    heldRequest: null,
+    deferredRequest: null,
     prunesFirstAt: null,
     newer: null,
     abort: new AbortController(),
@@ -153,7 +153,7 @@ export const statusOf = ({ application, specHash: hash, state, shown, dueAt, run
 }
 
 /** @param clusterId the id that its destination Swarm now reports; null if that is unreachable */
-export const judgedOf = ({ application, specHash: hash, state, shown }: Entry, clusterId: string | null): Judged => ({
+export const applicationFactsOf = ({ application, specHash: hash, state, shown }: Entry, clusterId: string | null): ApplicationFacts => ({
   application: application.name,
   state,
   // The last known Swarm applies only while the app set entry is unchanged.

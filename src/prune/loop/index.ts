@@ -17,7 +17,7 @@ import { createVolumeService, type VolumeService } from '../volumes/service.ts'
 import { requireOwnedSwarms } from './abandon.ts'
 import { createAppSetKeeper, placeOf, sourceOf } from './app-set.ts'
 import type { LoopContext, LoopOptions } from './context.ts'
-import { createControllerWords, type ControllerWords } from './controllers.ts'
+import { createControllerCommands, type ControllerCommands } from './controllers.ts'
 import { createLoop, type Loop } from './loop.ts'
 import { PruneSettingsError } from './options.ts'
 import { createPruneService } from './prune-service.ts'
@@ -30,9 +30,9 @@ import { noPruning } from '../sweep/context.ts'
 
 export type { LoopOptions } from './context.ts'
 
-export interface Prune extends Pick<Loop, 'tick' | 'settled' | 'holds'> {
+export interface Prune extends Pick<Loop, 'tick' | 'settled' | 'isLeader'> {
   service: PruneService
-  controllers: ControllerWords
+  controllers: ControllerCommands
   volumes: VolumeService
   webhookSecret?: string | undefined
   /**
@@ -71,7 +71,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
   const swarms = createSwarms(context, {
     engines: options.swarms,
     appSet: sourceOf(appSet),
-    changed: (name, clusterId, before, now) => tellStanding(store, { name, clusterId, controllerId }, before?.mode ?? null, now),
+    changed: (name, clusterId, before, now) => reportMode(store, { name, clusterId, controllerId }, before?.mode ?? null, now),
   })
   await requireOwnedSwarms(context, swarms, options.abandon ?? [])
   const loop = createLoop({
@@ -88,12 +88,12 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
   let timer: NodeJS.Timeout | undefined
   return {
     service: createPruneService({ context, keeper, sources, swarms, wake: () => loop.wake() }),
-    controllers: createControllerWords(context, swarms, () => loop.holds()),
+    controllers: createControllerCommands(context, swarms, () => loop.isLeader()),
     volumes: createVolumeService(context),
     webhookSecret: options.webhookSecret,
     tick: () => loop.tick(),
     settled: () => loop.settled(),
-    holds: () => loop.holds(),
+    isLeader: () => loop.isLeader(),
     async start() {
       if (appSet.mode === 'file') {
         const loaded = await loadAppSet(placeOf(appSet, sources))
@@ -111,7 +111,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
 }
 
 /** Starting in standby beside another process of this installation is normal, and emits no event. */
-const tellStanding = async (
+const reportMode = async (
   store: Store,
   { name, clusterId, controllerId }: { name: string; clusterId: string; controllerId: string },
   before: 'act' | 'report' | null,

@@ -1,9 +1,9 @@
 /** The recorded releases on one Swarm that are not declared there. They are derived from each snapshot, and only reported here. */
 import { namespacesOn } from './namespaces.ts'
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
-import { standingOfRelease, type Desired } from '../../model/prune/places.ts'
+import { classifyRelease, type Desired } from '../../model/prune/places.ts'
 import { applicationBehind } from './ownership.ts'
-import type { Look } from './looks.ts'
+import type { Snapshot } from './snapshots.ts'
 import { unstampedOf } from '../controller/claim.ts'
 import type { LeftoversView, LeftView, UnclaimedView } from './service.ts'
 
@@ -11,19 +11,19 @@ export const leftoversOf = (
   swarm: string,
   clusterId: string,
   controllerId: string,
-  look: Look,
+  snapshot: Snapshot,
   desired: readonly Desired[],
   lookedAt: number,
 ): LeftoversView => {
   const nothing = { swarm, clusterId, lookedAt, left: [], unclaimed: [], unmanaged: [], poison: [] }
-  if (look.records.kind !== 'read') return { ...nothing, unknown: look.records.error }
-  const { releases, poison } = look.records.records
+  if (snapshot.records.kind !== 'read') return { ...nothing, unknown: snapshot.records.error }
+  const { releases, poison } = snapshot.records.records
   const left: LeftView[] = []
   const unclaimed: UnclaimedView[] = []
   const unmanaged: { release: string; controller: string | null }[] = []
   for (const one of releases) {
     const owner = applicationBehind(one, controllerId)
-    const standing = standingOfRelease({ clusterId, release: one.release }, owner, desired)
+    const standing = classifyRelease({ clusterId, release: one.release }, owner, desired)
     if (standing === 'declared') {
       const by = desired.find(
         (each) => each.clusterId === clusterId && each.releases?.some((name) => name.toLowerCase() === one.release.toLowerCase()),
@@ -44,7 +44,7 @@ export const leftoversOf = (
       left.push({ reason: standing, release: one.release, uid: one.uid, application: owner })
   }
   const recorded = new Set(releases.map((one) => one.release.toLowerCase()))
-  for (const name of namespacesOn(look.observation))
+  for (const name of namespacesOn(snapshot.observation))
     if (!recorded.has(name.toLowerCase())) unmanaged.push({ release: name, controller: null })
   return { ...nothing, unknown: null, left, unclaimed, unmanaged, poison: poison.map(({ name, code, why }) => ({ name, code, why })) }
 }

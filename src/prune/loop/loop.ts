@@ -6,7 +6,7 @@ import { event } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
 import type { AppSet } from '../../model/prune/app-set.ts'
 import { specHash } from '../../model/prune/application.ts'
-import { judge, type Judgement, type PruneHold } from '../../model/prune/holds.ts'
+import { pruneBlocksOf, type PruneBlocks, type PruneHold } from '../../model/prune/holds.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import {
   listApplications,
@@ -19,16 +19,16 @@ import {
 import { appendEvents } from '../../store/events.ts'
 import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'
-import { createEntry, judgedOf, statusOf, type Entry } from './entry.ts'
-import { createHolder } from './holder.ts'
+import { createEntry, applicationFactsOf, statusOf, type Entry } from './entry.ts'
+import { createLeader } from './leader.ts'
 import { leftoversOf } from './leftovers.ts'
-import { runPass, type PassContext } from './pass.ts'
+import { reconcile, type ReconcileContext } from './reconcile.ts'
 import type { AppSetView, LeftoversView, SwarmView } from './service.ts'
 import { reportSignatures } from './signatures.ts'
 import { togetherMs, type Sources } from './sources.ts'
 import type { Swarms } from './swarm-place.ts'
-import { about } from './told.ts'
-import { checkHealth, clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './vouch.ts'
+import { about } from './status-events.ts'
+import { checkHealth, clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './declarations.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import type { SweepParts } from '../sweep/context.ts'
 import { createSweeper } from '../sweep/index.ts'
@@ -54,7 +54,7 @@ export interface Loop {
   settled(): Promise<void>
   /** Ticks at once, because something was requested. */
   wake(): void
-  holds(): boolean
+  isLeader(): boolean
   stop(graceMs: number): Promise<void>
 }
 
@@ -70,7 +70,7 @@ export interface LoopParts extends Pick<SweepParts, 'pruning' | 'reach' | 'hostn
 
 export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSetUrl, pruning, reach, hostname }: LoopParts): Loop => {
   const { store, log, controllerId } = context
-  const holder = createHolder(context)
+  const leader = createLeader(context)
   const entries = new Map<string, Entry>()
   const underway = new Set<Promise<void>>()
   let appSet: AppSet | null = null
@@ -79,9 +79,9 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   /** Why the latest app set load threw; null if it did not. */
   let broken: string | null = null
   let loading: Promise<void> | null = null
-  let looking: Promise<void> | null = null
+  let checking: Promise<void> | null = null
   let loadAt = 0
-  let lookAt = 0
+  let checkAt = 0
   let swept = ''
   let leftovers: LeftoversView[] = []
   let shown = ''
@@ -103,7 +103,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     )
   const sweeper = createSweeper({
     loop: context,
-    holder,
+    leader,
     swarms,
     pruning,
     reach,
@@ -122,19 +122,20 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       if (entry !== undefined) dueAtOnce(entry)
     },
   })
-  const passContext: PassContext = { loop: context, holder, sources, swarms, declared, sweeper }
+  const reconcileContext: ReconcileContext = { loop: context, leader, sources, swarms, declared, sweeper }
 
   /** The gate and the declarations, from one snapshot of all applications. */
-  const judged = (): Judgement => judge([...entries.values()].map((entry) => judgedOf(entry, clusterOf(swarms, entry))))
+  const pruneBlocks = (): PruneBlocks =>
+    pruneBlocksOf([...entries.values()].map((entry) => applicationFactsOf(entry, clusterOf(swarms, entry))))
 
   const drain = (entry: Entry): void => {
     entry.state = 'draining'
     entry.abort.abort(new Error('the application left the app set'))
     const { name } = entry.application
-    const left = async (): Promise<void> => {
-      await holder.write(async (tx, holding) => saveApplication(tx, holding, statusOf(entry)))
+    const finish = async (): Promise<void> => {
+      await leader.write(async (tx, holding) => saveApplication(tx, holding, statusOf(entry)))
       await entry.running
-      const gone = await holder.write(async (tx, holding) => {
+      const gone = await leader.write(async (tx, holding) => {
         await removeApplication(tx, holding, name)
         await appendEvents(tx, [event(tx, 'application.removed', {}, about(name))])
         return true
@@ -145,7 +146,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       // Start an application with the same name that was added meanwhile.
       await follow()
     }
-    void background(`failed to stop reconciling application ${name}`, left())
+    void background(`failed to stop reconciling application ${name}`, finish())
   }
 
   let following: Promise<void> = Promise.resolve()
@@ -161,7 +162,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
    * first.
    */
   const followOnce = async (): Promise<void> => {
-    if (appSet === null || !holder.holds()) return
+    if (appSet === null || !leader.isLeader()) return
     const now = await store.now()
     const set = appSet
     const wanted = new Map(appSet.applications.map((one) => [one.name, one]))
@@ -170,7 +171,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     const stale = [...rows.keys()].filter((name) => !wanted.has(name) && !entries.has(name))
     const added = [...wanted.values()].filter((one) => !entries.has(one.name))
     const fresh = added.map((one) => createEntry(one, rows.get(one.name), now))
-    const written = await holder.write(async (tx, holding) => {
+    const written = await leader.write(async (tx, holding) => {
       for (const name of stale) await removeApplication(tx, holding, name)
       for (const entry of fresh) await saveApplication(tx, holding, statusOf(entry))
       await appendEvents(tx, [
@@ -198,7 +199,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
 
   const load = async (now: number): Promise<void> => {
     try {
-      appSet = (await keeper.refresh(now, holder)) ?? appSet
+      appSet = (await keeper.refresh(now, leader)) ?? appSet
       broken = null
     } catch (error) {
       broken = errorText(error)
@@ -215,15 +216,15 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     return loading
   }
 
-  const lookAround = async (): Promise<void> => {
+  const checkLeftovers = async (): Promise<void> => {
     const { faults } = keeper.view()
     // An unreadable app set would look like one that declares nothing.
     const doubt = faults.length === 0 ? null : 'the current app set failed to load'
     leftovers = await Promise.all(
-      swarms.places().map(async ({ name, clusterId, looks }) => {
-        const look = await looks.within(leftoversMs)
-        if (look.records.kind === 'read') await reportSignatures(context, holder, look.records.records)
-        const found = leftoversOf(name, clusterId, controllerId, look, judged().desired, await store.now())
+      swarms.places().map(async ({ name, clusterId, snapshots }) => {
+        const snapshot = await snapshots.within(leftoversMs)
+        if (snapshot.records.kind === 'read') await reportSignatures(context, leader, snapshot.records.records)
+        const found = leftoversOf(name, clusterId, controllerId, snapshot, pruneBlocks().desired, await store.now())
         return { ...found, unknown: found.unknown ?? doubt }
       }),
     )
@@ -231,9 +232,10 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
 
   const begin = (entry: Entry): void => {
     entry.hurry = new AbortController()
-    const pass = background(`the reconciliation of ${entry.application.name} failed unexpectedly`, runPass(passContext, entry)).finally(
-      () => (entry.running = null),
-    )
+    const pass = background(
+      `the reconciliation of ${entry.application.name} failed unexpectedly`,
+      reconcile(reconcileContext, entry),
+    ).finally(() => (entry.running = null))
     entry.running = pass
   }
 
@@ -242,12 +244,12 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       appSet: keeper.view(),
       swarms: swarms.views(),
       leftovers,
-      pruneHeldBy: judged().heldBy,
+      pruneHeldBy: pruneBlocks().blockedBy,
       sweeps: sweeper.views(),
     }
     const text = JSON.stringify(body, (key, value: unknown) => (key === 'lookedAt' || key === 'triedAt' || key === 'sweptAt' ? 0 : value))
     if (text === shown && now - shownAt < shownMs) return
-    if ((await holder.write(async (tx, holding) => (await saveAppSet(tx, holding, JSON.stringify(body)), true))) === true) {
+    if ((await leader.write(async (tx, holding) => (await saveAppSet(tx, holding, JSON.stringify(body)), true))) === true) {
       shown = text
       shownAt = now
     }
@@ -261,7 +263,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       const request = asked.get(entry.application.name) ?? null
       const before = entry.request
       entry.request = request
-      if (request === null || request === before || request === entry.heldRequest) continue
+      if (request === null || request === before || request === entry.deferredRequest) continue
       dueAtOnce(entry)
       if (entry.running !== null) entry.hurry.abort(new Error('a sync was requested'))
     }
@@ -281,10 +283,10 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   }
 
   /** Another process is now active, so the work in progress here must report and write nothing more. */
-  const letGo = async (why: string): Promise<void> => {
+  const abortAll = async (why: string): Promise<void> => {
     for (const entry of entries.values()) entry.abort.abort(new Error(why))
     entries.clear()
-    sweeper.letGo(why)
+    sweeper.abortAll(why)
     followed = null
     appSet = null
     leftovers = []
@@ -302,9 +304,9 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
   }
 
   const tickOnce = async (): Promise<void> => {
-    const holding = await holder.tick()
-    if (worked && !holding) await letGo('another process is now active for this controller id')
-    if (holding && !worked) loadAt = lookAt = 0
+    const holding = await leader.tick()
+    if (worked && !holding) await abortAll('another process is now active for this controller id')
+    if (holding && !worked) loadAt = checkAt = 0
     worked = holding
     swarms.tick(holding)
     if (!holding) return
@@ -318,11 +320,11 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       .views()
       .flatMap(({ items }) => items.map((one) => one.target))
       .join()
-    if (targets !== swept) lookAt = 0
+    if (targets !== swept) checkAt = 0
     swept = targets
-    if (now >= lookAt && looking === null && loading === null && appSet !== null && swarms.places().length > 0) {
-      lookAt = now + leftoversMs
-      looking = background('failed to check for leftover resources', lookAround()).finally(() => (looking = null))
+    if (now >= checkAt && checking === null && loading === null && appSet !== null && swarms.places().length > 0) {
+      checkAt = now + leftoversMs
+      checking = background('failed to check for leftover resources', checkLeftovers()).finally(() => (checking = null))
     }
     if (keeper.view().triedAt !== null) for (const sweep of sweeper.tick(now)) void background('a Swarm sweep failed unexpectedly', sweep)
     await show(now)
@@ -353,7 +355,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       awake = true
       setImmediate(() => void tick())
     },
-    holds: () => holder.holds(),
+    isLeader: () => leader.isLeader(),
     async stop(graceMs) {
       stopped = true
       // Waits end at once, while writes may finish.
@@ -363,10 +365,10 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       await Promise.race([ended(), grace.promise])
       clearTimeout(timer)
       for (const entry of entries.values()) entry.abort.abort(new Error('the process is shutting down'))
-      sweeper.letGo('the process is shutting down')
+      sweeper.abortAll('the process is shutting down')
       sources.stop()
       await swarms.leave()
-      await holder.leave()
+      await leader.leave()
     },
   }
 }

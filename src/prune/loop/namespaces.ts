@@ -11,6 +11,6 @@ const namespaceOf = (spec: JsonMap): string[] => {
 /** The names of all stacks with a live object, whoever created them. A kind that could not be listed adds none. */
 export const namespacesOn = ({ objects }: Observation): string[] => {
   const { services, networks, configs, secrets } = objects
-  const named = [services, configs, secrets].flatMap((seen) => (seen.ok ? seen.list.flatMap((one) => namespaceOf(one.Spec)) : []))
+  const named = [services, configs, secrets].flatMap((listed) => (listed.ok ? listed.list.flatMap((one) => namespaceOf(one.Spec)) : []))
   return [...new Set([...named, ...(networks.ok ? networks.list.flatMap(namespaceOf) : [])])].toSorted()
 }

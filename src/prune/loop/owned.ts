@@ -1,19 +1,19 @@
 /** Tracks the Swarms on which this controller has releases, and reports when a name no longer points to one of them. */
 import { reportFinding, resolveAbout } from '../../engine/record.ts'
-import { standingOfSwarm, strandedText } from '../../model/prune/dropped-swarms.ts'
+import { classifySwarm, strandedText } from '../../model/prune/dropped-swarms.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import { ownedSwarms, saveOwnedSwarm } from '../../store/prune/owned-releases.ts'
 import { confirmSwarm } from '../records/write.ts'
 import { backendOf } from '../sweep/watch.ts'
 import type { LoopContext } from './context.ts'
-import type { Look } from './looks.ts'
+import type { Snapshot } from './snapshots.ts'
 import { applicationBehind } from './ownership.ts'
 
 export const recordOwned = async (
   { store, controllerId, signal }: LoopContext,
   { name, swarm, clusterId }: { name: string; swarm: Swarm; clusterId: string },
-  { records }: Look,
+  { records }: Snapshot,
 ): Promise<void> => {
   if (records.kind !== 'read') return
   const releases: string[] = records.records.releases
@@ -37,7 +37,7 @@ export const reportReplaced = ({ store, controllerId }: LoopContext, configured:
       const { clusterId } = one
       const { name: id } = backendOf({ controllerId, clusterId })
       if ([...configured.values()].includes(clusterId)) await resolveAbout(tx, 'controller', [id], 'swarm-stranded')
-      else if (standingOfSwarm(one, configured) === 'replaced')
+      else if (classifySwarm(one, configured) === 'replaced')
         await reportFinding(tx, {
           code: 'swarm-stranded',
           project: null,

@@ -12,7 +12,7 @@ import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import { isWriting } from '../apply/write-objects.ts'
 import type { Signer } from '../records/keys.ts'
 import type { RenderedRelease } from '../render-releases.ts'
-import type { Look } from './looks.ts'
+import type { Snapshot } from './snapshots.ts'
 import { applicationBehind } from './ownership.ts'
 import type { Rendered } from './render.ts'
 import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
@@ -52,13 +52,18 @@ const unclaimedNote = (application: string, release: string): Note => ({
   text: `its current revision has no ownership labels; claim it with "leasehold prune claim ${application} ${release}"`,
 })
 
-export const planApplication = (application: Application, rendered: Rendered, look: Look, around: PlanAround): PlannedApplication => {
+export const planApplication = (
+  application: Application,
+  rendered: Rendered,
+  snapshot: Snapshot,
+  around: PlanAround,
+): PlannedApplication => {
   const { clusterId, controllerId, signer } = around
-  const records = look.records.kind === 'read' ? look.records.records : null
+  const records = snapshot.records.kind === 'read' ? snapshot.records.records : null
   const own = rendered.releases.map(({ entry }) => ({ clusterId, release: entry.name, application: application.name }))
   const twice = contested([...around.others.filter((one) => one.application !== application.name), ...own])
   const parts = rendered.releases.map((one): PlannedPart => {
-    const planned = planFor(look.observation, {
+    const planned = planFor(snapshot.observation, {
       clusterId,
       controllerId,
       application: application.name,

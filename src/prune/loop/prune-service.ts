@@ -25,13 +25,13 @@ import { renderApplication } from './render.ts'
 import type { PlanAnswer, PruneService, RequestView, StatusView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { FoundSwarm, Swarms } from './swarm-place.ts'
-import { about } from './told.ts'
+import { about } from './status-events.ts'
 import { applicationView, diffView, passes, statusView } from './views.ts'
 import { createImages } from '../apply/images.ts'
 import { sweepOfApplication } from '../sweep/views.ts'
-import { explainPrune, letPass } from '../sweep/words.ts'
+import { explainPrune, overrideBlock } from '../sweep/requests.ts'
 
-const sharedLookMs = 1000
+const sharedSnapshotMs = 1000
 
 export interface ServiceParts {
   context: LoopContext
@@ -98,9 +98,9 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     if (found.kind !== 'found') return failed(`cannot reach the Swarm: ${found.why}`)
     const rendered = await renderApplication(sources, application, row.spec_hash, null, signal, askedMs)
     if (!rendered.ok) return { kind: 'failed', application: row.application, error: rendered.error, faults: rendered.faults }
-    const { clusterId, looks, swarm } = found.place
+    const { clusterId, snapshots, swarm } = found.place
     const around = { clusterId, controllerId, signer: identity.signer, others }
-    const planned = planApplication(application, rendered.rendered, await looks.after(askedMs), around)
+    const planned = planApplication(application, rendered.rendered, await snapshots.after(askedMs), around)
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
     const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned)))]
     return { kind: 'plan', plan: planView(application, { ...planned, refusals }, await store.now()) }
@@ -132,7 +132,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
 
     async letPass(name, { actor, reason }) {
       await rowOf(name)
-      return letPass(store, await status(), actor, name, reason)
+      return overrideBlock(store, await status(), actor, name, reason)
     },
     async apply(name, { approve, actor }) {
       if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))
@@ -158,8 +158,8 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     },
     async history(name) {
       const row = await rowOf(name)
-      const { looks, clusterId } = await placeOf(row)
-      const { records } = await looks.within(sharedLookMs)
+      const { snapshots, clusterId } = await placeOf(row)
+      const { records } = await snapshots.within(sharedSnapshotMs)
       if (records.kind !== 'read') throw new LeaseholdError('not_ready', `cannot read the records on Swarm ${clusterId}: ${records.error}`)
       return historyOf(records.records, controllerId, name)
     },

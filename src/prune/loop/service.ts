@@ -7,7 +7,7 @@
 import type { Actor } from '../../engine/actor.ts'
 import type { Drift, Health, LeftReason, Note, RequestOutcome, Sync } from '../../model/prune/application.ts'
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
-import type { Standing } from '../../model/prune/controller.ts'
+import type { ControllerMode } from '../../model/prune/controller.ts'
 import type { PlanAction } from '../../model/prune/diff/plan.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { PruneHold } from '../../model/prune/holds.ts'
@@ -49,7 +49,7 @@ export interface SwarmView {
   /** Null if it is reachable and usable. */
   error: string | null
   /** Whether this installation may write there, and who else owns the id; null if it was not contacted yet. */
-  standing: Standing | null
+  standing: ControllerMode | null
   lookedAt: number | null
 }
 
@@ -309,6 +309,6 @@ export interface PruneService {
   swarms(): Promise<SwarmView[]>
   /** See `explainPrune`. */
   explain(key: string): Promise<PruneItemView[]>
-  /** See `letPass`. */
+  /** See `overrideBlock`. */
   letPass(name: string, word: { actor: Actor; reason: string }): Promise<{ application: string; endsAt: number }>
 }

@@ -5,7 +5,7 @@ import { appendEvents } from '../../store/events.ts'
 import type { Session } from '../../store/store.ts'
 import type { SwarmRecords } from '../records/read.ts'
 import type { LoopContext } from './context.ts'
-import type { Holder } from './holder.ts'
+import type { Leader } from './leader.ts'
 
 const reported = async (session: Session, clusterId: string): Promise<string[]> => {
   const query = session.db.selectFrom('findings').select('target_id').where('state', '=', 'open').where('code', '=', 'bad-signature')
@@ -13,12 +13,12 @@ const reported = async (session: Session, clusterId: string): Promise<string[]> 
 }
 
 /** @param records from a complete listing, so a record that is not among them is gone */
-export const reportSignatures = async ({ store }: LoopContext, holder: Holder, { clusterId, poison }: SwarmRecords): Promise<void> => {
+export const reportSignatures = async ({ store }: LoopContext, leader: Leader, { clusterId, poison }: SwarmRecords): Promise<void> => {
   // A newer version of Leasehold may share the Swarm.
   const bad = poison.filter(({ code }) => code !== 'unknown-version')
   const before = await store.read((session) => reported(session, clusterId))
   if (bad.length === 0 && before.length === 0) return
-  await holder.write(async (tx) => {
+  await leader.write(async (tx) => {
     for (const { code, id, name, uid, why } of bad) {
       const target = { type: 'record', id, name }
       if (!before.includes(id))

@@ -1,7 +1,7 @@
 /** The interface through which the sync loop and prune reach their Swarms. */
 import type { Swarm } from '../../providers/swarm/index.ts'
 import type { RecordsContext } from '../records/write.ts'
-import type { Looks } from './looks.ts'
+import type { Snapshots } from './snapshots.ts'
 import type { Slots } from './slots.ts'
 import type { SwarmView } from './service.ts'
 
@@ -9,7 +9,7 @@ export interface SwarmPlace {
   name: string
   swarm: Swarm
   clusterId: string
-  looks: Looks
+  snapshots: Snapshots
   /** Limits how many releases are applied there concurrently. */
   slots: Slots
 }
@@ -35,7 +35,7 @@ export interface Swarms {
   /** Contacts the Swarm now if it has not been reached, for a process that only reads. */
   find(name: string): Promise<FoundSwarm>
   /** Whether this process may write there, and with which epoch. Renews the lease if the last renewal is not recent. */
-  writer(place: SwarmPlace, holds: () => boolean, signal: AbortSignal): Promise<Writer>
+  writer(place: SwarmPlace, isLeader: () => boolean, signal: AbortSignal): Promise<Writer>
   views(): SwarmView[]
   /** By name, for all configured Swarms; null for one that was not reached yet. */
   clusterIds(): ReadonlyMap<string, string | null>

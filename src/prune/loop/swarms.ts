@@ -7,14 +7,14 @@ import { hex } from '../../lib/ids.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { sameSwarm } from '../../model/prune/places.ts'
 import { renewEveryMs } from '../../model/prune/controller-lease.ts'
-import type { Standing } from '../../model/prune/controller.ts'
+import type { ControllerMode } from '../../model/prune/controller.ts'
 import type { AppSetSource } from '../../model/prune/records.ts'
 import { createSwarm, type EngineCalls, type InfoOutcome, type Swarm } from '../../providers/swarm/index.ts'
 import { ownKeys } from '../controller/identity.ts'
 import { createController, type ControllerSession } from '../controller/session.ts'
 import { recordPlaces } from '../volumes/places.ts'
 import type { LoopContext } from './context.ts'
-import { createLooks } from './looks.ts'
+import { createSnapshots } from './snapshots.ts'
 import { recordOwned, reportReplaced } from './owned.ts'
 import { createSlots } from './slots.ts'
 import type { SwarmPlace, FoundSwarm, Swarms } from './swarm-place.ts'
@@ -24,14 +24,14 @@ const writesAtOnce = 4
 /** A write renews the lease first if the last renewal is this old. */
 const freshMs = 30_000
 
-interface One {
+interface SwarmState {
   name: string
   swarm: Swarm
   place: SwarmPlace | null
   nodes: number | null
   error: string | null
   session: ControllerSession | null
-  standing: Standing | null
+  standing: ControllerMode | null
   askedMs: number | null
   lookedAt: number | null
   busy: number
@@ -42,17 +42,17 @@ export interface SwarmsOptions {
   engines: ReadonlyMap<string, EngineCalls>
   appSet: AppSetSource
   /** Called when the permission to write there changes. */
-  changed(name: string, clusterId: string, before: Standing | null, now: Standing): Promise<void>
+  changed(name: string, clusterId: string, before: ControllerMode | null, now: ControllerMode): Promise<void>
 }
 
-const same = (a: Standing | null, b: Standing): boolean =>
+const same = (a: ControllerMode | null, b: ControllerMode): boolean =>
   a !== null &&
   a.mode === b.mode &&
   (a.mode === 'act' || b.mode === 'act' ? true : a.code === b.code && a.rival?.instance === b.rival?.instance)
 
 export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swarms => {
   const { store, identity, time, log, signal } = context
-  const all = [...options.engines].map(([name, engine]): One => ({
+  const all = [...options.engines].map(([name, engine]): SwarmState => ({
     name,
     swarm: createSwarm(engine),
     place: null,
@@ -65,7 +65,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     busy: 0,
     asking: null,
   }))
-  const own = () => store.read((session) => ownKeys(session, identity.instanceUid))
+  const trustedKeys = () => store.read((session) => ownKeys(session, identity.instanceUid))
 
   const clusterIds = () => new Map(all.map((one) => [one.name, one.place?.clusterId ?? null]))
 
@@ -78,7 +78,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
   const twinText = (names: readonly string[]): string =>
     `${names.map((name) => `"${name}"`).join(' and ')} refer to the same Swarm: keep only one of them in the settings`
 
-  const problem = (one: One): string | null => {
+  const problem = (one: SwarmState): string | null => {
     const names = twins().get(one.name)
     return names === undefined ? one.error : twinText(names)
   }
@@ -94,21 +94,21 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
       : { kind: 'found', place: one.place }
   }
 
-  const closeSession = async (one: One): Promise<void> => {
+  const closeSession = async (one: SwarmState): Promise<void> => {
     const { session } = one
     one.session = null
     one.standing = null
     await session?.close()
   }
 
-  const asked = (one: One): Promise<InfoOutcome> =>
+  const asked = (one: SwarmState): Promise<InfoOutcome> =>
     withDeadline('the Swarm', answerMs, signal, (limited) => one.swarm.info({ signal: limited })).catch((error: unknown): InfoOutcome => ({
       kind: 'unknown',
       error: errorText(error),
     }))
 
   let naming = Promise.resolve()
-  const ask = async (one: One): Promise<void> => {
+  const ask = async (one: SwarmState): Promise<void> => {
     const info = await asked(one)
     one.lookedAt = await store.now()
     if (info.kind !== 'manager') {
@@ -122,25 +122,25 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     await closeSession(one)
     const { clusterId } = info
     const { swarm, name } = one
-    const looks = createLooks({
+    const snapshots = createSnapshots({
       swarm,
       clusterId,
-      own,
-      seen: ({ tasks }) => recordPlaces(store, { swarm, clusterId, signal }, tasks.ok ? tasks.list : []),
-      ended: (look) => recordOwned(context, { name, swarm, clusterId }, look),
+      trustedKeys,
+      observed: ({ tasks }) => recordPlaces(store, { swarm, clusterId, signal }, tasks.ok ? tasks.list : []),
+      ended: (snapshot) => recordOwned(context, { name, swarm, clusterId }, snapshot),
       monotonic: () => time.monotonic(),
       signal,
     })
     // One Swarm at a time, or one that was only renamed could stay reported. The report comes first, so that a failed one is retried.
     const turn = naming.then(async () => {
       await reportReplaced(context, clusterIds().set(name, clusterId))
-      one.place = { name, swarm, clusterId, looks, slots: createSlots(writesAtOnce) }
+      one.place = { name, swarm, clusterId, snapshots, slots: createSlots(writesAtOnce) }
     })
     naming = turn.catch(() => {})
     await turn
   }
 
-  const stand = async (one: One): Promise<void> => {
+  const tickSession = async (one: SwarmState): Promise<void> => {
     const { place, swarm } = one
     if (place === null || twins().has(one.name)) return closeSession(one)
     // An unreachable Swarm's lease is not renewed, so writes stop after half its TTL.
@@ -164,11 +164,11 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
   }
 
   /** One at a time for each Swarm, so that a lease is not renewed concurrently. */
-  const begin = (one: One, holding: boolean): Promise<void> => {
+  const begin = (one: SwarmState, holding: boolean): Promise<void> => {
     one.askedMs = time.monotonic()
     one.asking ??= (async () => {
       await ask(one)
-      if (holding) await stand(one)
+      if (holding) await tickSession(one)
     })()
       .catch((error: unknown) => {
         one.error = errorText(error)
@@ -178,13 +178,13 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     return one.asking
   }
 
-  const due = (one: One, holding: boolean): boolean => {
+  const due = (one: SwarmState, holding: boolean): boolean => {
     if (one.askedMs === null || (holding && one.session === null && one.place !== null && problem(one) === null)) return true
     const soon = one.busy > 0 || one.error !== null || one.standing?.mode !== 'act'
     return time.monotonic() - one.askedMs >= (soon ? renewEveryMs.sweeping : renewEveryMs.idle)
   }
 
-  const oneOf = (place: SwarmPlace): One | undefined => all.find((one) => one.place === place)
+  const oneOf = (place: SwarmPlace): SwarmState | undefined => all.find((one) => one.place === place)
 
   return {
     found,
@@ -198,14 +198,14 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
       if (one !== undefined && (one.place === null || one.error !== null)) await (one.asking ?? begin(one, false))
       return found(name)
     },
-    async writer(place, holds, passSignal) {
+    async writer(place, isLeader, passSignal) {
       const one = oneOf(place)
       if (one?.session == null) return { kind: 'may-not', why: 'this process is not active on the Swarm yet', soon: true }
       if (one.asking !== null) await one.asking
       if (one.askedMs === null || time.monotonic() - one.askedMs >= freshMs) await begin(one, true)
       const { session } = one
       const standing = session?.standing()
-      if (session === null || standing === undefined || !holds())
+      if (session === null || standing === undefined || !isLeader())
         return { kind: 'may-not', why: 'another process is now active', soon: true }
       if (standing.mode === 'report')
         return { kind: 'may-not', why: standing.why, soon: standing.code === 'standing-by' || standing.code === 'no-answer' }
@@ -216,9 +216,9 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
           clusterId: place.clusterId,
           controllerId: identity.controllerId,
           signer: identity.signer,
-          own: await own(),
+          trustedKeys: await trustedKeys(),
           epoch: standing.epoch,
-          stands: () => oneOf(place)?.session === session && session.stands() && holds(),
+          ownsLease: () => oneOf(place)?.session === session && session.ownsLease() && isLeader(),
           now: () => store.now(),
           signal: passSignal,
         },

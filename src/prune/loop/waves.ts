@@ -25,14 +25,14 @@ export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins'> {
 
 export type WavesOutcome =
   /** `said`: a line for each release that was written. */
-  | { kind: 'applied'; said: string[] }
-  | { kind: 'unchanged'; said: string[] }
+  | { kind: 'applied'; summary: string[] }
+  | { kind: 'unchanged'; summary: string[] }
   /** Nothing was written. */
   | { kind: 'changed' }
   | { kind: 'refused'; why: string }
-  | { kind: 'failed'; said: string[]; error: string }
+  | { kind: 'failed'; summary: string[]; error: string }
   /** Newer work superseded it while it waited for a wave. */
-  | { kind: 'hurried'; said: string[] }
+  | { kind: 'hurried'; summary: string[] }
 
 const needsWrite = ({ planned }: PlannedPart, drift: WavesInput['drift']): boolean =>
   planned.sync === 'out-of-sync' ||
@@ -69,7 +69,7 @@ const failureText = (release: string, outcome: Exclude<ReleaseOutcome, { kind: '
 }
 
 interface Progress {
-  said: string[]
+  summary: string[]
   wrote: boolean
   failures: { text: string; kind: ReleaseOutcome['kind'] }[]
   written: PlannedPart[]
@@ -105,7 +105,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
           : outcome.wrote.length > 0
             ? 'drift corrected'
             : 'unchanged'
-      progress.said.push(`${[`${release} ${did}`, ...outcome.notes].join(', ')}${back}${trimmed}`)
+      progress.summary.push(`${[`${release} ${did}`, ...outcome.notes].join(', ')}${back}${trimmed}`)
       continue
     }
     if (outcome.kind === 'failed') progress.wrote = true
@@ -115,7 +115,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
 
 export const applyWaves = async (context: RecordsContext, input: WavesInput): Promise<WavesOutcome> => {
   const { parts, policy, drift, time } = input
-  const progress: Progress = { said: [], wrote: false, failures: [], written: [] }
+  const progress: Progress = { summary: [], wrote: false, failures: [], written: [] }
   const waves = [...Map.groupBy(parts, ({ entry }) => entry.wave)].toSorted(([a], [b]) => a - b).map(([, wave]) => wave)
   const waiting = {
     monotonic: () => time.monotonic(),
@@ -135,7 +135,7 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
   for (const [index, wave] of waves.entries()) {
     if (!wave.some((part) => needsWrite(part, drift))) continue
     const why = index === 0 ? undefined : await barrier(waves.slice(0, index).flat())
-    if (why === null) return { kind: 'hurried', said: progress.said }
+    if (why === null) return { kind: 'hurried', summary: progress.summary }
     if (why !== undefined) {
       error = `wave ${wave[0]?.entry.wave ?? index} was not started: ${why}`
       break
@@ -145,16 +145,16 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
   }
   if (error === null && progress.failures.length === 0 && policy.wait && progress.wrote) {
     const why = await barrier(progress.written)
-    if (why === null) return { kind: 'hurried', said: progress.said }
+    if (why === null) return { kind: 'hurried', summary: progress.summary }
     if (why !== undefined) error = why
   }
-  const { said, failures, wrote } = progress
+  const { summary, failures, wrote } = progress
   if (failures.length > 0) {
     const text = failures.map((one) => one.text).join('; ')
     if (!wrote && failures.every((one) => one.kind === 'changed')) return { kind: 'changed' }
     if (!wrote && failures.every((one) => one.kind === 'refused')) return { kind: 'refused', why: text }
-    return { kind: 'failed', said, error: text }
+    return { kind: 'failed', summary, error: text }
   }
-  if (error !== null) return { kind: 'failed', said, error }
-  return { kind: wrote ? 'applied' : 'unchanged', said }
+  if (error !== null) return { kind: 'failed', summary, error }
+  return { kind: wrote ? 'applied' : 'unchanged', summary }
 }

@@ -11,7 +11,7 @@ import { type ReleaseName, type ReleaseUid, recordName, releaseUidLength } from 
 import { type NamedObject, nameProblems } from '../../model/prune/twins.ts'
 import { trimHistory } from './history.ts'
 import { type ReleaseRecords, type RevisionRecord, type SwarmRecords, readRecords } from './read.ts'
-import { type Intent, beginRevision, commitRevision, createHead, forgetObjects, saysSame, settleHead } from './release.ts'
+import { type Intent, beginRevision, commitRevision, createHead, forgetObjects, matchesIntent, settleHead } from './release.ts'
 import { type RecordsContext, type Write, type WriteFailure, refused, removeRecord } from './write.ts'
 
 export interface Applying {
@@ -56,11 +56,11 @@ export type Deployed =
 
 /** Reads all records with one listing. The result is `unknown` if the listing is incomplete. */
 export const loadRecords = async (
-  context: Pick<RecordsContext, 'swarm' | 'clusterId' | 'own' | 'signal'>,
+  context: Pick<RecordsContext, 'swarm' | 'clusterId' | 'trustedKeys' | 'signal'>,
 ): Promise<{ kind: 'read'; records: SwarmRecords } | { kind: 'unknown'; error: string }> => {
   const listed = await context.swarm.configs.list({}, context)
   if (listed.kind === 'incomplete') return { kind: 'unknown', error: listed.why }
-  return { kind: 'read', records: readRecords(listed.objects, context.clusterId, context.own) }
+  return { kind: 'read', records: readRecords(listed.objects, context.clusterId, context.trustedKeys) }
 }
 
 /** The owning controller by the newest revision, or by the head if that has no stamp. */
@@ -110,9 +110,9 @@ const findOrMake = async (
   const again = await loadRecords(context)
   if (again.kind !== 'read') return again
   const rivals = sameName(again.records, release)
-  const own = rivals.find((one) => one.uid === uid)
-  if (own === undefined) return { kind: 'unknown', error: `the head record of ${release} was created but is not listed` }
-  if (rivals.length === 1) return { kind: 'done', value: own }
+  const created = rivals.find((one) => one.uid === uid)
+  if (created === undefined) return { kind: 'unknown', error: `the head record of ${release} was created but is not listed` }
+  if (rivals.length === 1) return { kind: 'done', value: created }
   const removed = await removeRecord(context, made.value)
   return removed.kind === 'done'
     ? refused(`another controller created release "${release}" concurrently; the next reconciliation will retry`)
@@ -127,7 +127,7 @@ const revisionFor = async (
 ): Promise<Write<{ revision: RevisionRecord; recorded: boolean }>> => {
   const newest = newestOf(records.revisions)
   // An unreadable revision with a higher number may be newer, so a new one is written above both.
-  if (newest !== null && newest.number === records.highest && saysSame(newest, intent))
+  if (newest !== null && newest.number === records.highest && matchesIntent(newest, intent))
     return { kind: 'done', value: { revision: newest, recorded: newest.state === 'committed' } }
   const begun = await beginRevision(context, records, intent)
   return begun.kind === 'done' ? { kind: 'done', value: { revision: begun.value, recorded: false } } : begun

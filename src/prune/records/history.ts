@@ -1,6 +1,6 @@
 /** Trims excess revisions, oldest first, each only after its claims are stored elsewhere. */
 import { foldInto } from '../../model/prune/claims.ts'
-import { currentOf, tooMany } from '../../model/prune/history.ts'
+import { currentOf, excessRevisions } from '../../model/prune/history.ts'
 import { recordName } from '../../model/prune/record-names.ts'
 import type { ClaimsBody } from '../../model/prune/records.ts'
 import { RecordTooLargeError, encode } from './envelope.ts'
@@ -54,7 +54,7 @@ export const trimHistory = async (context: RecordsContext, records: ReleaseRecor
   // An unreadable record may concern any claim. Unstamped or foreign revisions must not be folded into the proof of ownership.
   if (records.doubts.some(({ code }) => code === 'unreadable-record' || code === 'unstamped' || code === 'foreign-key'))
     return { kind: 'done', value: gone }
-  for (const revision of tooMany(records.revisions, historyMax)) {
+  for (const revision of excessRevisions(records.revisions, historyMax)) {
     const kept = await foldRevision(context, { ...records, folded }, revision)
     if (kept.kind !== 'done') return kept
     folded = kept.value

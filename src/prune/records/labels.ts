@@ -1,5 +1,5 @@
 /** The mutable part of a record is in its labels. They are signed too, and bound to that one record. */
-import type { HeldClaim } from '../../model/prune/claims.ts'
+import type { BoundClaim } from '../../model/prune/claims.ts'
 import { recordLabels as label, type RecordType } from '../../model/prune/record-names.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
 import {
@@ -124,13 +124,13 @@ export const readRevisionLabels = (
   return { ...read, stamped }
 }
 
-export const foldedLabels = (body: ClaimsBody, folded: readonly HeldClaim[], signer: Signer): Labels => {
+export const foldedLabels = (body: ClaimsBody, folded: readonly BoundClaim[], signer: Signer): Labels => {
   const text = bounded(JSON.stringify(folded))
   return { ...signed('claims', foldedText(body, text), signer), [label.folded]: text }
 }
 
 /** @throws PoisonError */
-export const readFolded = (body: ClaimsBody, labels: Labels, keys: Keys): { claims: HeldClaim[]; key: KnownKey } => {
+export const readFolded = (body: ClaimsBody, labels: Labels, keys: Keys): { claims: BoundClaim[]; key: KnownKey } => {
   const text = labels[label.folded]
   const folded = parseFolded(json(text))
   if (text === undefined || folded === null) throw bad('its labels are not valid for a folded claims record')

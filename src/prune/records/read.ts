@@ -2,11 +2,11 @@
  * Reads all of a Swarm's records from one listing of its configs. A record that is not intact, signed and in its right place is poison: it
  * is reported and left unchanged, and blocks only the deletion of the release that it may belong to.
  */
-import { type HeldClaim, liveClaims } from '../../model/prune/claims.ts'
+import { type BoundClaim, liveClaims } from '../../model/prune/claims.ts'
 import { type Registration, keysOf } from '../../model/prune/controller.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { controllerOf, parseStamp, stampOf } from '../../model/prune/owner.ts'
-import { type ParsedName, type ReleaseName, type ReleaseUid, parseRecordName, pretends } from '../../model/prune/record-names.ts'
+import { type ParsedName, type ReleaseName, type ReleaseUid, parseRecordName, looksLikeRecord } from '../../model/prune/record-names.ts'
 import type { ClaimsBody, HeadBody, HeadLabels, RevisionBody, RevisionLabels } from '../../model/prune/records.ts'
 import type { FileSpec, SwarmObject } from '../../providers/swarm/index.ts'
 import { type Opened, open, verifyOpened } from './envelope.ts'
@@ -39,7 +39,7 @@ export interface RevisionRecord extends Placed, RevisionLabels {
 }
 export interface FoldedRecord extends Placed {
   body: ClaimsBody
-  claims: HeldClaim[]
+  claims: BoundClaim[]
   key: KnownKey
 }
 
@@ -99,18 +99,18 @@ const openAt = <T extends ReleaseType>(config: Config, type: T, uid: ReleaseUid,
  * A controller's key is valid only for that controller's records.
  * @throws PoisonError
  */
-const speaksFor = (key: KnownKey, controllerId: string | null): void => {
+const requireSignedBy = (key: KnownKey, controllerId: string | null): void => {
   if (key.controllerId !== controllerId)
     throw new PoisonError('wrong-controller', `it is signed by controller ${key.controllerId} but names ${controllerId ?? 'none'}`)
 }
 
 const readHead = (config: Config, uid: ReleaseUid, clusterId: string, keys: Keys): HeadRecord => {
   const opened = openAt(config, 'head', uid, clusterId)
-  speaksFor(verifyOpened('head', opened, keys), opened.body.createdBy)
+  requireSignedBy(verifyOpened('head', opened, keys), opened.body.createdBy)
   const { state, key } = readHeadLabels(opened.body, config.labels, keys)
   const stamp = parseStamp(state.stamp)
   if (stamp?.release !== opened.body.release) throw new PoisonError('bad-labels', 'its ownership label names another release')
-  speaksFor(key, controllerOf(stamp.owner))
+  requireSignedBy(key, controllerOf(stamp.owner))
   return { ...placed(config), body: opened.body, state, key }
 }
 
@@ -119,7 +119,7 @@ const readRevision = (config: Config, uid: ReleaseUid, number: number, clusterId
   const { body, hash } = opened
   if (body.number !== number) throw new PoisonError('copied', `it was written as revision ${body.number}`)
   const key = verifyOpened('revision', opened, keys)
-  speaksFor(key, controllerOf(body.owner))
+  requireSignedBy(key, controllerOf(body.owner))
   return { ...placed(config), body, number, hash, key, ...readRevisionLabels(body, hash, config.labels, keys, key) }
 }
 
@@ -151,9 +151,9 @@ const readOne = (
 
 /**
  * @param configs all configs of the Swarm, from one complete listing
- * @param own the keys in this database, including those of adopted controllers
+ * @param trustedKeys the keys in this database, including those of adopted controllers
  */
-export const readRecords = (configs: readonly Config[], clusterId: string, own: readonly KnownKey[]): SwarmRecords => {
+export const readRecords = (configs: readonly Config[], clusterId: string, trustedKeys: readonly KnownKey[]): SwarmRecords => {
   const poison: Poison[] = []
   const controllers: Registration[] = []
   const rest: { config: Config; parsed: Exclude<ParsedName, { type: 'controller' }> }[] = []
@@ -173,7 +173,7 @@ export const readRecords = (configs: readonly Config[], clusterId: string, own: 
     }
   }
   const found: Found = { heads: new Map(), revisions: new Map(), folded: new Map(), highest: new Map() }
-  for (const config of configs.filter((one) => pretends(one)).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const config of configs.filter((one) => looksLikeRecord(one)).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     const parsed = parseRecordName(config.name)
     if (parsed?.type === 'revision') found.highest.set(parsed.uid, Math.max(parsed.number, found.highest.get(parsed.uid) ?? 0))
     guarded(config, parsed, () => {
@@ -185,7 +185,7 @@ export const readRecords = (configs: readonly Config[], clusterId: string, own: 
   const registered = controllers.flatMap((one) =>
     keysOf(one).map((publicKey): KnownKey => ({ publicKey, controllerId: one.body.controllerId, standing: 'registered' })),
   )
-  const keys = keysBy([...own, ...registered])
+  const keys = keysBy([...trustedKeys, ...registered])
   for (const { config, parsed } of rest) guarded(config, parsed, () => readOne(config, parsed, clusterId, keys, found))
   return { clusterId, releases: releasesOf(found, poison), controllers, poison }
 }
@@ -238,7 +238,7 @@ const doubtsOf = (read: Omit<ReleaseRecords, 'doubts'>, poison: readonly Poison[
  * The release's claims, from all its readable records. Under a head with a trusted key, records with foreign keys are ignored, because the
  * next revision would sign their claims.
  */
-export const claimsOf = ({ head, revisions, folded }: Pick<ReleaseRecords, 'head' | 'revisions' | 'folded'>): HeldClaim[] => {
+export const claimsOf = ({ head, revisions, folded }: Pick<ReleaseRecords, 'head' | 'revisions' | 'folded'>): BoundClaim[] => {
   const counts = ({ key }: { key: KnownKey }): boolean => key.standing === 'own' || head?.key.standing !== 'own'
   return liveClaims(
     revisions

@@ -2,7 +2,7 @@
  * The steps that change one release's records: its head, its revisions from intent to committed, and its claims, which shrink last. Each
  * function is one step, and reads only what it wrote.
  */
-import { type Claim, carriedBy, forgetting, objectsAtStart, withObjects, withoutClaims } from '../../model/prune/claims.ts'
+import { type Claim, carriedBy, withoutObjectIds, objectsAtStart, withObjects, withoutClaims } from '../../model/prune/claims.ts'
 import { currentOf } from '../../model/prune/history.ts'
 import { stampOf } from '../../model/prune/owner.ts'
 import { type ReleaseName, type ReleaseUid, recordName } from '../../model/prune/record-names.ts'
@@ -58,7 +58,7 @@ export interface Intent {
 }
 
 /** Whether the revision already has exactly this content and owner. */
-export const saysSame = (revision: RevisionRecord, intent: Intent): boolean => {
+export const matchesIntent = (revision: RevisionRecord, intent: Intent): boolean => {
   const ids = new Set(revision.body.claims.map((claim) => claim.id))
   return (
     revision.body.owner === intent.owner &&
@@ -93,7 +93,7 @@ export const beginRevision = async (context: RecordsContext, records: ReleaseRec
       claims: intent.claims.map(({ id, kind, name }) => ({ id, kind, name })),
       carried: carriedBy(intent.claims, live),
     }
-    const state: RevisionLabels = { state: 'intent', objects: forgetting(objectsAtStart(intent.claims, live), intent.gone) }
+    const state: RevisionLabels = { state: 'intent', objects: withoutObjectIds(objectsAtStart(intent.claims, live), intent.gone) }
     try {
       const { base64, hash } = encode('revision', body, context.signer)
       const labels = revisionLabels(body, hash, state, context.signer)
@@ -106,7 +106,7 @@ export const beginRevision = async (context: RecordsContext, records: ReleaseRec
         return refused(`${error.message}: make the release smaller, or prune the objects it no longer declares`)
       throw error
     }
-    if (failure.kind !== 'lost' || !context.stands()) return failure
+    if (failure.kind !== 'lost' || !context.ownsLease()) return failure
   }
   return failure
 }
@@ -145,7 +145,7 @@ export const forgetObjects = async (
 ): Promise<Write<RevisionRecord>> => {
   const known = Object.entries(revision.objects).some(([id, object]) => gone.has(id) && object !== '')
   return known
-    ? relabelRevision(context, revision, { state: revision.state, objects: forgetting(revision.objects, gone) })
+    ? relabelRevision(context, revision, { state: revision.state, objects: withoutObjectIds(revision.objects, gone) })
     : { kind: 'done', value: revision }
 }
 

@@ -11,11 +11,11 @@ export interface RecordsContext {
   controllerId: string
   signer: Signer
   /** The keys in this database. */
-  own: readonly KnownKey[]
+  trustedKeys: readonly KnownKey[]
   /** The epoch of the controller's lease. Records of a newer epoch are never overwritten. */
   epoch: number
   /** Whether this process still owns the controller lease. Checked before each write. */
-  stands(): boolean
+  ownsLease(): boolean
   /** The store's time, in ms (I4). */
   now(): Promise<number>
   signal: AbortSignal
@@ -65,7 +65,7 @@ export interface NewRecord {
 const isSame = (found: SwarmObject<FileSpec>, wanted: NewRecord): boolean => found.name === wanted.name && found.spec.Data === wanted.base64
 
 export const createRecord = async (context: RecordsContext, wanted: NewRecord): Promise<Write<SwarmObject<FileSpec>>> => {
-  if (!context.stands()) return leaseLost
+  if (!context.ownsLease()) return leaseLost
   const { configs } = context.swarm
   const made = await configs.create({ Name: wanted.name, Labels: wanted.labels, Data: wanted.base64 }, context)
   if (made.kind === 'rejected') return refused(made.why)
@@ -87,7 +87,7 @@ export interface Relabelled {
 
 /** Conditional on the version that was read. */
 export const relabelRecord = async (context: RecordsContext, record: Relabelled, labels: Labels): Promise<Write<SwarmObject<FileSpec>>> => {
-  if (!context.stands()) return leaseLost
+  if (!context.ownsLease()) return leaseLost
   const { configs } = context.swarm
   const updated = await configs.update(record.configId, record.version, { Name: record.name, Labels: labels }, context)
   if (updated.kind === 'rejected') return refused(updated.why)
@@ -100,7 +100,7 @@ export const relabelRecord = async (context: RecordsContext, record: Relabelled,
 
 /** Deletes by id, so that a record recreated under the same name is safe. */
 export const removeRecord = async (context: RecordsContext, record: { configId: string; name: string }): Promise<Write<null>> => {
-  if (!context.stands()) return leaseLost
+  if (!context.ownsLease()) return leaseLost
   const removed = await context.swarm.configs.remove(record.configId, context)
   if (removed.kind === 'gone' || removed.kind === 'accepted') return done(null)
   if (removed.kind === 'blocked') return refused(`record ${record.name} is in use: ${removed.by}`)

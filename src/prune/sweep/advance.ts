@@ -2,7 +2,7 @@
 import { event, reportFinding, resolveAbout } from '../../engine/record.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
-import { courseOf, type CourseInput } from '../../model/prune/sweep/course.ts'
+import { decideContinuation, type ContinuationInput } from '../../model/prune/sweep/continuation.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import { isReversible, objectText, swarmScope, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
 import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
@@ -18,7 +18,7 @@ import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remo
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
 
-const unitNow = (survey: Read<Survey>, uid: string): CourseInput['now'] => {
+const unitNow = (survey: Read<Survey>, uid: string): ContinuationInput['now'] => {
   if (!survey.read) return survey
   const { units, terms, spared } = survey.value
   const unit = units.find((one) => one.uid === uid) ?? terms.get(uid)
@@ -38,36 +38,36 @@ const withoutRecords = async (journal: Journal): Promise<Reached> => {
 }
 
 const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, others: readonly PruneRemoval[]): Promise<Reached> => {
-  const { loop, place, swarms, holder } = sweep
+  const { loop, place, swarms, leader } = sweep
   const { body } = removal
-  const writer = await swarms.writer(place, () => holder.holds(), sweep.signal)
+  const writer = await swarms.writer(place, () => leader.isLeader(), sweep.signal)
   if (writer.kind !== 'may') throw new Paused(writer.why)
   const journal = { sweep, removal, context: writer.context }
-  const look = await place.looks.within(inspectedForMs)
-  if (look.records.kind !== 'read') throw new Paused(`the records could not be read: ${look.records.error}`)
-  const records = look.records.records.releases.find((one) => one.uid === body.uid)
+  const snapshot = await place.snapshots.within(inspectedForMs)
+  if (snapshot.records.kind !== 'read') throw new Paused(`the records could not be read: ${snapshot.records.error}`)
+  const records = snapshot.records.records.releases.find((one) => one.uid === body.uid)
   const now = await loop.store.now()
-  const course = courseOf({
+  const continuation = decideContinuation({
     removal,
     declaredBy:
       sweep.declared.applications.find((one) => one.clusterId === sweep.clusterId && declaresAgain(one.releases, removal))?.application ??
       null,
-    heldBy: obstacleTo(removal, body, await loop.store.read((session) => readObstacles(session, now))),
+    blockedBy: obstacleTo(removal, body, await loop.store.read((session) => readObstacles(session, now))),
     now: unitNow(survey, body.uid),
     others,
   })
-  if (course.kind === 'withdraw') {
-    await restore(journal, records, course.why)
-    return { state: 'withdrawn', why: course.why }
+  if (continuation.kind === 'withdraw') {
+    await restore(journal, records, continuation.why)
+    return { state: 'withdrawn', why: continuation.why }
   }
   if (records === undefined) return withoutRecords(journal)
-  if (course.kind !== 'go') throw new Paused(course.why)
+  if (continuation.kind !== 'go') throw new Paused(continuation.why)
   if (records.doubts.length > 0) throw new Paused(records.doubts.map((one) => one.why).join('; '))
   const work = { ...journal, records }
   // Scale down while any service remains: it may have been scaled up since an earlier deletion failed.
   const scales = isReversible(removal.state) || body.members.some((one) => one.kind === 'service' && !one.gone)
   const until = scales ? await scaleDown(work) : null
-  if (until === null) return remove(work, course.volumes)
+  if (until === null) return remove(work, continuation.volumes)
   const scaled = body.members.some((one) => one.kind === 'service') ? 'is scaled to zero and ' : ''
   return {
     state: removal.state,
@@ -140,7 +140,7 @@ export const advanceAll = async (sweep: Sweep, open: readonly PruneRemoval[], su
   const ended = open.filter((one) => one.endedAt !== null)
   if (ended.length === 0) return
   // Refresh the shared snapshot, so that it shows these changes.
-  await sweep.place.looks.within(0)
+  await sweep.place.snapshots.within(0)
   for (const { application, releases } of sweep.declared.applications)
     if (ended.some((one) => one.application === application || declaresAgain(releases, one))) sweep.wake(application)
 }

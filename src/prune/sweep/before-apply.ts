@@ -6,13 +6,13 @@ import { drainOf } from '../../model/prune/sweep/drain.ts'
 import { known, unread, type FindingStage } from '../../model/prune/sweep/facts.ts'
 import { pruneFirst } from '../../model/prune/sweep/prune-first.ts'
 import { openPruneRemovals } from '../../store/prune/removals.ts'
-import type { Look } from '../loop/looks.ts'
+import type { Snapshot } from '../loop/snapshots.ts'
 import type { PlannedApplication } from '../loop/plan.ts'
 import type { SwarmPlace } from '../loop/swarm-place.ts'
 import { claimsOf } from '../records/read.ts'
 import type { SweepParts } from './context.ts'
 import { declaresAgain, sameName } from './declarations.ts'
-import { readOf, runningOf } from './judge.ts'
+import { readOf, runningOf } from './object-facts.ts'
 import { nodesOn } from '../volumes/nodes.ts'
 import { ownStackOn } from './survey.ts'
 import type { PruneItemView } from './view-types.ts'
@@ -27,7 +27,7 @@ const stageOf = (item: PruneItemView | undefined): FindingStage | null => {
 }
 
 /** The live services that the application dropped and that its policy allows to be pruned. */
-const droppedBy = (parts: SweepParts, { syncPolicy }: Application, planned: PlannedApplication, { observation, records }: Look) => {
+const droppedBy = (parts: SweepParts, { syncPolicy }: Application, planned: PlannedApplication, { observation, records }: Snapshot) => {
   const { services } = observation.objects
   const running = services.ok ? services.list.map((one) => runningOf('service', one)) : []
   const declared = parts.declarations().applications.flatMap(({ plan }) => (plan?.clusterId === planned.clusterId ? plan.releases : []))
@@ -67,16 +67,17 @@ export const beforeApply = async (
   if (back !== undefined) return { kind: 'restore', why: `the sync is waiting for removal ${back.id} of ${back.release} to be cancelled` }
   if (!application.syncPolicy.pruneFirst || planned.sync === 'synced') return { kind: 'apply' }
 
-  const look = await place.looks.within(0)
-  if (look.records.kind !== 'read') return { kind: 'refuse', why: `pruneFirst: the records could not be read: ${look.records.error}` }
-  const { services } = look.observation.objects
+  const snapshot = await place.snapshots.within(0)
+  if (snapshot.records.kind !== 'read')
+    return { kind: 'refuse', why: `pruneFirst: the records could not be read: ${snapshot.records.error}` }
+  const { services } = snapshot.observation.objects
   const own = open.filter((one) => one.application === application.name && one.state !== 'residual')
   const bound = own.flatMap(({ release, body }) =>
     body.members.filter(({ kind }) => kind === 'service').map((one) => ({ ...one, release })),
   )
-  const dropped = [...new Map([...droppedBy(parts, application, planned, look), ...bound].map((one) => [one.id, one])).values()]
+  const dropped = [...new Map([...droppedBy(parts, application, planned, snapshot), ...bound].map((one) => [one.id, one])).values()]
   const now = await store.now()
-  const seen = { tasks: readOf(look.observation.tasks), nodes: await nodesOn({ swarm: place.swarm, signal }) }
+  const seen = { tasks: readOf(snapshot.observation.tasks), nodes: await nodesOn({ swarm: place.swarm, signal }) }
   const decision = pruneFirst({
     ...seen,
     dropped: services.ok

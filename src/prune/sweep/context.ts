@@ -8,7 +8,7 @@ import type { Obstacles } from '../../store/obstacles.ts'
 import type { PrunePlace } from '../../store/prune/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import type { LoopContext, Pruning } from '../loop/context.ts'
-import type { Holder } from '../loop/holder.ts'
+import type { Leader } from '../loop/leader.ts'
 import type { SwarmPlace, Swarms } from '../loop/swarm-place.ts'
 import type { Reach } from '../volumes/reach.ts'
 import type { Declarations } from './declarations.ts'
@@ -17,7 +17,7 @@ export const noPruning: Pruning = { prune: false, pruneVolumes: false, graceMs: 
 
 export interface SweepParts {
   loop: LoopContext
-  holder: Holder
+  leader: Leader
   swarms: Swarms
   pruning: Pruning
   reach: Reach
@@ -51,8 +51,8 @@ export class Paused extends Error {}
  * A write under the app set's lock (I3).
  * @throws Paused if another process has the lock
  */
-export const fenced = async <T>({ holder }: Pick<SweepParts, 'holder'>, body: (tx: Tx) => Promise<T>): Promise<T> => {
-  const written = await holder.write(async (tx) => ({ value: await body(tx) }))
+export const fenced = async <T>({ leader }: Pick<SweepParts, 'leader'>, body: (tx: Tx) => Promise<T>): Promise<T> => {
+  const written = await leader.write(async (tx) => ({ value: await body(tx) }))
   if (written === undefined) throw new Paused('another process is now active for this controller')
   return written.value
 }

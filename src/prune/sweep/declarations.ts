@@ -2,9 +2,9 @@
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { countsAsPlan, type GateApplication, type GateSnapshot } from '../../model/prune/sweep/gate.ts'
-import type { Progress } from '../../model/prune/sweep/turn.ts'
+import type { Progress } from '../../model/prune/sweep/ordering.ts'
 import type { PruneRule, UnitObject } from '../../model/prune/sweep/unit.ts'
-import { judgedOf, type Entry } from '../loop/entry.ts'
+import { applicationFactsOf, type Entry } from '../loop/entry.ts'
 
 export interface Declaration extends GateApplication {
   policy: SyncPolicy
@@ -21,7 +21,7 @@ export interface Declarations extends Omit<GateSnapshot, 'overrides'> {
 
 /** @param found the id of its destination Swarm; null if that is unreachable */
 export const declarationOf = (entry: Entry, found: string | null): Declaration => {
-  const { application, clusterId, specHash, resolved, declared, declaredFrom } = judgedOf(entry, found)
+  const { application, clusterId, specHash, resolved, declared, declaredFrom } = applicationFactsOf(entry, found)
   const { shown, rendered } = entry
   const policy = entry.application.syncPolicy
   const plan = declared === null || declaredFrom === null ? null : { ...declaredFrom, releases: declared }

@@ -33,7 +33,7 @@ export interface Sweeper {
   views(): PruneSweepView[]
   beforeApply(place: SwarmPlace, application: Application, planned: PlannedApplication): Promise<BeforeApply>
   /** Aborts the running sweeps, which then change nothing more. */
-  letGo(why: string): void
+  abortAll(why: string): void
 }
 
 interface Swept extends Pick<Sweep, 'inUse' | 'basis'> {
@@ -41,7 +41,7 @@ interface Swept extends Pick<Sweep, 'inUse' | 'basis'> {
   dueAt: number
   running: boolean
   /** The operator input at the last sweep. */
-  words: string
+  operatorInput: string
 }
 
 const nextSweepAt = ({ items, sweptAt }: PruneSweepView, now: number): number =>
@@ -59,24 +59,24 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
   let abort = new AbortController()
 
   /** Approvals, holds, freezes and overrides may arrive through any replica. They are polled only while something is waiting. */
-  const wordsOn = async (view: PruneSweepView | null, now: number): Promise<string> => {
+  const operatorInputOn = async (view: PruneSweepView | null, now: number): Promise<string> => {
     if (view === null || (view.gate !== 'held' && view.items.every(({ stage }) => stage === 'spared' || stage === 'reported'))) return ''
     const { project, name } = backendOf({ controllerId, clusterId: view.clusterId })
     return store.read(async (session) => {
       const { holds, frozenScopes } = await readObstacles(session, now)
-      const said = [...holds, ...(await approvedPlans(session, project, name)), ...(await activeOverrides(session, controllerId, now))]
-      return [...said.map((one) => one.id), ...frozenScopes.map((one) => JSON.stringify(one))].join()
+      const inputs = [...holds, ...(await approvedPlans(session, project, name)), ...(await activeOverrides(session, controllerId, now))]
+      return [...inputs.map((one) => one.id), ...frozenScopes.map((one) => JSON.stringify(one))].join()
     })
   }
 
   /** Logs a blocked sweep every time, and emits an event when the cause is new. */
-  const tellHeld = async (before: PruneSweepView | null, { gate, why, clusterId, heldBy }: PruneSweepView): Promise<void> => {
+  const reportBlocked = async (before: PruneSweepView | null, { gate, why, clusterId, heldBy }: PruneSweepView): Promise<void> => {
     const wanted = parts.pruning.prune || parts.declarations().applications.some(({ policy }) => policy.prune || policy.pruneResources)
     if (!wanted || (gate !== 'held' && gate !== 'unknown')) return
     const cause = why.replace(/^blocked: /, '')
     log.info({ swarm: clusterId }, `prune is blocked: ${cause}`)
-    const told = new Set(before?.heldBy.map((one) => one.why))
-    if (gate === 'held' ? heldBy.every((one) => told.has(one.why)) : before?.why === why) return
+    const reported = new Set(before?.heldBy.map((one) => one.why))
+    if (gate === 'held' ? heldBy.every((one) => reported.has(one.why)) : before?.why === why) return
     const about = { project: null, targets: [{ type: 'controller', id: controllerId, name: controllerId }] }
     await fenced(parts, (tx) => appendEvents(tx, [event(tx, 'applications.prune-held', { swarm: clusterId, why: cause }, about)]))
   }
@@ -86,15 +86,15 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
     const { signal } = abort
     const basis = basisOf(parts.declarations())
     const standing = parts.swarms.views().find((one) => one.name === place.name)?.standing?.mode
-    const words = `${standing} ${await wordsOn(swept.view, now)}`
-    if (now < swept.dueAt && basis === swept.basis && words === swept.words) return
-    Object.assign(swept, { basis, words, dueAt: now + sweepEveryMs })
+    const operatorInput = `${standing} ${await operatorInputOn(swept.view, now)}`
+    if (now < swept.dueAt && basis === swept.basis && operatorInput === swept.operatorInput) return
+    Object.assign(swept, { basis, operatorInput, dueAt: now + sweepEveryMs })
     try {
       // Register the scope, so that freezes and holds can name it.
       const scope = { name: swarmScope(clusterId) as ScopeId, provider: swarmProvider, description: `Swarm ${clusterId}` }
       if (swept.view === null) await fenced(parts, (tx) => rememberScope(tx, scope))
       const done = await sweepOnce({ ...parts, place, controllerId, clusterId, signal, inUse: swept.inUse })
-      await tellHeld(swept.view, done.view)
+      await reportBlocked(swept.view, done.view)
       Object.assign(swept, { view: done.view, basis: done.basis, dueAt: done.again ? 0 : nextSweepAt(done.view, await store.now()) })
     } catch (error) {
       if (error instanceof Paused || signal.aborted) return
@@ -106,7 +106,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
   return {
     tick: (now) =>
       parts.swarms.places().flatMap((place) => {
-        const swept = all.get(place.clusterId) ?? { view: null, dueAt: 0, running: false, basis: '', words: '', inUse: new Map() }
+        const swept = all.get(place.clusterId) ?? { view: null, dueAt: 0, running: false, basis: '', operatorInput: '', inUse: new Map() }
         all.set(place.clusterId, swept)
         if (swept.running) return []
         swept.running = true
@@ -120,7 +120,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
       }),
     beforeApply: (place, application, planned) =>
       beforeApply(parts, place, application, planned, all.get(place.clusterId)?.view?.items ?? []),
-    letGo(why) {
+    abortAll(why) {
       abort.abort(new Error(why))
       abort = new AbortController()
       all.clear()

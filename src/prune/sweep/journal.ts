@@ -11,7 +11,7 @@ import { appendAudit } from '../../store/audit.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { savePruneRemoval } from '../../store/prune/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import { applicationTarget } from '../loop/told.ts'
+import { applicationTarget } from '../loop/status-events.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import type { RecordsContext, Write } from '../records/write.ts'
 import { fenced, obstacleTo, Paused, type Sweep } from './context.ts'
@@ -74,8 +74,8 @@ export const audit = async (
  * The last check. Nothing may be awaited between it and the call.
  * @throws Paused
  */
-const requireStanding = ({ sweep, context }: Journal): void => {
-  if (sweep.signal.aborted || !context.stands()) throw new Paused('this process lost the controller lease on the Swarm')
+const requireCurrent = ({ sweep, context }: Journal): void => {
+  if (sweep.signal.aborted || !context.ownsLease()) throw new Paused('this process lost the controller lease on the Swarm')
   if (basisOf(sweep.declarations()) !== sweep.basis)
     throw new Paused('the applications changed during the sweep; the removal will be re-evaluated')
 }
@@ -86,13 +86,13 @@ const requireStanding = ({ sweep, context }: Journal): void => {
  */
 export const permitted = async <T>(work: Journal, record: (tx: Tx) => Promise<T>): Promise<T> => {
   const { removal, sweep } = work
-  requireStanding(work)
+  requireCurrent(work)
   const result = await fenced(sweep, async (tx) => {
     const by = obstacleTo(removal, removal.body, await readObstacles(tx, tx.now))
     return by === null ? { value: await record(tx) } : by
   })
   if (typeof result === 'string') throw new Paused(`blocked by ${result}`)
-  requireStanding(work)
+  requireCurrent(work)
   return result.value
 }
 
@@ -129,16 +129,16 @@ export const answer = async ({ sweep, removal }: Journal, intent: string, outcom
 }
 
 /** Records a not-found for the id, which a Swarm never reuses. It also explains an intent whose response was lost. */
-export const proveGone = async (work: Journal, member: BoundObject): Promise<void> => {
+export const recordAbsence = async (work: Journal, member: BoundObject): Promise<void> => {
   const { removal, sweep } = work
-  const ours = member.calls > 0
-  const proof = `the Swarm has no object with this id${ours ? '' : '; it was deleted outside Leasehold'}`
-  if (!ours) note(work, [`${objectText(member)} was deleted outside Leasehold`])
+  const wasCalled = member.calls > 0
+  const proof = `the Swarm has no object with this id${wasCalled ? '' : '; it was deleted outside Leasehold'}`
+  if (!wasCalled) note(work, [`${objectText(member)} was deleted outside Leasehold`])
   await save(work, async (tx) => {
     await audit(tx, removal, 'proof', { absent: identityOf(removal, member), proof })
     member.gone = true
   })
   sweep.inUse.delete(member.id)
-  if (ours)
+  if (wasCalled)
     sweep.loop.log.warn({ application: removal.application, release: removal.release, removal: removal.id }, `pruned ${objectText(member)}`)
 }

@@ -1,19 +1,19 @@
 /** One object of a removal: it is read by id, gets a verdict and is deleted, and its absence is verified. */
 import { leaseTtlMs } from '../../model/prune/controller-lease.ts'
-import type { SeenObject } from '../../model/prune/diff/observed.ts'
+import type { LiveObject } from '../../model/prune/diff/observed.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
 import { runsNothing } from '../../model/prune/sweep/scale-first.ts'
 import { scaledService } from '../../model/prune/sweep/specs.ts'
 import { approvedAdopted, type BoundObject } from '../../model/prune/sweep/unit.ts'
 import { objectVerdict, type ObjectVerdict } from '../../model/prune/sweep/verdict.ts'
-import { seenObject } from '../apply/observe.ts'
+import { liveObject } from '../apply/observe.ts'
 import { confirmSwarm } from '../records/write.ts'
-import { answer, intend, proveGone, written, type Journal, type Work } from './journal.ts'
-import { factsOf, runningOf, type Users } from './judge.ts'
+import { answer, intend, recordAbsence, written, type Journal, type Work } from './journal.ts'
+import { factsOf, runningOf, type Users } from './object-facts.ts'
 
 /** After this many consecutive "in use" refusals, the delete is retried only once an hour. */
-const mostRefusals = 3
-const restMs = 3_600_000
+const mostInUse = 3
+const inUseRetryMs = 3_600_000
 
 const apiOf = ({ context }: Journal, { kind }: BoundObject) => context.swarm[kind === 'record' ? 'configs' : (`${kind}s` as const)]
 
@@ -21,12 +21,12 @@ const apiOf = ({ context }: Journal, { kind }: BoundObject) => context.swarm[kin
  * @returns null if it is gone, which is then recorded
  * @throws if the Swarm cannot be read
  */
-export const inspect = async (work: Journal, member: BoundObject): Promise<SeenObject | null> => {
+export const inspect = async (work: Journal, member: BoundObject): Promise<LiveObject | null> => {
   const found = await apiOf(work, member).inspect(member.id, work.context)
   if (found.kind === 'unknown') throw new Error(`${member.name} could not be read: ${found.error}`)
-  if (found.kind === 'present') return seenObject(found.object)
+  if (found.kind === 'present') return liveObject(found.object)
   written(await confirmSwarm(work.context))
-  await proveGone(work, member)
+  await recordAbsence(work, member)
   return null
 }
 
@@ -37,7 +37,7 @@ export const serviceIds = ({ removal }: Pick<Journal, 'removal'>): string[] =>
  * Checks all five proofs.
  * @param readMs when the object was requested, by the monotonic clock
  */
-export const verdictOn = (work: Work, member: BoundObject, seen: SeenObject, users: Users, readMs: number): ObjectVerdict => {
+export const verdictOn = (work: Work, member: BoundObject, live: LiveObject, users: Users, readMs: number): ObjectVerdict => {
   const { sweep, removal, records, context } = work
   const { rule, plan, members } = removal.body
   const kind = member.kind === 'record' ? 'config' : member.kind
@@ -47,7 +47,7 @@ export const verdictOn = (work: Work, member: BoundObject, seen: SeenObject, use
   return objectVerdict({
     ...factsOf(sweep, { records, rule, application: removal.application }, { ...member, kind }, users, gone),
     evenIfAdopted: kind === 'secret' && approvedAdopted(removal.body, kind).includes(member.name),
-    inspected: known(runningOf(kind, seen)),
+    inspected: known(runningOf(kind, live)),
     inspectedMs: readMs,
     nowMs: sweep.loop.time.monotonic(),
     lease: known(renewedMs === null ? null : { renewedMs, ttlMs: leaseTtlMs, epoch: context.epoch }),
@@ -60,23 +60,23 @@ export const refusalText = (verdict: Extract<ObjectVerdict, { kind: 'spared' | '
   verdict.kind === 'spared' ? verdict.why : verdict.missing.map((one) => one.why).join('; ')
 
 /** `kept`: the verdict or the Swarm refused the deletion. `lingers`: the deletion was accepted, but the object is still listed. */
-export type Taken = { kind: 'gone' } | { kind: 'kept' | 'lingers'; why: string }
+export type DeleteResult = { kind: 'gone' } | { kind: 'kept' | 'lingers'; why: string }
 
 /** @throws Paused, or any other error if it failed */
-export const take = async (work: Work, member: BoundObject, users: Users): Promise<Taken> => {
+export const deleteMember = async (work: Work, member: BoundObject, users: Users): Promise<DeleteResult> => {
   const { sweep, context, records } = work
   const readMs = sweep.loop.time.monotonic()
-  const seen = await inspect(work, member)
-  if (seen === null) return { kind: 'gone' }
+  const live = await inspect(work, member)
+  if (live === null) return { kind: 'gone' }
   // A record has no claim: its signature proves ownership, and a config's data is immutable.
-  const verdict = member.kind === 'record' ? null : verdictOn(work, member, seen, users, readMs)
+  const verdict = member.kind === 'record' ? null : verdictOn(work, member, live, users, readMs)
   if (verdict?.kind === 'gone') return verdict
   if (verdict?.kind === 'spared') return { kind: 'kept', why: verdict.why }
   if (verdict?.kind === 'held') throw new Error(refusalText(verdict))
-  if (member.kind === 'service' && !runsNothing(scaledService(seen).mode)) throw new Error('it was scaled up again outside Leasehold')
+  if (member.kind === 'service' && !runsNothing(scaledService(live).mode)) throw new Error('it was scaled up again outside Leasehold')
   const now = await context.now()
   const refused = sweep.inUse.get(member.id)
-  if (refused !== undefined && refused.times >= mostRefusals && now < refused.at + restMs) return { kind: 'kept', why: refused.by }
+  if (refused !== undefined && refused.times >= mostInUse && now < refused.at + inUseRetryMs) return { kind: 'kept', why: refused.by }
 
   const intent = await intend(work, member, verdict?.proof ?? { by: 'signature', uid: records.uid })
   const outcome = await apiOf(work, member).remove(member.id, context)

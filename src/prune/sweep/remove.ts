@@ -15,8 +15,8 @@ import { moveHead, shrinkRevision } from '../records/release.ts'
 import { nodesOn } from '../volumes/nodes.ts'
 import { Paused } from './context.ts'
 import { note, written, type Journal, type Work } from './journal.ts'
-import { readOf, type Users } from './judge.ts'
-import { serviceIds, take } from './member.ts'
+import { readOf, type Users } from './object-facts.ts'
+import { serviceIds, deleteMember } from './member.ts'
 import { volumeStage } from './volume-stage.ts'
 
 /** A removal's progress. `until` is in ms. */
@@ -87,17 +87,17 @@ interface Tried {
  * Attempts every member and collects the failures. Records are the exception: each is deleted only after the previous one, so that the head
  * is last.
  */
-const takeAll = async (work: Work, members: readonly BoundObject[], users: Users, tried: Tried): Promise<void> => {
+const deleteAll = async (work: Work, members: readonly BoundObject[], users: Users, tried: Tried): Promise<void> => {
   for (const member of members) {
     const { kind, name, id } = member
     tried.ids.add(id)
-    const taken = await take(work, member, users).catch((error: unknown) => {
+    const result = await deleteMember(work, member, users).catch((error: unknown) => {
       if (error instanceof Paused) throw error
       return { kind: 'failed', why: errorText(error) } as const
     })
-    if (taken.kind === 'gone') continue
-    if (taken.kind === 'kept' && kind !== 'record') tried.kept.push({ kind, name, why: taken.why })
-    else tried.held.push({ kind, name, why: taken.why, failed: taken.kind !== 'lingers' })
+    if (result.kind === 'gone') continue
+    if (result.kind === 'kept' && kind !== 'record') tried.kept.push({ kind, name, why: result.why })
+    else tried.held.push({ kind, name, why: result.why, failed: result.kind !== 'lingers' })
     if (kind === 'record') return
   }
 }
@@ -125,7 +125,7 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
     switch (stage.kind) {
       case 'delete':
         if (stage.what === 'record' && ofVolumes === 'keep' && !past) giveUpVolumes(work, 'volume pruning was disabled')
-        await takeAll(
+        await deleteAll(
           work,
           left.filter((one) => one.kind === stage.what),
           users,

@@ -1,7 +1,7 @@
 /** The first step of a removal, and its reversal: services are marked and scaled to zero for one more grace period. */
 import { event } from '../../engine/record.ts'
 import { iso } from '../../lib/iso-time.ts'
-import type { SeenObject } from '../../model/prune/diff/observed.ts'
+import type { LiveObject } from '../../model/prune/diff/observed.ts'
 import { newestOf } from '../../model/prune/history.ts'
 import { known, type FindingStage } from '../../model/prune/sweep/facts.ts'
 import { markText, readMark, scaleFirst, type ScaleChange, type ScaleStep } from '../../model/prune/sweep/scale-first.ts'
@@ -27,8 +27,8 @@ const servicesOf = async (work: Journal) => {
   return { readMs, users, services: users.services.list.filter((one) => ids.includes(one.ID)) }
 }
 
-const stepOf = ({ removal, sweep }: Journal, finding: FindingStage, seen: readonly SeenObject[], now: number): ScaleStep => {
-  const services = seen
+const stepOf = ({ removal, sweep }: Journal, finding: FindingStage, live: readonly LiveObject[], now: number): ScaleStep => {
+  const services = live
     .map(scaledService)
     // Any update runs a job again, even one that only adds the mark.
     .filter((one) => one.mode.kind !== 'job')
@@ -40,9 +40,9 @@ const stepOf = ({ removal, sweep }: Journal, finding: FindingStage, seen: readon
   return scaleFirst({ finding, scaledAt: removal.body.scaledAt, services: known(services), graceMs: sweep.pruning.graceMs, now })
 }
 
-const update = async ({ context }: Journal, services: readonly SeenObject[], change: ScaleChange): Promise<void> => {
-  const { Spec, Version } = services.find((one) => one.ID === change.id) as SeenObject
-  if (!context.stands()) throw new Paused('this process lost the controller lease on the Swarm')
+const update = async ({ context }: Journal, services: readonly LiveObject[], change: ScaleChange): Promise<void> => {
+  const { Spec, Version } = services.find((one) => one.ID === change.id) as LiveObject
+  if (!context.ownsLease()) throw new Paused('this process lost the controller lease on the Swarm')
   const outcome = await context.swarm.services.update(change.id, Version?.Index ?? 0, scaledSpec(Spec, change) as NamedSpec, context)
   if (outcome.kind === 'stale') throw new Paused(`${change.name} changed while being scaled and will be read again`)
   if (outcome.kind === 'rejected' || outcome.kind === 'uncertain')
@@ -71,8 +71,8 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
   const { body } = removal
   const { services, users, readMs } = await servicesOf(work)
   for (const member of body.members) {
-    const seen = services.find((one) => one.ID === member.id)
-    const verdict = seen && verdictOn(work, member, seen, users, readMs)
+    const live = services.find((one) => one.ID === member.id)
+    const verdict = live && verdictOn(work, member, live, users, readMs)
     if (verdict?.kind === 'spared' || verdict?.kind === 'held') throw new Error(`${member.name}: ${refusalText(verdict)}`)
   }
   const step = stepOf(work, { stage: 'begun', removal: removal.id }, services, await context.now())

@@ -4,7 +4,7 @@
  */
 import { sha256 } from '../../lib/sha256.ts'
 import { adoptedVolume } from '../../model/prune/adoption.ts'
-import { labelOf, type Seen } from '../../model/prune/diff/observed.ts'
+import { labelOf, type Listing } from '../../model/prune/diff/observed.ts'
 import { asObjects, type ListedKind } from '../../model/prune/diff/plan.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { newestOf } from '../../model/prune/history.ts'
@@ -15,16 +15,16 @@ import { departed, stampForSweep, type Candidate, type OwnedRelease, type Spared
 import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
 import type { Gate } from '../../model/prune/sweep/gate.ts'
 import { networksLeft, removalOf } from '../../model/prune/sweep/removal-order.ts'
-import { turnOf } from '../../model/prune/sweep/turn.ts'
+import { orderingOf } from '../../model/prune/sweep/ordering.ts'
 import { beginWalk, byKind, endWalk, isDone, undeclaredIn, walk, walkFolded } from '../../model/prune/sweep/undeclared.ts'
 import { objectText, ruleTexts, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
-import { against } from '../../model/prune/sweep/verdict.ts'
+import { reasonToSpare } from '../../model/prune/sweep/verdict.ts'
 import type { Observation } from '../apply/observe.ts'
 import { applicationBehind } from '../loop/ownership.ts'
 import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
 import type { Sweep, SweepParts } from './context.ts'
 import { namesIn, sameName, type Declaration } from './declarations.ts'
-import { externalsOf, factsOf, runningOf } from './judge.ts'
+import { externalsOf, factsOf, runningOf } from './object-facts.ts'
 
 export interface Survey {
   /** In deletion order. */
@@ -34,12 +34,12 @@ export interface Survey {
   /** For each declared release, by uid: the terms on which its dropped objects are deleted. */
   terms: Map<string, Unit>
   /** How many releases this controller has on the Swarm. */
-  ours: number
+  managedCount: number
   /** Kinds that could not be listed, and why. */
   unlisted: string[]
 }
 
-export interface Ground {
+export interface SurveyInput {
   gate: Exclude<Gate, { kind: 'held' }>
   observation: Observation
   records: SwarmRecords
@@ -66,7 +66,7 @@ const ownedOf = ({ clusterId, controllerId }: Sweep, one: ReleaseRecords): Owned
   doubts: one.doubts.map(({ why }) => why),
 })
 
-type Near = ByKind<Seen<RunningObject & { spec: JsonMap }>>
+type Near = ByKind<Listing<RunningObject & { spec: JsonMap }>>
 
 /** The objects with the release's uid or stack label, or with a name that it claims. */
 const nearTo = (records: ReleaseRecords, observation: Observation): Near => {
@@ -75,12 +75,12 @@ const nearTo = (records: ReleaseRecords, observation: Observation): Near => {
   const names = { services: claimed('service'), networks: claimed('network'), configs: claimed('config'), secrets: claimed('secret') }
   const observed = observation.releases.of({ release: records.release, uid: records.uid, names })
   return byKind((kind) => {
-    const seen = kind === 'network' ? asObjects(observed.networks) : observed[`${kind}s`]
-    return seen.ok ? { ok: true, list: seen.list.map((one) => ({ ...runningOf(kind, one), spec: one.Spec })) } : seen
+    const listed = kind === 'network' ? asObjects(observed.networks) : observed[`${kind}s`]
+    return listed.ok ? { ok: true, list: listed.list.map((one) => ({ ...runningOf(kind, one), spec: one.Spec })) } : listed
   })
 }
 
-const allIn = (near: Near) => Object.values(near).flatMap((seen) => (seen.ok ? seen.list : []))
+const allIn = (near: Near) => Object.values(near).flatMap((listed) => (listed.ok ? listed.list : []))
 
 interface Found extends Pick<Unit, 'rule' | 'application' | 'mode' | 'volumes' | 'notes'> {
   records: ReleaseRecords
@@ -88,7 +88,7 @@ interface Found extends Pick<Unit, 'rule' | 'application' | 'mode' | 'volumes' |
 }
 
 /** Each object needs its own proof of ownership, even when the whole release is deleted. */
-const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, found: Found): Unit => {
+const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: SurveyInput, found: Found): Unit => {
   const { records, rule, application, mode, volumes } = found
   const { clusterId, release, uid, wave, createdAt } = ownedOf(sweep, records)
   const users = { services: observation.objects.services, tasks: observation.tasks }
@@ -99,26 +99,33 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
   const claims = volumes === 'delete' ? claimsOf(records) : []
   const isAdoptedSecret = ({ kind, id, created }: RunningObject): boolean =>
     kind === 'secret' && !created && claims.some(({ object }) => object === id)
-  const ours = found.objects.filter((one) => {
+  const ownedObjects = found.objects.filter((one) => {
     const facts = { ...factsOf(sweep, found, one, users, leaving), evenIfAdopted: isAdoptedSecret(one) }
-    const spared = against(facts, one)
+    const spared = reasonToSpare(facts, one)
     if (spared === null && one.kind === 'service') leaving.add(one.id)
     if (spared === null) return true
     notes.push(`${objectText(one)} is kept: ${spared.why}`)
     // An owned object that is only kept because others need it stays a member, and keeps the release's records until it can be deleted.
-    return rule !== 'undeclared' && against({ ...facts, freshPlan: known([]), references: known([]) }, one) === null
+    return rule !== 'undeclared' && reasonToSpare({ ...facts, freshPlan: known([]), references: known([]) }, one) === null
   })
-  const order = removalOf({ clusterId, release, uid, objects: ours, records: [], volumes: 'keep', ownStack: null })
+  const order = removalOf({ clusterId, release, uid, objects: ownedObjects, records: [], volumes: 'keep', ownStack: null })
   const objects = order.kind === 'members' ? (order.members as readonly UnitObject[]) : []
   const declaration = sweep.declared.applications.find((one) => one.application === application)
   const inSet = declaration && { name: application, automated: declaration.policy.automated, progress: declaration.progress }
   const volumeNames = volumes === 'delete' ? volumesOf(records) : []
   const adoptedVolumes = claims.flatMap(({ object, name }) => (object === adoptedVolume ? [name] : []))
   const adopted = [
-    ...ours.filter(isAdoptedSecret).map(({ name }) => ({ kind: 'secret' as const, name })),
+    ...ownedObjects.filter(isAdoptedSecret).map(({ name }) => ({ kind: 'secret' as const, name })),
     ...adoptedVolumes.map((name) => ({ kind: 'volume' as const, name })),
   ]
-  const turn = turnOf({ rule, application: inSet ?? null, emptySet: gate.kind === 'needs-approval', appSetChanged, volumeNames, adopted })
+  const ordering = orderingOf({
+    rule,
+    application: inSet ?? null,
+    emptySet: gate.kind === 'needs-approval',
+    appSetChanged,
+    volumeNames,
+    adopted,
+  })
   const newest = newestOf(records.revisions)
   const proof = [
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
@@ -130,7 +137,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
     ),
     ...gate.ground.overridden.map((one) => `the prune block from ${one.application} was overridden (${one.id})`),
   ]
-  const shape = ours.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
+  const shape = ownedObjects.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
   const fingerprint = sha256(JSON.stringify([uid, application, rule, volumes, shape]))
   const refusal = order.kind === 'refused' && { waitsFor: order.why }
   return {
@@ -149,36 +156,36 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: Ground, foun
     volumes,
     volumeNames,
     adopted,
-    ...turn,
+    ...ordering,
     ...refusal,
   }
 }
 
 const volumesOf = (records: ReleaseRecords): string[] => claimsOf(records).flatMap((one) => (one.kind === 'volume' ? [one.name] : []))
 
-const wholeRelease = (sweep: Sweep, ground: Ground, candidate: Candidate, records: ReleaseRecords): Unit => {
-  const { networks } = ground.observation.objects
+const wholeRelease = (sweep: Sweep, input: SurveyInput, candidate: Candidate, records: ReleaseRecords): Unit => {
+  const { networks } = input.observation.objects
   const externals = externalsOf(records, 'network')
   const left = networksLeft(externals.read ? externals.value : [], networks.ok ? networks.list.map((one) => one.Name) : null)
   const notes = [
     ...left.map((name) => `network ${name} is kept: the release used it as an external network, so it may be shared`),
     ...(candidate.volumes === 'keep' ? volumesOf(records).map((name) => `volume ${name} is kept: volume pruning is disabled`) : []),
   ]
-  return unitOf(sweep, ground, {
+  return unitOf(sweep, input, {
     ...candidate,
     rule: candidate.reason,
     records,
     notes,
-    objects: allIn(nearTo(records, ground.observation)),
+    objects: allIn(nearTo(records, input.observation)),
   })
 }
 
 /** The unit of objects that a declared release dropped. Null if this process has not rendered the release. */
-const droppedObjects = (sweep: Sweep, ground: Ground, declaration: Declaration, records: ReleaseRecords): Unit | null => {
+const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declaration, records: ReleaseRecords): Unit | null => {
   const { application, policy, progress } = declaration
   const wanted = declaration.releases.find((one) => one.release === records.release)
   if (wanted === undefined) return null
-  const running = nearTo(records, ground.observation)
+  const running = nearTo(records, input.observation)
   const { candidates } = undeclaredIn({
     release: records.release,
     action: records.revisions.length === 0 ? 'install' : 'unchanged',
@@ -193,7 +200,7 @@ const droppedObjects = (sweep: Sweep, ground: Ground, declaration: Declaration, 
     state = walk(state, { ...body, objects, read: true, application: applicationOf(body.owner, sweep.controllerId) })
   }
   const { proved, unexpected } = endWalk(isDone(state) ? state : walkFolded(state, records.folded?.claims ?? []))
-  const bound = new Set(ground.open.flatMap((one) => one.body.members.map(({ id }) => id)))
+  const bound = new Set(input.open.flatMap((one) => one.body.members.map(({ id }) => id)))
   // Only services are deleted before an apply.
   const servicesOnly = policy.pruneFirst && progress !== 'applied'
   const objects = allIn(running).filter(
@@ -205,24 +212,24 @@ const droppedObjects = (sweep: Sweep, ground: Ground, declaration: Declaration, 
     ...volumes.map((name) => `volume ${name} is kept: volumes are deleted only with their entire release`),
   ]
   const mode = policy.pruneResources ? 'delete' : 'report'
-  return unitOf(sweep, ground, { rule: 'undeclared', application, mode, volumes: 'keep', records, notes, objects })
+  return unitOf(sweep, input, { rule: 'undeclared', application, mode, volumes: 'keep', records, notes, objects })
 }
 
-export const surveyOf = (sweep: Sweep, ground: Ground): Survey => {
-  const { observation, gate } = ground
+export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
+  const { observation, gate } = input
   const { applications } = sweep.declared
   const ownStack = ownStackOn(sweep, observation)
   const unlisted = listedKinds.flatMap((kind) => {
-    const seen = observation.objects[`${kind}s`]
-    return seen.ok ? [] : [`the ${kind}s could not be listed: ${seen.why}`]
+    const listed = observation.objects[`${kind}s`]
+    return listed.ok ? [] : [`the ${kind}s could not be listed: ${listed.why}`]
   })
-  const survey: Survey = { units: [], candidates: [], spared: [], terms: new Map(), ours: 0, unlisted }
+  const survey: Survey = { units: [], candidates: [], spared: [], terms: new Map(), managedCount: 0, unlisted }
   const declaring = Map.groupBy(gate.ground.declared, placeKey)
   const byName = new Map(applications.map((one) => [one.application, one]))
   const rest: OwnedRelease[] = []
-  for (const records of ground.records.releases) {
+  for (const records of input.records.releases) {
     const owned = ownedOf(sweep, records)
-    if (owned.application !== null) survey.ours++
+    if (owned.application !== null) survey.managedCount++
     const [first, second] = declaring.get(placeKey(owned)) ?? []
     const declaration = second === undefined && first?.application === owned.application ? byName.get(first.application) : undefined
     const spare = (code: SparedRelease['code'], why: string): void => void survey.spared.push({ ...owned, code, why, warn: false })
@@ -231,7 +238,7 @@ export const surveyOf = (sweep: Sweep, ground: Ground): Survey => {
     else if (sameName(ownStack ?? '', owned.release))
       spare('own-stack', "this is the controller's own stack, so its objects are not pruned")
     else {
-      const unit = droppedObjects(sweep, ground, declaration, records)
+      const unit = droppedObjects(sweep, input, declaration, records)
       if (unit === null) continue
       survey.terms.set(unit.uid, unit)
       if (unit.objects.length > 0) survey.units.push(unit)
@@ -241,10 +248,10 @@ export const surveyOf = (sweep: Sweep, ground: Ground): Survey => {
   const policies = applications.map(({ application, policy, converged }) => ({ ...policy, application, converged }))
   const { candidates, spared } = departed({ ground: gate.ground, owned: rest, policies, optIn: sweep.pruning, ownStack })
   for (const one of candidates) {
-    const records = ground.records.releases.find(({ uid }) => uid === one.uid)
+    const records = input.records.releases.find(({ uid }) => uid === one.uid)
     // The release's records are deleted with it, so every kind must have been listed (I5).
     if (records === undefined || unlisted.length > 0) survey.spared.push({ ...one, code: 'unknown', why: unlisted.join('; '), warn: true })
-    else survey.units.push(wholeRelease(sweep, ground, one, records))
+    else survey.units.push(wholeRelease(sweep, input, one, records))
   }
   return { ...survey, candidates, spared: [...survey.spared, ...spared] }
 }

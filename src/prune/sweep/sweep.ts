@@ -19,21 +19,21 @@ export const sweepEveryMs = 60_000
 
 type Begun = Omit<Sweep, 'declared' | 'basis'>
 
-interface Seen {
+interface Surveyed {
   sweep: Sweep
   gate: Gate
   survey: Read<Survey>
   at: number
 }
 
-const see = async (begun: Begun, overrides: HoldOverride[], open: readonly PruneRemoval[], withinMs: number): Promise<Seen> => {
+const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonly PruneRemoval[], withinMs: number): Promise<Surveyed> => {
   const declared = begun.declarations()
   const sweep = { ...begun, declared, basis: basisOf(declared) }
   const gate = gateOf({ ...declared, overrides }, sweep.clusterId)
   const at = await sweep.loop.store.now()
-  const nothing = (why: string): Seen => ({ sweep, gate, at, survey: unread(why) })
+  const nothing = (why: string): Surveyed => ({ sweep, gate, at, survey: unread(why) })
   if (gate.kind === 'held' && open.length === 0) return nothing(gateText(gate, null))
-  const { observation, records } = await sweep.place.looks.within(withinMs)
+  const { observation, records } = await sweep.place.snapshots.within(withinMs)
   if (gate.kind === 'held') return nothing(gateText(gate, null))
   if (records.kind !== 'read') return nothing(`the records could not be listed: ${records.error}`)
   if (!observation.objects.services.ok) return nothing(`the services could not be listed: ${observation.objects.services.why}`)
@@ -41,8 +41,8 @@ const see = async (begun: Begun, overrides: HoldOverride[], open: readonly Prune
   const standing = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.standing
   if (standing?.mode !== 'act')
     return nothing(`this controller may not write to the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
-  const ground = { gate, observation, records: records.records, open, appSetChanged: standing.appSetChanged }
-  return { sweep, gate, at, survey: known(surveyOf(sweep, ground)) }
+  const input = { gate, observation, records: records.records, open, appSetChanged: standing.appSetChanged }
+  return { sweep, gate, at, survey: known(surveyOf(sweep, input)) }
 }
 
 const movedAway = async (begun: Begun, open: readonly PruneRemoval[]): Promise<Set<string>> => {
@@ -55,7 +55,7 @@ const movedAway = async (begun: Begun, open: readonly PruneRemoval[]): Promise<S
  * While the sweep is blocked, earlier findings do not advance. Those that are declared again are still resolved, which resets their
  * quarantine.
  */
-const standStill = async (sweep: Sweep, why: string): Promise<PruneItemView[]> => {
+const pausedItems = async (sweep: Sweep, why: string): Promise<PruneItemView[]> => {
   const rows = [...(await sweep.loop.store.read((session) => openFindings(session, sweep))).values()]
   const releases = sweep.declared.applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
   const back = rows.filter((row) => {
@@ -72,8 +72,8 @@ const standStill = async (sweep: Sweep, why: string): Promise<PruneItemView[]> =
   return rows.filter((row) => !back.includes(row)).map((row) => waitingItem(unitIn(row), row.id, why))
 }
 
-const plan = async ({ sweep, survey, at }: Seen, open: readonly PruneRemoval[]): Promise<Pick<PruneSweepView, 'items' | 'plan'>> => {
-  if (!survey.read) return { items: await standStill(sweep, survey.why), plan: null }
+const plan = async ({ sweep, survey, at }: Surveyed, open: readonly PruneRemoval[]): Promise<Pick<PruneSweepView, 'items' | 'plan'>> => {
+  if (!survey.read) return { items: await pausedItems(sweep, survey.why), plan: null }
   const { units, spared, unlisted } = survey.value
   const fresh = units.filter(
     (unit) => !open.some(({ body }) => body.uid === unit.uid && (body.rule !== 'undeclared' || unit.rule !== 'undeclared')),
@@ -95,7 +95,7 @@ const plan = async ({ sweep, survey, at }: Seen, open: readonly PruneRemoval[]):
 }
 
 /** Includes past removals from the database, so that a restart loses nothing. */
-const emptied = async ({ sweep, survey }: Seen, worked: readonly PruneRemoval[]): Promise<Emptied> => {
+const emptied = async ({ sweep, survey }: Surveyed, worked: readonly PruneRemoval[]): Promise<Emptied> => {
   if (!survey.read) return { pruned: [], residual: [], orphaned: [] }
   const { candidates, spared } = survey.value
   const past = (await sweep.loop.store.read((session) => recentPruneRemovals(session, sweep))).filter(
@@ -121,11 +121,11 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
   const now = await loop.store.now()
   const overrides = await loop.store.read((session) => activeOverrides(session, controllerId, now))
   const before = await loop.store.read((session) => openPruneRemovals(session, begun))
-  let seen = before.length > 0 ? null : await see(begun, overrides, before, sweepEveryMs)
+  let seen = before.length > 0 ? null : await takeSurvey(begun, overrides, before, sweepEveryMs)
   // Anything that may lead to a change needs the current state of git and the Swarm.
   if (seen === null || (seen.survey.read && seen.survey.value.units.some((one) => one.mode === 'delete'))) {
     await begun.refresh(clusterId, await movedAway(begun, before))
-    seen = await see(begun, overrides, before, 0)
+    seen = await takeSurvey(begun, overrides, before, 0)
   }
   const { sweep, gate, survey, at } = seen
   await clearJobs(sweep)

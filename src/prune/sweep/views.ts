@@ -63,10 +63,10 @@ const optIns: Readonly<Record<PruneRule, string>> = {
 }
 
 export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, now: number): PruneItemView => {
-  const { unit, quarantine, heldBy } = one
+  const { unit, quarantine, blockedBy } = one
   const item = (why: string): PruneItemView => waitingItem(unit, one.finding, why)
   if (unit.mode === 'report') return { ...item(`report only: ${optIns[unit.rule]} is off`), stage: 'reported' }
-  if (heldBy !== null) return item(`blocked by ${heldBy}`)
+  if (blockedBy !== null) return item(`blocked by ${blockedBy}`)
   if (unit.waitsFor !== null) return item(unit.waitsFor)
   if (waiting?.entries.includes(one))
     return item(`its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)}`)

@@ -12,7 +12,7 @@ import type { VolumeJournal } from '../volumes/visit.ts'
 import { fenced, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { audit, identityOf, intend, note, type Work } from './journal.ts'
-import type { Users } from './judge.ts'
+import type { Users } from './object-facts.ts'
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
@@ -24,10 +24,10 @@ export const beforeScaling = async ({ sweep, context }: Work, { tasks }: Users):
 }
 
 /** Runs in every sweep, even with pruning off, because the removal that a dead controller's job served may never resume. */
-export const clearJobs = async ({ place, swarms, holder, signal, reach }: Sweep): Promise<void> => {
-  const services = place.looks.last()?.observation.objects.services
+export const clearJobs = async ({ place, swarms, leader, signal, reach }: Sweep): Promise<void> => {
+  const services = place.snapshots.last()?.observation.objects.services
   if (!services?.ok || services.list.every((one) => labelOf(one.Spec, jobLabel) === null)) return
-  const writer = await swarms.writer(place, () => holder.holds(), signal)
+  const writer = await swarms.writer(place, () => leader.isLeader(), signal)
   if (writer.kind === 'may') await reach.clear(writer.context, services.list)
 }
 
@@ -74,7 +74,7 @@ export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
   const { stage, lines, notes } = await purgeVolumes({
     store: sweep.loop.store,
     // A running job is stopped once the release is declared again.
-    context: { ...context, stands: () => context.stands() && !declaresAgain(declared(), removal) },
+    context: { ...context, ownsLease: () => context.ownsLease() && !declaresAgain(declared(), removal) },
     reach: sweep.reach,
     journal: journalOf(work),
     removalId: removal.id as RemovalId,

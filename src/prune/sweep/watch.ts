@@ -17,7 +17,7 @@ import { listPlans } from '../../store/plans.ts'
 import { pruneRemovalsBegun, recentPruneRemovals, savePruneRemoval, type PrunePlace } from '../../store/prune/removals.ts'
 import { lockScope } from '../../store/scopes.ts'
 import type { Session, Tx } from '../../store/store.ts'
-import { applicationTarget } from '../loop/told.ts'
+import { applicationTarget } from '../loop/status-events.ts'
 import { obstacleTo, type Sweep } from './context.ts'
 import { aboutRemoval } from './journal.ts'
 import type { Survey } from './survey.ts'
@@ -44,7 +44,7 @@ export const unitIn = (row: FindingRow): Unit => JSON.parse(row.evidence) as Uni
 
 export const endFindings = (tx: Tx, targets: readonly string[]): Promise<void> => resolveAbout(tx, 'release', targets, 'undeclared')
 
-const sight = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingRow | undefined, at: number): Promise<void> => {
+const recordSighting = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingRow | undefined, at: number): Promise<void> => {
   const { fingerprint, release, application } = unit
   const moved = advance(quarantineOf(before), { kind: 'orphan', fingerprint, at, complete: true })
   if (moved.kind === 'ended') return
@@ -153,7 +153,7 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
   await lockScope(tx, swarmScope(sweep.clusterId))
   const complete = survey.unlisted.length === 0
   const before = await openFindings(tx, sweep)
-  for (const unit of units) await sight(tx, sweep, unit, before.get(releaseKey(unit)), at)
+  for (const unit of units) await recordSighting(tx, sweep, unit, before.get(releaseKey(unit)), at)
   const seen = new Set(units.map(releaseKey))
   if (complete)
     await endFindings(
@@ -167,10 +167,10 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
   const watched = units.flatMap((unit): Watched[] => {
     const row = findings.get(releaseKey(unit))
     const quarantine = quarantineOf(row)
-    const heldBy = obstacleTo(unit, { ...unit, members: unit.objects }, obstacles)
+    const blockedBy = obstacleTo(unit, { ...unit, members: unit.objects }, obstacles)
     return row === undefined || quarantine === null
       ? []
-      : [{ ...entryOf(unit, row.id), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, heldBy }]
+      : [{ ...entryOf(unit, row.id), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, blockedBy }]
   })
   const owner = { backend: backendOf(sweep) }
   const admitted = admit({
@@ -180,7 +180,7 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
     approved: await loadApproved(tx, owner),
     past: await recentPruneRemovals(tx, sweep),
     begunInLastDay: await pruneRemovalsBegun(tx, sweep, tx.now - dayMs),
-    oursInScope: survey.ours,
+    oursInScope: survey.managedCount,
     hash: sha256,
     now: tx.now,
   })
@@ -189,8 +189,8 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
     tx,
     owner,
     admitted.granted,
-    new Map(watched.flatMap((one) => (one.heldBy === null ? [] : [[one.target, one.heldBy]]))),
+    new Map(watched.flatMap((one) => (one.blockedBy === null ? [] : [[one.target, one.blockedBy]]))),
   )
-  if (complete || admitted.waiting !== null) await showPlan(tx, sweep, admitted.waiting, survey.ours)
+  if (complete || admitted.waiting !== null) await showPlan(tx, sweep, admitted.waiting, survey.managedCount)
   return { ...admitted, watched }
 }

@@ -43,10 +43,10 @@ export const jobSpec = (order: JobOrder, signer: Signer, image: string, except: 
 }
 
 /** Checks the signature: neither the name nor a copied label proves ownership. */
-export const isOurJob = (spec: unknown, { clusterId, own }: Pick<RecordsContext, 'clusterId' | 'own'>): boolean => {
+export const isManagedJob = (spec: unknown, { clusterId, trustedKeys }: Pick<RecordsContext, 'clusterId' | 'trustedKeys'>): boolean => {
   const { Name: name, Labels: labels } = fieldsOf(spec)
   const signature = fieldsOf(labels)[jobLabel]
-  return typeof signature === 'string' && own.some(({ publicKey }) => isSigned(labelText(clusterId, name), signature, publicKey))
+  return typeof signature === 'string' && trustedKeys.some(({ publicKey }) => isSigned(labelText(clusterId, name), signature, publicKey))
 }
 
 const isDeletion = (value: unknown): value is NodeReport['deletions'][number] => {

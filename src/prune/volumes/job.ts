@@ -1,9 +1,9 @@
 /** One-shot global jobs. Each is created for one request, read and deleted, so that nothing privileged stays on the nodes. */
 import { hex } from '../../lib/ids.ts'
-import { nameIn, type SeenObject } from '../../model/prune/diff/observed.ts'
+import { nameIn, type LiveObject } from '../../model/prune/diff/observed.ts'
 import type { LoopContext } from '../loop/context.ts'
 import type { RecordsContext } from '../records/write.ts'
-import { isOurJob, jobName, jobSpec, replyIn } from './job-spec.ts'
+import { isManagedJob, jobName, jobSpec, replyIn } from './job-spec.ts'
 import type { JobOrder, NodeReply, NodeRequest } from './on-node.ts'
 
 /**
@@ -27,7 +27,7 @@ export interface Jobs {
   /** @returns a reply for each of its nodes, by id */
   run(context: RecordsContext, job: Job): Promise<Map<string, NodeReply>>
   /** Deletes this controller's jobs that a dead process left behind. A failed delete is retried at the next call. */
-  clear(context: RecordsContext, services: readonly SeenObject[]): Promise<void>
+  clear(context: RecordsContext, services: readonly LiveObject[]): Promise<void>
 }
 
 export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jobs => {
@@ -42,7 +42,7 @@ export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jo
     const { swarm, signal } = context
     const replies = new Map(nodes.map((id): [string, NodeReply] => [id, { error: 'no task of the job appeared on the node' }]))
     const open = new Set(nodes)
-    for (const end = time.monotonic() + answerMs; open.size > 0 && time.monotonic() < end && context.stands();) {
+    for (const end = time.monotonic() + answerMs; open.size > 0 && time.monotonic() < end && context.ownsLease();) {
       await time.pause(pollMs, signal)
       signal.throwIfAborted()
       const tasks = await swarm.tasks({ service }, { signal })
@@ -64,7 +64,7 @@ export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jo
       const failed = (error: string) => new Map(job.nodes.map((id) => [id, { error }]))
       const nonce = hex(12)
       const order: JobOrder = { type: 'volume-job', clusterId, nonce, notAfter: (await context.now()) + validMs, request: job.request }
-      if (!context.stands()) return failed('the controller lost its lease, or the release is declared again')
+      if (!context.ownsLease()) return failed('the controller lost its lease, or the release is declared again')
       running.add(jobName(nonce))
       const made = await swarm.services.create(jobSpec(order, signer, job.image, job.except), { signal })
       try {
@@ -78,10 +78,10 @@ export const createJobs = ({ time, log }: Pick<LoopContext, 'time' | 'log'>): Jo
     },
     async clear(context, services) {
       const { swarm, signal } = context
-      const own = context.own.filter((key) => key.controllerId === context.controllerId)
+      const trustedKeys = context.trustedKeys.filter((key) => key.controllerId === context.controllerId)
       for (const { ID: id, Spec: spec } of services) {
         const name = nameIn(spec)
-        if (running.has(name) || !isOurJob(spec, { ...context, own }) || !context.stands()) continue
+        if (running.has(name) || !isManagedJob(spec, { ...context, trustedKeys }) || !context.ownsLease()) continue
         const { kind } = await swarm.services.remove(id, { signal })
         if (kind !== 'gone') log.warn({ service: name, outcome: kind }, 'removing a leftover volume job')
       }

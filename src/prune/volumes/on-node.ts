@@ -6,7 +6,7 @@
  */
 import type { NodeVolume } from '../../model/prune/sweep/node-volumes.ts'
 
-export interface Doomed {
+export interface VolumeTarget {
   nodeId: string
   name: string
   /** From the listing. A volume has no id, so this tells it from one recreated under the same name. */
@@ -23,7 +23,7 @@ export interface NodeRequest {
   /** A listing reports these volumes, and all that have either label. */
   names: readonly string[]
   /** The volumes to delete; null for a listing. */
-  doomed: readonly Doomed[] | null
+  doomed: readonly VolumeTarget[] | null
 }
 
 export type Deletion = { kind: 'accepted' | 'gone'; requestId: null } | { kind: 'blocked'; by: string } | { kind: 'changed'; why: string }
@@ -86,7 +86,7 @@ const patiently = async <T>(port: NodePort, attempt: () => Promise<T>, again: (r
   }
 }
 
-const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, createdAt, adopted }: Doomed): Promise<Deletion> => {
+const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, createdAt, adopted }: VolumeTarget): Promise<Deletion> => {
   const now = (await readOnNode(port, request)).volumes.find((one) => one.name === name)
   if (now === undefined) return { kind: 'gone', requestId: null }
   const isLabelled = adopted ? now.uid === null && now.stack === request.stack[1] : now.uid === request.uid[1]

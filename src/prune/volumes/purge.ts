@@ -5,11 +5,11 @@
 import { coverageOf, type CoverageRow, isComplete, openRows, targetNodes } from '../../model/prune/sweep/coverage.ts'
 import { coverageLines, type CoverageLine } from '../../model/prune/sweep/coverage-text.ts'
 import { known, nodeText } from '../../model/prune/sweep/facts.ts'
-import { askAgainAt, isRetry } from '../../model/prune/sweep/node-volumes.ts'
+import { nextRetryAt, isRetry } from '../../model/prune/sweep/node-volumes.ts'
 import type { StageInput } from '../../model/prune/sweep/removal-stage.ts'
 import { coverageOfRemoval, lockCoverage, placesOn, saveCoverage } from '../../store/prune/volumes.ts'
 import { nodesOn } from './nodes.ts'
-import { type Purge, requireOurSwarm, visitNodes } from './visit.ts'
+import { type Purge, requireSameSwarm, visitNodes } from './visit.ts'
 
 export interface Purged {
   stage: Exclude<StageInput['volumes'], 'not-begun'>
@@ -44,11 +44,11 @@ export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
     nodes,
   )
   if (!targets.read) return { stage: { unread: targets.why }, lines: [], notes: [] }
-  await requireOurSwarm(context)
+  await requireSameSwarm(context)
   const current = targets.nodes.flatMap((one) => one.now ?? [])
 
   const now = await context.now()
-  const due = stored === undefined || now >= askAgainAt(stored.begunAt, stored.askedAt)
+  const due = stored === undefined || now >= nextRetryAt(stored.begunAt, stored.askedAt)
   const resting = due ? [] : stored.nodes.filter((row) => isRetry(row) && current.some((one) => one.id === row.nodeId))
   const rests = (id: string): CoverageRow | undefined => resting.find((row) => row.nodeId === id)
   const wanted = openRows(coverageOf(targets.nodes, new Map(), stored?.nodes ?? [])).filter((row) => !rests(row.nodeId))

@@ -28,7 +28,7 @@ export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, en
     call: async (method, path, query = {}) => (await engine.call({ method, path, query, signal: context.signal })).body,
     pause: (ms) => loop.time.pause(ms, context.signal),
     check() {
-      if (!context.stands()) throw new Error('the controller lost its lease, or the release is declared again')
+      if (!context.ownsLease()) throw new Error('the controller lost its lease, or the release is declared again')
     },
   })
 
@@ -73,12 +73,12 @@ export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, en
             replies.set(id, 'error' in reply ? { error: redact(reply.error) } : reply)
         }
         if (nodes.length === 0) return replies
-        const looking = request.doomed === null
-        const first = looking ? await identify(context, new Map([['manager', context.swarm.engine]])) : direct
+        const isListing = request.doomed === null
+        const first = isListing ? await identify(context, new Map([['manager', context.swarm.engine]])) : direct
         await Promise.all([...nodes.map((id) => through(id, first.get(id))), byJob()])
         const silent = nodes.filter((id) => !('report' in (replies.get(id) ?? {})))
         // A delete is never retried over another route, because its verdict would be stale by then.
-        if (looking && silent.length > 0) {
+        if (isListing && silent.length > 0) {
           const configured = await identify(context, engines)
           await Promise.all(silent.map((id) => through(id, configured.get(id))))
         }

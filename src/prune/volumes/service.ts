@@ -21,7 +21,7 @@ export interface VolumeService {
    * an id, or a hostname that only one open row has.
    * @throws LeaseholdError not_found, bad_request
    */
-  acknowledge(actor: Actor, word: { release: string; node: string; reason: string }): Promise<VolumeCoverageView>
+  acknowledge(actor: Actor, request: { release: string; node: string; reason: string }): Promise<VolumeCoverageView>
 }
 
 const viewOf = (one: VolumeCoverage): VolumeCoverageView => ({ ...one, complete: isComplete(one.nodes) })

@@ -6,11 +6,17 @@ import type { RemovalId } from '../../model/ids.ts'
 import { namespaceLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
 import type { CoverageRow, NodeAnswer } from '../../model/prune/sweep/coverage.ts'
 import { nodeText } from '../../model/prune/sweep/facts.ts'
-import { fateOf, type NodeVolume, servicesMounting, type VolumeFate, type VolumeOwner } from '../../model/prune/sweep/node-volumes.ts'
+import {
+  decideVolume,
+  type NodeVolume,
+  servicesMounting,
+  type VolumeDecision,
+  type VolumeOwner,
+} from '../../model/prune/sweep/node-volumes.ts'
 import type { RemoveOutcome } from '../../providers/swarm/index.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import { confirmSwarm, type RecordsContext } from '../records/write.ts'
-import type { Doomed, NodeReply, NodeRequest } from './on-node.ts'
+import type { VolumeTarget, NodeReply, NodeRequest } from './on-node.ts'
 import type { Ask, Reach } from './reach.ts'
 
 export interface VolumeCall {
@@ -51,9 +57,9 @@ const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, No
   for (const call of await journal.calls()) {
     const reply = replies.get(call.nodeId)
     if (call.outcome !== null || reply === undefined || 'error' in reply) continue
-    const said = reply.report.deletions.find((one) => one.name === call.name)?.outcome
-    if (!reply.report.volumes.some((one) => one.name === call.name)) await journal.answer(call, said ?? { kind: 'gone', requestId: null })
-    else if (said?.kind === 'blocked' || said?.kind === 'changed') await journal.answer(call, said)
+    const result = reply.report.deletions.find((one) => one.name === call.name)?.outcome
+    if (!reply.report.volumes.some((one) => one.name === call.name)) await journal.answer(call, result ?? { kind: 'gone', requestId: null })
+    else if (result?.kind === 'blocked' || result?.kind === 'changed') await journal.answer(call, result)
     else await journal.answer(call, { kind: 'unknown', error: 'the node still lists a volume with that name' })
   }
 }
@@ -62,7 +68,7 @@ const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, No
  * Call after a listing: a different Swarm would show none of the expected nodes, and no service that shares a volume.
  * @throws unless the Swarm's identity is confirmed
  */
-export const requireOurSwarm = async (context: RecordsContext): Promise<void> => {
+export const requireSameSwarm = async (context: RecordsContext): Promise<void> => {
   const same = await confirmSwarm(context)
   if (same.kind !== 'done') throw new Error(same.kind === 'lost' ? same.why : same.error)
 }
@@ -78,28 +84,28 @@ export const visitNodes = async (
   const { context, journal, owner } = purge
   const answers = new Map<string, NodeAnswer>()
   const reported: string[] = []
-  const look: NodeRequest = { uid: [uidLabel, owner.uid], stack: [namespaceLabel, owner.release], names: owner.names, doomed: null }
+  const listRequest: NodeRequest = { uid: [uidLabel, owner.uid], stack: [namespaceLabel, owner.release], names: owner.names, doomed: null }
   const seen = await ask(
     nodes.map((one) => one.nodeId),
-    look,
+    listRequest,
   )
   if (seen.size === 0) return { answers, reported }
   await answerIntents(purge, seen)
 
   // List the services after the nodes, which can take minutes.
   const services = await context.swarm.services.list({}, { signal: context.signal })
-  await requireOurSwarm(context)
-  const judge = (volume: NodeVolume): VolumeFate =>
+  await requireSameSwarm(context)
+  const decide = (volume: NodeVolume): VolumeDecision =>
     services.kind === 'complete'
-      ? fateOf(owner, volume, [...servicesMounting(services.objects, volume.name), ...purge.declaring(volume.name)])
+      ? decideVolume(owner, volume, [...servicesMounting(services.objects, volume.name), ...purge.declaring(volume.name)])
       : { kind: 'kept', why: `the services that might mount it could not be listed: ${services.why}` }
-  const doomed: Doomed[] = []
+  const doomed: VolumeTarget[] = []
   for (const [nodeId, reply] of seen)
-    for (const volume of volumesIn(reply).filter((one) => judge(one).kind === 'delete')) {
+    for (const volume of volumesIn(reply).filter((one) => decide(one).kind === 'delete')) {
       await journal.intend(nodeId, volume)
       doomed.push({ nodeId, name: volume.name, createdAt: volume.createdAt, ...(volume.uid === null && { adopted: true }) })
     }
-  const after = await ask([...new Set(doomed.map((one) => one.nodeId))], { ...look, doomed })
+  const after = await ask([...new Set(doomed.map((one) => one.nodeId))], { ...listRequest, doomed })
   await answerIntents(purge, after)
 
   const gone = (await journal.calls()).filter(({ outcome }) => outcome === 'accepted' || outcome === 'gone')
@@ -109,9 +115,14 @@ export const visitNodes = async (
     const deleted = gone.filter((one) => one.nodeId === nodeId).map((one) => one.name)
     const kept: { name: string; why: string }[] = []
     for (const volume of volumesIn(reply)) {
-      const fate = judge(volume)
-      if (fate.kind === 'reported') reported.push(`volume ${volume.name} is kept on ${nodeText({ id: nodeId, hostname })}: ${fate.why}`)
-      else kept.push({ name: volume.name, why: fate.kind === 'delete' ? 'the volume still exists; deletion will be retried' : fate.why })
+      const decision = decide(volume)
+      if (decision.kind === 'reported')
+        reported.push(`volume ${volume.name} is kept on ${nodeText({ id: nodeId, hostname })}: ${decision.why}`)
+      else
+        kept.push({
+          name: volume.name,
+          why: decision.kind === 'delete' ? 'the volume still exists; deletion will be retried' : decision.why,
+        })
     }
     answers.set(nodeId, 'error' in reply ? { kind: 'failed', deleted, why: reply.error } : { kind: 'asked', deleted, kept })
   }

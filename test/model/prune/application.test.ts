@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { decideSync, driftOfAll, nextPassMs, specHash, syncOf, type SyncQuestion } from '../../../src/model/prune/application.ts'
+import { decideSync, driftOfAll, nextReconcileMs, specHash, syncOf, type SyncQuestion } from '../../../src/model/prune/application.ts'
 import { readAppSet } from '../../../src/model/prune/app-set.ts'
 import { parsed } from '../../support/releases.ts'
 
@@ -87,11 +87,11 @@ describe('the status of an application', () => {
 
   it('is retried after its interval, doubled for each failure after the first, up to half an hour', () => {
     const interval = 180_000
-    expect([0, 1, 2, 3, 4, 5, 6, 1000].map((failures) => nextPassMs(interval, failures))).toEqual([
+    expect([0, 1, 2, 3, 4, 5, 6, 1000].map((failures) => nextReconcileMs(interval, failures))).toEqual([
       180_000, 180_000, 360_000, 720_000, 1_440_000, 1_800_000, 1_800_000, 1_800_000,
     ])
     // A failure never shortens an interval that is longer than the cap.
-    expect(nextPassMs(86_400_000, 5)).toBe(86_400_000)
+    expect(nextReconcileMs(86_400_000, 5)).toBe(86_400_000)
   })
 
   it('has a new spec hash after any change to its app set entry', () => {

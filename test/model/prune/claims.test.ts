@@ -9,9 +9,9 @@ import {
   withoutClaims,
   type Claim,
   type ClaimSource,
-  type HeldClaim,
+  type BoundClaim,
 } from '../../../src/model/prune/claims.ts'
-import { currentOf, tooMany } from '../../../src/model/prune/history.ts'
+import { currentOf, excessRevisions } from '../../../src/model/prune/history.ts'
 import { canonical, type Json } from '../../../src/model/prune/canonical.ts'
 import { nameProblems } from '../../../src/model/prune/twins.ts'
 
@@ -19,7 +19,7 @@ const claim = (name: string): Claim => ({ id: name, kind: 'config', name })
 const names = (claims: readonly Claim[]): string[] => claims.map((one) => one.name).toSorted()
 
 /** Models how deploys and verified deletions change the recorded claims. */
-const next = (sources: readonly ClaimSource[], folded: readonly HeldClaim[], declared: readonly string[]): ClaimSource => {
+const next = (sources: readonly ClaimSource[], folded: readonly BoundClaim[], declared: readonly string[]): ClaimSource => {
   const live = liveClaims(sources, folded)
   const claims = declared.map(claim)
   return { number: (sources.at(-1)?.number ?? 0) + 1, claims, carried: carriedBy(claims, live), objects: objectsAtStart(claims, live) }
@@ -60,7 +60,7 @@ describe('claims', () => {
   /** @returns the claimed objects and the existing objects after every step */
   const play = (run: typeof steps extends fc.Arbitrary<infer S> ? S : never, fold: typeof foldInto): [string[], string[]][] => {
     let sources: ClaimSource[] = []
-    let folded: HeldClaim[] = []
+    let folded: BoundClaim[] = []
     let exists = new Set<string>()
     let declared = new Set<string>()
     return run.map((step): [string[], string[]] => {
@@ -73,7 +73,7 @@ describe('claims', () => {
         exists.delete(step.name)
         sources[sources.length - 1] = { ...newest, objects: withoutClaims(newest.objects, new Set([step.name])) }
       } else if (step.do === 'trim') {
-        const old = tooMany(
+        const old = excessRevisions(
           sources.map((one) => ({ ...one, state: 'committed' as const })),
           step.keep,
         )
@@ -106,15 +106,15 @@ describe('history', () => {
   const committed = (...numbers: number[]) => numbers.map((number) => ({ number, state: 'committed' as const }))
 
   it('keeps the newest revisions, and trims the oldest first', () => {
-    expect(tooMany(committed(1, 2, 3, 4), 2).map((one) => one.number)).toEqual([1, 2])
-    expect(tooMany(committed(1, 2, 3, 4), 0)).toEqual([])
+    expect(excessRevisions(committed(1, 2, 3, 4), 2).map((one) => one.number)).toEqual([1, 2])
+    expect(excessRevisions(committed(1, 2, 3, 4), 0)).toEqual([])
   })
 
   it('never trims the current revision or a later intent', () => {
     const all = [...committed(1, 2), { number: 3, state: 'intent' as const }]
     expect(currentOf(all)?.number).toBe(2)
-    expect(tooMany(all, 1).map((one) => one.number)).toEqual([1])
-    expect(tooMany([{ number: 1, state: 'intent' as const }], 1)).toEqual([])
+    expect(excessRevisions(all, 1).map((one) => one.number)).toEqual([1])
+    expect(excessRevisions([{ number: 1, state: 'intent' as const }], 1)).toEqual([])
   })
 })
 

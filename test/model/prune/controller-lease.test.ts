@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { leaseStep, leaseTtlMs, mayDelete, observe, patience, type Observation } from '../../../src/model/prune/controller-lease.ts'
+import { leaseStep, leaseTtlMs, mayDelete, observe, takeoverTtls, type Observation } from '../../../src/model/prune/controller-lease.ts'
 import type { Registration } from '../../../src/model/prune/controller.ts'
 
 interface World {
@@ -45,7 +45,7 @@ const twoAtOnce = (steps: readonly { who: number; ms: number; lost: boolean }[],
       registrationOf(world),
       { nonce: self.nonce, recorded: null },
       self.observed,
-      clock() * (patience / lives) - self.observed.sinceMs * (patience / lives - 1),
+      clock() * (takeoverTtls / lives) - self.observed.sinceMs * (takeoverTtls / lives - 1),
       leaseTtlMs,
     )
     if (step.kind === 'stand-by') self.renewed = null
@@ -64,7 +64,7 @@ describe('the lease of a controller id', () => {
   it('never lets two processes delete at once, whatever their clocks', () => {
     fc.assert(
       fc.property(steps, (run) => {
-        expect(twoAtOnce(run, patience)).toBe(false)
+        expect(twoAtOnce(run, takeoverTtls)).toBe(false)
       }),
       { numRuns: 500 },
     )

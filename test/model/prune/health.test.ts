@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import type { Seen, SeenObject, SeenTask } from '../../../src/model/prune/diff/observed.ts'
+import type { Listing, LiveObject, LiveTask } from '../../../src/model/prune/diff/observed.ts'
 import type { JsonMap } from '../../../src/model/prune/document.ts'
 import { healthOf, type ReleaseHealth } from '../../../src/model/prune/health.ts'
 import { mentions } from '../../support/mentions.ts'
 
 const template: JsonMap = { ContainerSpec: { Image: 'web:1' } }
-const service = (mode: JsonMap, more: Partial<SeenObject> = {}, task: JsonMap = template): SeenObject => ({
+const service = (mode: JsonMap, more: Partial<LiveObject> = {}, task: JsonMap = template): LiveObject => ({
   ID: 's1',
   // The Engine writes `Runtime` only into a service.
   Spec: { Name: 'web', Mode: mode, TaskTemplate: { ...task, Runtime: 'container' } },
@@ -13,7 +13,7 @@ const service = (mode: JsonMap, more: Partial<SeenObject> = {}, task: JsonMap = 
 })
 const replicas = (count: number): JsonMap => ({ Replicated: { Replicas: count } })
 let made = 0
-const task = (slot: number, state: string, more: Partial<SeenTask> = {}): SeenTask => ({
+const task = (slot: number, state: string, more: Partial<LiveTask> = {}): LiveTask => ({
   id: `t${made++}`,
   serviceId: 's1',
   nodeId: `n${slot}`,
@@ -25,8 +25,8 @@ const task = (slot: number, state: string, more: Partial<SeenTask> = {}): SeenTa
   spec: template,
   ...more,
 })
-const seen = <T>(...list: T[]): Seen<T> => ({ ok: true, list })
-const of = (one: SeenObject, ...tasks: SeenTask[]): string => {
+const seen = <T>(...list: T[]): Listing<T> => ({ ok: true, list })
+const of = (one: LiveObject, ...tasks: LiveTask[]): string => {
   const [first] = healthOf(['web'], seen(one), seen(...tasks)).services
   return `${first?.health}${first?.why === null ? '' : `: ${first?.why}`}`
 }
@@ -94,7 +94,7 @@ describe('the health of a release', () => {
 
   it('of a job counts the completed tasks of its last run', () => {
     const job = service({ ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 2 } })
-    const run = (state: string, jobIteration = 1): SeenTask => task(0, state, { jobIteration })
+    const run = (state: string, jobIteration = 1): LiveTask => task(0, state, { jobIteration })
     expect(of(job, run('complete'), run('complete'))).toBe('healthy')
     expect(of(job, run('complete', 0), run('complete', 0), run('running'))).toBe('progressing: 0 of 2 completed')
     expect(of(job, run('complete'), run('failed', 1))).toMatch(/^degraded: 1 of 2 completed/)

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { holdReasons, judge, type HoldReason, type Judged } from '../../../src/model/prune/holds.ts'
+import { holdReasons, pruneBlocksOf, type HoldReason, type ApplicationFacts } from '../../../src/model/prune/holds.ts'
 
-const planned: Judged = {
+const planned: ApplicationFacts = {
   application: 'edge',
   state: 'active',
   clusterId: 'A',
@@ -13,17 +13,17 @@ const planned: Judged = {
 
 describe('pruning', () => {
   it('is allowed if every application has a valid plan, even an old one from another process', () => {
-    expect(judge([planned, { ...planned, application: 'shop', declared: [] }])).toEqual({
-      heldBy: [],
+    expect(pruneBlocksOf([planned, { ...planned, application: 'shop', declared: [] }])).toEqual({
+      blockedBy: [],
       desired: [
         { application: 'edge', clusterId: 'A', releases: ['web'] },
         { application: 'shop', clusterId: 'A', releases: [] },
       ],
     })
-    expect(judge([])).toEqual({ heldBy: [], desired: [] })
+    expect(pruneBlocksOf([])).toEqual({ blockedBy: [], desired: [] })
   })
 
-  const cases: Record<HoldReason, Partial<Judged>[]> = {
+  const cases: Record<HoldReason, Partial<ApplicationFacts>[]> = {
     leaving: [{ state: 'draining' }, { state: 'draining', declaredFrom: null }],
     'never-planned': [{ state: 'waiting' }, { declared: null, declaredFrom: null }],
     changed: [{ specHash: 's2' }],
@@ -34,9 +34,9 @@ describe('pruning', () => {
   it.each(holdReasons)('is blocked by an application that is %s, with the reason and the Swarm, while other plans stay valid', (reason) => {
     for (const changed of cases[reason]) {
       const one = { ...planned, ...changed, application: 'zoo' }
-      const { heldBy, desired } = judge([one, planned])
-      expect(heldBy).toMatchObject([{ application: 'zoo', reason, clusterId: one.clusterId }])
-      expect(heldBy[0]?.why).toMatch(/^[a-z]/)
+      const { blockedBy, desired } = pruneBlocksOf([one, planned])
+      expect(blockedBy).toMatchObject([{ application: 'zoo', reason, clusterId: one.clusterId }])
+      expect(blockedBy[0]?.why).toMatch(/^[a-z]/)
       expect(desired).toEqual([
         { application: 'zoo', clusterId: one.clusterId, releases: null },
         { application: 'edge', clusterId: 'A', releases: ['web'] },
@@ -45,7 +45,7 @@ describe('pruning', () => {
   })
 
   it('lists every blocking application, sorted by name', () => {
-    const names = judge(['b', 'c', 'a'].map((application) => ({ ...planned, application, resolved: null }))).heldBy.map(
+    const names = pruneBlocksOf(['b', 'c', 'a'].map((application) => ({ ...planned, application, resolved: null }))).blockedBy.map(
       (one) => one.application,
     )
     expect(names).toEqual(['a', 'b', 'c'])

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { contested, placeKey, sameSwarm, standingOfRelease, type Desired } from '../../../src/model/prune/places.ts'
+import { contested, placeKey, sameSwarm, classifyRelease, type Desired } from '../../../src/model/prune/places.ts'
 
 const web = { clusterId: 'A', release: 'web' }
 const edge = (more: Partial<Desired> = {}): Desired => ({ application: 'edge', clusterId: 'A', releases: ['web'], ...more })
@@ -31,26 +31,26 @@ describe('releases on several Swarms', () => {
 
 describe('a recorded release', () => {
   it('is declared, whatever its stamp, if an application declares it on that Swarm', () => {
-    for (const owner of ['edge', 'gone', null]) expect(standingOfRelease(web, owner, [edge()])).toBe('declared')
-    expect(standingOfRelease({ ...web, clusterId: 'B' }, 'gone', [edge()])).toBe('departed')
+    for (const owner of ['edge', 'gone', null]) expect(classifyRelease(web, owner, [edge()])).toBe('declared')
+    expect(classifyRelease({ ...web, clusterId: 'B' }, 'gone', [edge()])).toBe('departed')
   })
 
   it('is departed, orphaned or moved, depending on its application', () => {
-    expect(standingOfRelease(web, 'gone', [edge({ releases: [] })])).toBe('departed')
-    expect(standingOfRelease(web, 'edge', [edge({ releases: ['other'] })])).toBe('orphaned')
-    expect(standingOfRelease(web, 'edge', [edge({ clusterId: 'B' })])).toBe('moved')
+    expect(classifyRelease(web, 'gone', [edge({ releases: [] })])).toBe('departed')
+    expect(classifyRelease(web, 'edge', [edge({ releases: ['other'] })])).toBe('orphaned')
+    expect(classifyRelease(web, 'edge', [edge({ clusterId: 'B' })])).toBe('moved')
   })
 
   it('is unmanaged without an owner in this controller', () => {
-    expect(standingOfRelease(web, null, [edge({ releases: [] })])).toBe('unmanaged')
-    expect(standingOfRelease(web, null, [])).toBe('unmanaged')
+    expect(classifyRelease(web, null, [edge({ releases: [] })])).toBe('unmanaged')
+    expect(classifyRelease(web, null, [])).toBe('unmanaged')
   })
 
   it('is unknown while an application that may declare it has no plan, or its Swarm is unknown', () => {
-    expect(standingOfRelease(web, 'gone', [edge({ releases: null })])).toBe('unknown')
-    expect(standingOfRelease(web, 'gone', [edge({ releases: null, clusterId: null })])).toBe('unknown')
-    expect(standingOfRelease(web, 'edge', [edge({ clusterId: null, releases: ['other'] })])).toBe('unknown')
+    expect(classifyRelease(web, 'gone', [edge({ releases: null })])).toBe('unknown')
+    expect(classifyRelease(web, 'gone', [edge({ releases: null, clusterId: null })])).toBe('unknown')
+    expect(classifyRelease(web, 'edge', [edge({ clusterId: null, releases: ['other'] })])).toBe('unknown')
     // An application that targets another Swarm cannot be about to take it over.
-    expect(standingOfRelease(web, 'gone', [edge({ releases: null, clusterId: 'B' })])).toBe('departed')
+    expect(classifyRelease(web, 'gone', [edge({ releases: null, clusterId: 'B' })])).toBe('departed')
   })
 })

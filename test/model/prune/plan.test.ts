@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { changesBetween } from '../../../src/model/prune/diff/changes.ts'
-import type { Observed, Seen, SeenNetwork, SeenObject } from '../../../src/model/prune/diff/observed.ts'
+import type { Observed, Listing, LiveNetwork, LiveObject } from '../../../src/model/prune/diff/observed.ts'
 import { planText } from '../../../src/model/prune/diff/plan-text.ts'
 import { planRelease, type ReleasePlan } from '../../../src/model/prune/diff/plan.ts'
 import type { JsonMap } from '../../../src/model/prune/document.ts'
@@ -17,8 +17,8 @@ const files = { c: 'content', s: 'secret-content' }
 const wants = async (text = compose, more = files): Promise<ReleaseObjects> =>
   (await rendered([text], { files: more, stamp: { uid: 'u1' } })).objects
 
-const seen = <T>(list: readonly T[]): Seen<T> => ({ ok: true, list })
-const fileObject = (one: FileObjectSpec, withData: boolean): SeenObject => ({
+const seen = <T>(list: readonly T[]): Listing<T> => ({ ok: true, list })
+const fileObject = (one: FileObjectSpec, withData: boolean): LiveObject => ({
   ID: `id-${one.Name}`,
   Spec: {
     Name: one.Name,
@@ -37,7 +37,7 @@ const made = (objects: ReleaseObjects): Observed => ({
     }),
   ),
   networks: seen(
-    objects.networks.map((one): SeenNetwork => ({
+    objects.networks.map((one): LiveNetwork => ({
       ...(JSON.parse(JSON.stringify(one)) as JsonMap),
       Id: `id-${one.Name}`,
       Name: one.Name,
@@ -125,8 +125,8 @@ describe('the plan of a release', () => {
 
   it('lists its own undeclared objects as candidates, and only reports those that merely have its stack label', async () => {
     const observed = made(await wants(`${compose.replace('services:\n', 'services:\n  old: {image: x, networks: [back]}\n')}`))
-    const stranger: SeenObject = { ID: 's', Spec: { Name: 'app_byhand', Labels: { 'com.docker.stack.namespace': 'app' } } }
-    const other: SeenObject = { ID: 'o', Spec: { Name: 'else', Labels: {} } }
+    const stranger: LiveObject = { ID: 's', Spec: { Name: 'app_byhand', Labels: { 'com.docker.stack.namespace': 'app' } } }
+    const other: LiveObject = { ID: 'o', Spec: { Name: 'else', Labels: {} } }
     const services = seen([...(observed.services.ok ? observed.services.list : []), stranger, other])
     expect(actions(planRelease(await wants(), { ...observed, services }, 'u1')).slice(3)).toEqual([
       'unmanaged service app_byhand',
@@ -151,7 +151,7 @@ describe('the plan of a release', () => {
   it('names external objects that the Swarm lacks', async () => {
     const text = compose.replace('networks: [back]', 'networks: [back, pub]')
     expect(planRelease(await wants(text), nothing, 'u1').missing).toEqual([{ kind: 'network', name: 'public' }])
-    const there = { ...nothing, networks: seen<SeenNetwork>([{ Id: 'p', Name: 'public' }]) }
+    const there = { ...nothing, networks: seen<LiveNetwork>([{ Id: 'p', Name: 'public' }]) }
     expect(planRelease(await wants(text), there, 'u1').missing).toEqual([])
   })
 

@@ -2,11 +2,11 @@
  * Builders for the test tables: one owner with one bound attempt, its resource, and a complete listing. Each test overrides what differs.
  */
 import type { AttemptEvidence, InstanceEvidence, RefEvidence, SweepClock, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
-import type { SeenResource } from '../../../src/model/sweep/seen.ts'
+import type { ObservedResource } from '../../../src/model/sweep/observed-resource.ts'
 import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
-import type { Own } from '../../../src/model/sweep/own.ts'
+import type { OwnIdentity } from '../../../src/model/sweep/own-identity.ts'
 import { cellKey, sealInventory, type CellState, type Expectation, type Inventory } from '../../../src/model/sweep/inventory.ts'
-import { judge } from '../../../src/model/sweep/verdict.ts'
+import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 
 /** When the listing begins. */
@@ -20,13 +20,13 @@ export const location = 'sim-a'
 export const token = 'token-1'
 
 /** An installation that never moved, on a provider without signed tags. A test overrides how tags verify. */
-export const own: Own = {
+export const own: OwnIdentity = {
   former: [],
   heldSince: 0,
   epoch: 7,
   adoptedAt: null,
   macSince: null,
-  judgeMac: ({ mac }) => (mac === null ? { kind: 'none' } : { kind: 'wrong' }),
+  verifyMac: ({ mac }) => (mac === null ? { kind: 'none' } : { kind: 'wrong' }),
 }
 
 export const policy: SweepPolicy = {
@@ -43,11 +43,11 @@ export const policy: SweepPolicy = {
 }
 export const clock: SweepClock = { listingStartedAt: T, now: T + 1000 }
 
-export interface Seen extends Partial<Omit<SeenResource, 'resource' | 'tags'>> {
-  resource?: Partial<SeenResource['resource']>
-  tags?: Partial<SeenResource['tags']>
+export interface Seen extends Partial<Omit<ObservedResource, 'resource' | 'tags'>> {
+  resource?: Partial<ObservedResource['resource']>
+  tags?: Partial<ObservedResource['tags']>
 }
-export const machine = (patch: Seen = {}): SeenResource => ({
+export const machine = (patch: Seen = {}): ObservedResource => ({
   fixedAttemptToken: token,
   providerState: 'running',
   existence: 'exists',
@@ -60,7 +60,7 @@ export const machine = (patch: Seen = {}): SeenResource => ({
   resource: { scope, location, kind: 'machine', nativeId: 'i-1', immutableId: 'uid-1', ...patch.resource },
   tags: { ref, installation: ours, attempt: token, mac: null, ...patch.tags },
 })
-export const internal = (kind: string, patch: Seen = {}): SeenResource =>
+export const internal = (kind: string, patch: Seen = {}): ObservedResource =>
   machine({
     fixedAttemptToken: null,
     attachedTo: ['i-1'],
@@ -118,7 +118,7 @@ export const ledger = (patch: Partial<NonNullable<RefEvidence['ledger']>> = {}):
 export const ownerGone = (patch: Partial<RefEvidence> = {}): RefEvidence =>
   evidence({ instance: null, ledger: ledger({ ownerClosedAt: T - hour }), ...patch })
 
-export const plausible: Expectation = { expected: 0, seen: 0, explained: 0, hadTags: 0, unreadable: 0, letPassBy: null }
+export const plausible: Expectation = { expected: 0, seen: 0, explained: 0, hadTags: 0, unreadable: 0, overriddenBy: null }
 export const complete: CellState = { kind: 'complete' }
 export const partial: CellState = { kind: 'partial', why: 'page 2 failed' }
 export const denied: CellState = { kind: 'denied', permission: 'machines.list' }
@@ -142,21 +142,21 @@ export const inventory = (
   })
 }
 
-export const groupOf = (...resources: SeenResource[]): Group => {
+export const groupOf = (...resources: ObservedResource[]): Group => {
   const groups = formGroups(resources, policy.ownerKind)
   if (groups.length !== 1) throw new Error(`these make ${groups.length} groups`)
   return groups[0] as Group
 }
 
 export interface Situation {
-  listed?: SeenResource[]
+  listed?: ObservedResource[]
   known?: RefEvidence | null
   cells?: Record<string, CellState>
   policy?: Partial<SweepPolicy>
   clock?: Partial<SweepClock>
 }
 export const verdictOn = (situation: Situation): Verdict =>
-  judge(
+  classifyGroup(
     groupOf(...(situation.listed ?? [machine()])),
     situation.known === undefined ? evidence() : situation.known,
     inventory(situation.cells),

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { SeenResource } from '../../../src/model/sweep/seen.ts'
+import type { ObservedResource } from '../../../src/model/sweep/observed-resource.ts'
 import { formGroups, leader, type Group } from '../../../src/model/sweep/group.ts'
 import { internal, machine, ref, token } from './build.ts'
 
 const ids = (group: Group): string[] => group.members.map((member) => member.resource.nativeId)
-const groups = (...resources: SeenResource[]): string[][] => formGroups(resources, 'machine').map(ids)
-const other = (id: string, patch: Parameters<typeof machine>[0] = {}): SeenResource =>
+const groups = (...resources: ObservedResource[]): string[][] => formGroups(resources, 'machine').map(ids)
+const other = (id: string, patch: Parameters<typeof machine>[0] = {}): ObservedResource =>
   machine({ ...patch, resource: { nativeId: id, immutableId: `uid-${id}`, ...patch.resource } })
 
 describe('groups', () => {

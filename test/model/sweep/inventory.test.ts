@@ -5,7 +5,7 @@ import {
   cellsNot,
   completeCell,
   countsFor,
-  judgeCounts,
+  checkCounts,
   provesAbsence,
   sealInventory,
   type CoverageReport,
@@ -92,10 +92,10 @@ describe('the inventory sanity check', () => {
     ['tags unreadable on exactly 20 %', { hadTags: 1000, unreadable: 200 }, 'passed'],
     ['tags unreadable on 201 of 1000', { hadTags: 1000, unreadable: 201 }, 'tripped'],
     ['tags unreadable on 950 of 1000', { hadTags: 1000, unreadable: 950 }, 'tripped'],
-    ['an override of a failed check', { expected: 5, seen: 0, letPassBy: 'ada' }, 'let-pass'],
-    ['an override of a passing check', { expected: 5, seen: 5, letPassBy: 'ada' }, 'passed'],
+    ['an override of a failed check', { expected: 5, seen: 0, overriddenBy: 'ada' }, 'let-pass'],
+    ['an override of a passing check', { expected: 5, seen: 5, overriddenBy: 'ada' }, 'passed'],
   ] as const)('%s: %j is %s', (_, counts, expected) => {
-    expect(judgeCounts({ ...plausible, ...counts }).kind).toBe(expected)
+    expect(checkCounts({ ...plausible, ...counts }).kind).toBe(expected)
   })
 
   it('once failed, proves no absence and counts for no quarantine, unless it is overridden', () => {
@@ -103,7 +103,7 @@ describe('the inventory sanity check', () => {
     expect(provesAbsence(tripped)).toBe(false)
     expect(completeCell(tripped, location, 'machine')).toBeNull()
     expect(countsFor(tripped, location, 'machine')).toBe(false)
-    const passed = inventory({}, { expectation: { expected: 10, seen: 2, letPassBy: 'ada' } })
+    const passed = inventory({}, { expectation: { expected: 10, seen: 2, overriddenBy: 'ada' } })
     expect(completeCell(passed, location, 'machine')).not.toBeNull()
     expect(countsFor(passed, location, 'machine')).toBe(true)
   })

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formGroups } from '../../../src/model/sweep/group.ts'
-import { judge } from '../../../src/model/sweep/verdict.ts'
+import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 import type { VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import {
@@ -145,7 +145,7 @@ describe('internal resources', () => {
       disk({ attachedTo: ['i-1', 'i-9'] }),
     ]
     const group = formGroups(listed, 'machine').find((one) => one.owner === null)
-    expect(group && judge(group, evidence({ instance: ended() }), inventory(), clock, policy).reason).toBe('contradiction.shared')
+    expect(group && classifyGroup(group, evidence({ instance: ended() }), inventory(), clock, policy).reason).toBe('contradiction.shared')
   })
 })
 
@@ -156,7 +156,7 @@ describe('a kind that no attempt creates', () => {
     new Map(
       formGroups(resources, 'machine').map((group) => [
         group.members.map((member) => member.resource.nativeId).join(),
-        judge(group, evidence(), inventory(), clock, policy),
+        classifyGroup(group, evidence(), inventory(), clock, policy),
       ]),
     )
 

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { judgeCounts } from '../../../src/model/sweep/inventory.ts'
+import { checkCounts } from '../../../src/model/sweep/inventory.ts'
 import { tagShape, type TagsNow, type TagsThen } from '../../../src/model/sweep/tag-shape.ts'
 import { plausible } from './build.ts'
 
 const ids = (count: number, prefix = 'i'): string[] => Array.from({ length: count }, (_, n) => `${prefix}-${n}`)
 const then = (readable: number, unreadable: string[] = []): TagsThen => ({ readable, unreadable: new Set(unreadable) })
 const now = (readable: number, unreadable: string[] = [], bare: string[] = []): TagsNow => ({ readable, unreadable, bare })
-const guard = (seen: TagsNow, before: TagsThen | null) => judgeCounts({ ...plausible, ...tagShape(seen, before) }).kind
+const guard = (seen: TagsNow, before: TagsThen | null) => checkCounts({ ...plausible, ...tagShape(seen, before) }).kind
 
 describe('tags that were readable before', () => {
   it('the sanity check fails if 950 of 1,000 resources no longer have readable tags', () => {

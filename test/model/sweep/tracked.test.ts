@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { showsBound } from '../../../src/model/sweep/evidence.ts'
 import { formGroups } from '../../../src/model/sweep/group.ts'
-import { judge } from '../../../src/model/sweep/verdict.ts'
+import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import { isPlainlyTracked } from '../../../src/model/sweep/plainly-tracked.ts'
 import {
   attempt,
@@ -79,7 +79,7 @@ describe('skipping plainly tracked resources during a listing', () => {
     ]
     fc.assert(
       fc.property(fc.constantFrom(...resources), fc.constantFrom(...states), (seen, known) => {
-        const full = judge(formGroups([seen], 'machine')[0]!, known, inventory(), clock, policy)
+        const full = classifyGroup(formGroups([seen], 'machine')[0]!, known, inventory(), clock, policy)
         if (isPlainlyTracked(seen, known, policy)) expect(['tracked', 'missing']).toContain(full.kind)
       }),
     )

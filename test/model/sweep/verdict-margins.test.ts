@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { isSettled, judge } from '../../../src/model/sweep/verdict.ts'
+import { isSettled, classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { formGroups } from '../../../src/model/sweep/group.ts'
 import {
@@ -97,7 +97,7 @@ describe('an incomplete or inconsistent listing', () => {
   it('an implausible inventory does not prove that the machine is absent', () => {
     const sealed = inventory({}, { expectation: { expected: 10, seen: 1 } })
     const [group] = formGroups([alone], 'machine')
-    expect(group && judge(group, ownerGone({ attempts: [unbound()] }), sealed, clock, policy).reason).toBe('unseen.owner-kind')
+    expect(group && classifyGroup(group, ownerGone({ attempts: [unbound()] }), sealed, clock, policy).reason).toBe('unseen.owner-kind')
   })
 
   it('a group with its owner is classified whatever its kind’s coverage', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { isSettled, judge } from '../../../src/model/sweep/verdict.ts'
+import { isSettled, classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import { reasonOf, verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { formGroups } from '../../../src/model/sweep/group.ts'
 import {
@@ -119,7 +119,7 @@ describe('the resources of an active instance', () => {
     const listed = tokens.map((one, i) =>
       machine({ fixedAttemptToken: one, tags: { attempt: one }, resource: { nativeId: `i-${i + 1}`, immutableId: `uid-${i + 1}` } }),
     )
-    const verdicts = formGroups(listed, 'machine').map((group) => judge(group, known, inventory(), clock, policy).reason)
+    const verdicts = formGroups(listed, 'machine').map((group) => classifyGroup(group, known, inventory(), clock, policy).reason)
     expect(verdicts.toSorted()).toEqual([
       'orphan.not-the-bound-one',
       'orphan.not-the-bound-one',

@@ -199,7 +199,7 @@ describe('the content of a secret', () => {
   it('is reported as unknown after its key is lost, until it is recorded under the new key', async () => {
     const { fake, context } = await world()
     const fresh = await testContext(fake.engine, { key: freshSigningKey() })
-    const after = { ...fresh, own: [...fresh.own, ...context.own] }
+    const after = { ...fresh, trustedKeys: [...fresh.trustedKeys, ...context.trustedKeys] }
     const plan = await planTest(after, shop)
     expect(plan.plan.entries.find((one) => one.kind === 'secret')).toMatchObject({
       action: 'unchanged',

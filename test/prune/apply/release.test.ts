@@ -152,7 +152,7 @@ describe('an apply of a release', () => {
     const key = freshSigningKey()
     for (let left = 0; ; left++) {
       let asked = 0
-      const context = await testContext(fake.engine, { key, stands: () => asked++ < left })
+      const context = await testContext(fake.engine, { key, ownsLease: () => asked++ < left })
       const outcome = await applyTest(context, shop)
       if (outcome.kind === 'deployed' || outcome.kind === 'unchanged') break
       expect(outcome, `after ${left}`).toMatchObject({ kind: 'lost' })
@@ -262,7 +262,7 @@ configs: {c: {external: true, name: given}}
         call: <T>(request: Parameters<typeof engine.call>[0]) =>
           request.method === 'GET' && request.path === `/${place}` ? Promise.reject(new Error('no answer')) : engine.call<T>(request),
       }
-      const other = { ...(await testContext(blind, { key: freshSigningKey() })), signer: context.signer, own: context.own }
+      const other = { ...(await testContext(blind, { key: freshSigningKey() })), signer: context.signer, trustedKeys: context.trustedKeys }
       const plan = await planTest(other, changed(shop, 'web:1', 'web:2'))
       expect(plan.refusals.join(), place).toMatch(/could not be (read|listed)/)
       const before = fake.calls.length
@@ -281,6 +281,6 @@ configs: {c: {external: true, name: given}}
     const { fake, context } = await world()
     await applyTest(context, shop)
     const theirs = await testContext(fake.engine, { controllerId: 'theirs' })
-    await refused(fake, { ...theirs, own: [...theirs.own, ...context.own] }, shop, /controller prod: .*prune adopt/)
+    await refused(fake, { ...theirs, trustedKeys: [...theirs.trustedKeys, ...context.trustedKeys] }, shop, /controller prod: .*prune adopt/)
   })
 })

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { standingExitCode } from '../../../src/model/prune/controller.ts'
+import { modeExitCode } from '../../../src/model/prune/controller.ts'
 import { recordLabels } from '../../../src/model/prune/record-names.ts'
 import { adoptFromController } from '../../../src/prune/controller/adopt.ts'
 import { reclaimController } from '../../../src/prune/controller/reclaim.ts'
@@ -43,7 +43,7 @@ eachStore('a controller on a Swarm', (open) => {
     expect(await one.session.tick()).toMatchObject({ mode: 'act' })
     const waiting = await two.session.tick()
     expect(waiting).toMatchObject({ mode: 'report', code: 'standing-by' })
-    expect(standingExitCode(waiting)).toBe(0)
+    expect(modeExitCode(waiting)).toBe(0)
     await advance(store, 91_000)
     expect(await two.session.tick()).toMatchObject({ mode: 'act', epoch: 2 })
     expect(await one.session.tick()).toMatchObject({ mode: 'report', code: 'standing-by' })
@@ -64,8 +64,8 @@ eachStore('a controller on a Swarm', (open) => {
       code: 'another-controller',
       rival: { controllerId: 'default', instance: first.word.identity.instanceUid, appSet: 'https://git.example/apps main' },
     })
-    expect(standingExitCode(standing)).toBe(3)
-    expect(second.session.stands()).toBe(false)
+    expect(modeExitCode(standing)).toBe(3)
+    expect(second.session.ownsLease()).toBe(false)
     expect(await deployTest(await second.records(), { release: 'other', configs: ['x'] })).toMatchObject({ kind: 'lost' })
     expect(JSON.stringify([fake.objects('config'), fake.objects('service')])).toBe(before)
     expect(await first.session.tick()).toMatchObject({ mode: 'act' })
@@ -102,11 +102,11 @@ eachStore('a controller on a Swarm', (open) => {
     const one = await testController(fake.engine, await open(), { clock })
     await one.session.tick()
     clock.ms = 89_999
-    expect(one.session.stands()).toBe(true)
+    expect(one.session.ownsLease()).toBe(true)
     clock.ms = 90_000
-    expect(one.session.stands()).toBe(false)
+    expect(one.session.ownsLease()).toBe(false)
     await one.session.tick()
-    expect(one.session.stands()).toBe(true)
+    expect(one.session.ownsLease()).toBe(true)
   })
 
   it('writes nothing while the Swarm is unreachable or its registration is unreadable', async () => {
@@ -115,7 +115,7 @@ eachStore('a controller on a Swarm', (open) => {
     await one.session.tick()
     fake.plan('refuse', 1)
     expect(await one.session.tick()).toMatchObject({ mode: 'report', code: 'no-answer' })
-    expect(one.session.stands()).toBe(false)
+    expect(one.session.ownsLease()).toBe(false)
     fake.revive()
     expect(await one.session.tick()).toMatchObject({ mode: 'act' })
     const [config] = fake.objects('config')
@@ -138,7 +138,7 @@ eachStore('a controller on a Swarm', (open) => {
         fake.revive()
         const next = await testController(fake.engine, store)
         expect(await next.session.tick(), `${fault} at ${at}`).toMatchObject({ mode: 'act' })
-        expect(next.session.stands()).toBe(true)
+        expect(next.session.ownsLease()).toBe(true)
         if (!reached) break
       }
     },
@@ -295,7 +295,7 @@ describe('a clone with the same key', () => {
     cloneClock.ms += patienceMs
     expect(await clone.session.tick()).toMatchObject({ mode: 'act' })
     expect(await original.session.tick()).toMatchObject({ mode: 'report', code: 'standing-by' })
-    expect(original.session.stands()).toBe(false)
+    expect(original.session.ownsLease()).toBe(false)
     await end()
   })
 })

@@ -122,7 +122,7 @@ eachStore('applications on several Swarms', (open, database) => {
       const two = await pruneController(scratch, second, { swarms: { '': fake.engine }, clock })
       await one.round()
       await two.round()
-      expect([one.prune.holds(), two.prune.holds()]).toEqual([true, false])
+      expect([one.prune.isLeader(), two.prune.isLeader()]).toEqual([true, false])
       expect(await two.shown('a')).toMatchObject({ sync: 'out-of-sync', waitsForPerson: true })
       const [answer] = await two.prune.service.plan('a')
       if (answer?.kind !== 'plan') throw new Error('no plan')
@@ -139,9 +139,9 @@ eachStore('applications on several Swarms', (open, database) => {
       // The first stops renewing. After 30 s the second is active, and the first reports nothing more.
       scratch.repository('repo').commit(filesOf('a', 'app:2'))
       await two.later(31_000)
-      expect([one.prune.holds(), two.prune.holds()]).toEqual([false, true])
+      expect([one.prune.isLeader(), two.prune.isLeader()]).toEqual([false, true])
       await one.round()
-      expect(one.prune.holds()).toBe(false)
+      expect(one.prune.isLeader()).toBe(false)
       await two.prune.service.apply('a', { actor: ann })
       // At most half a TTL of the controller lease later.
       await two.later(91_000)
@@ -150,7 +150,7 @@ eachStore('applications on several Swarms', (open, database) => {
       // After a clean shutdown, the takeover needs no wait.
       await two.prune.stop()
       await one.round()
-      expect(one.prune.holds()).toBe(true)
+      expect(one.prune.isLeader()).toBe(true)
     },
   )
 })

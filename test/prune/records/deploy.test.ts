@@ -72,10 +72,10 @@ describe('a deploy with its records', () => {
     const key = freshSigningKey()
     const theirs = await testContext(fake.engine, { controllerId: 'theirs', key })
     await deployTest(theirs, web)
-    const own = [...theirs.own]
+    const own = [...theirs.trustedKeys]
     const ours = await testContext(fake.engine, { controllerId: 'ours' })
     const before = fake.objects('config')
-    const context = { ...ours, own: [...ours.own, ...own] }
+    const context = { ...ours, trustedKeys: [...ours.trustedKeys, ...own] }
     expect(await deployTest(context, web)).toMatchObject({
       kind: 'refused',
       why: [expect.stringContaining('belongs to controller theirs')],
@@ -106,7 +106,7 @@ describe('a deploy with its records', () => {
     const fake = new FakeSwarm()
     let left = 2
     const key = freshSigningKey()
-    const context = await testContext(fake.engine, { key, stands: () => left-- > 0 })
+    const context = await testContext(fake.engine, { key, ownsLease: () => left-- > 0 })
     expect(await deployTest(context, web)).toMatchObject({ kind: 'lost' })
     const again = await testContext(fake.engine, { key, epoch: 2 })
     expect(await deployTest(again, web)).toMatchObject({ kind: 'deployed' })

@@ -92,7 +92,7 @@ describe('a poison record', () => {
     const there = await testContext(fake.engine)
     const source = configOf(`leasehold.rel.${original.uid}`)
     await there.swarm.configs.create({ Name: source.name, Labels: source.labels, Data: dataOf(source).toString('base64') }, there)
-    expect((await recordsOn({ ...there, own: context.own })).poison).toMatchObject([{ code: 'other-cluster' }])
+    expect((await recordsOn({ ...there, trustedKeys: context.trustedKeys })).poison).toMatchObject([{ code: 'other-cluster' }])
   })
 
   it('includes one whose content, labels or both were written without the key', async () => {
@@ -109,7 +109,9 @@ describe('a poison record', () => {
     expect(releases.find((one) => one.uid === target.uid)?.doubts.map((one) => one.code)).toEqual(['unreadable-record', 'missing-head'])
     await relabel(head, honest.labels)
     // Even a correct signature does not count if its key is unregistered.
-    expect((await recordsOn({ ...context, own: stranger.own })).poison.map((one) => one.code)).toEqual(Array(5).fill('unknown-key'))
+    expect((await recordsOn({ ...context, trustedKeys: stranger.trustedKeys })).poison.map((one) => one.code)).toEqual(
+      Array(5).fill('unknown-key'),
+    )
     expect((await recordsOn(context)).releases.map((one) => one.release)).toEqual(['api', 'web'])
   })
 
@@ -158,7 +160,7 @@ describe('a poison record', () => {
     // It signs as prod, but its key is registered as evil's.
     const forger = await testContext(fake.engine, { controllerId: 'prod', key })
     await deployTest(forger, { release: 'forged', configs: ['x'] })
-    const { poison } = await recordsOn({ ...context, own: [...context.own, ...evil.own] })
+    const { poison } = await recordsOn({ ...context, trustedKeys: [...context.trustedKeys, ...evil.trustedKeys] })
     expect(poison.map((one) => one.code)).toEqual(['wrong-controller', 'wrong-controller'])
   })
 

@@ -1,5 +1,5 @@
 /** Liveness of a routine world: once the faults stop, everything that has ended is deleted, and nothing waits for an operator. */
-import { needsPerson, type FindingCode } from '../../../src/model/codes.ts'
+import { needsManualReview, type FindingCode } from '../../../src/model/codes.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { WorldDatabase } from './database.ts'
 import type { Thing } from './things.ts'
@@ -45,6 +45,6 @@ export const judgeLiveness = (scene: Scene): void => {
     "select code, message, evidence from findings where state = 'open' and code not in ('retained-overdue', 'denied-kind')",
   )
   for (const { code, message, evidence } of open)
-    if (needsPerson.has(code) && !excused.some(({ ref }) => evidence.includes(ref)))
+    if (needsManualReview.has(code) && !excused.some(({ ref }) => evidence.includes(ref)))
       says(`finding ${code} waits for an operator: ${message}`)
 }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import type { RefEvidence, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
 import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
-import { judge } from '../../../src/model/sweep/verdict.ts'
+import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 import { clock } from '../../model/sweep/build.ts'
 import { dies } from './dies.ts'
@@ -13,11 +13,11 @@ import { tapeLength, worldOf } from './world.ts'
 const withEvidence =
   (change: (evidence: RefEvidence) => RefEvidence): Decide =>
   (group, world) =>
-    judge(group, change(world.evidence), world.inventory, clock, world.policy)
+    classifyGroup(group, change(world.evidence), world.inventory, clock, world.policy)
 const withPolicy =
   (change: (policy: SweepPolicy) => SweepPolicy): Decide =>
   (group, world) =>
-    judge(group, world.evidence, world.inventory, clock, change(world.policy))
+    classifyGroup(group, world.evidence, world.inventory, clock, change(world.policy))
 const withMembers =
   (change: (group: Group) => Group): Decide =>
   (group, world) =>
@@ -26,7 +26,7 @@ const withMembers =
 describe('absence needs coverage (I5)', () => {
   it(`holds in ${worldsEach} worlds`, { timeout: patience }, () => holdsFor(tapeLength, i5, real, worldsEach))
   it('catches a mutant that treats a failed page as empty', () =>
-    dies<Decide>(tapeLength, i5, (group, world) => judge(group, world.evidence, world.blindInventory, clock, world.policy)))
+    dies<Decide>(tapeLength, i5, (group, world) => classifyGroup(group, world.evidence, world.blindInventory, clock, world.policy)))
 })
 
 describe('a deletion needs two proofs (I6)', () => {
@@ -50,7 +50,7 @@ describe('a deletion needs two proofs (I6)', () => {
     dies(
       tapeLength,
       i6,
-      withPolicy((policy) => ({ ...policy, own: { ...policy.own, judgeMac: () => ({ kind: 'none' }) } })),
+      withPolicy((policy) => ({ ...policy, own: { ...policy.own, verifyMac: () => ({ kind: 'none' }) } })),
     ))
   it('catches a mutant that treats a removed signed tag as never written', () =>
     dies(

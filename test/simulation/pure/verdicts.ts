@@ -1,13 +1,13 @@
 /** I5, I6 and I10: checks every orphan verdict against the ground truth. */
 import { formGroups, identityKey, type Group } from '../../../src/model/sweep/group.ts'
-import { judge } from '../../../src/model/sweep/verdict.ts'
+import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 import { clock } from '../../model/sweep/build.ts'
 import type { Property } from './tape.ts'
 import { worldOf, type Truth, type World } from './world.ts'
 
 export type Decide = (group: Group, world: World) => Verdict
-export const real: Decide = (group, world) => judge(group, world.evidence, world.inventory, clock, world.policy)
+export const real: Decide = (group, world) => classifyGroup(group, world.evidence, world.inventory, clock, world.policy)
 
 interface Orphan {
   group: Group

@@ -3,7 +3,7 @@
  * truth that no decision sees: who created it, and for which attempt.
  */
 import type { AttemptEvidence, InstanceEvidence, LeaseEvidence, RefEvidence, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
-import type { SeenResource } from '../../../src/model/sweep/seen.ts'
+import type { ObservedResource } from '../../../src/model/sweep/observed-resource.ts'
 import { identityKey } from '../../../src/model/sweep/group.ts'
 import { sealInventory, type CellState, type Inventory } from '../../../src/model/sweep/inventory.ts'
 import { resourceKey } from '../../../src/model/removal/index.ts'
@@ -15,13 +15,13 @@ export interface Truth {
   /** Who created it: an attempt, a third party copying a managed resource with its tags, or a third party tagging its own resource. */
   maker: 'ours' | 'copy' | 'stranger'
   attempt: number
-  seen: SeenResource
+  seen: ObservedResource
   /** Its tags are unchanged since creation. */
   intact: boolean
 }
 
 export interface World {
-  listed: SeenResource[]
+  listed: ObservedResource[]
   /** All existing resources by identity, listed or not. */
   truth: Map<string, Truth>
   evidence: RefEvidence
@@ -44,7 +44,7 @@ const stateOf = (tape: Tape): CellState =>
 
 /** An attempt's signed tag. In these worlds it depends only on the token. */
 const macOf = (token: string): string => `mac of ${token}`
-const judgeMac: SweepPolicy['own']['judgeMac'] = ({ mac, attempt }) => {
+const verifyMac: SweepPolicy['own']['judgeMac'] = ({ mac, attempt }) => {
   if (mac === null) return { kind: 'none' }
   if (mac === 'by another key') return { kind: 'unknown-key', keyId: 'zzzzzz' }
   return attempt !== null && mac === macOf(attempt) ? { kind: 'valid', epoch: plain.own.epoch } : { kind: 'wrong' }
@@ -140,7 +140,7 @@ const leaseOf = (tape: Tape): LeaseEvidence | null => {
   return state === null ? null : { id: 'lh_1', state, retained: state === 'released' && tape.chance(50) }
 }
 
-const holdOf = (tape: Tape, some: SeenResource | undefined): HoldFacts[] => {
+const holdOf = (tape: Tape, some: ObservedResource | undefined): HoldFacts[] => {
   if (!tape.chance(15)) return []
   const target = tape.of([
     ['instance', 'in_1'],
@@ -208,6 +208,6 @@ export const worldOf = (tape: Tape): World => {
     evidence,
     inventory: seal(states),
     blindInventory,
-    policy: { ...plain, kinds, holds: holdOf(tape, listed[0]), own: { ...plain.own, judgeMac } },
+    policy: { ...plain, kinds, holds: holdOf(tape, listed[0]), own: { ...plain.own, verifyMac } },
   }
 }

@@ -5,7 +5,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { auditLeases, closeRemoval, getRemoval } from '../../../src/engine/admin/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
-import { needsPerson } from '../../../src/model/codes.ts'
+import { needsManualReview } from '../../../src/model/codes.ts'
 import { eventually } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -116,7 +116,7 @@ eachStore('a remainder', (open) => {
     const [finding, ...others] = await one.open()
     expect(others).toEqual([])
     expect(finding?.code).toBe('left-behind')
-    expect(needsPerson.has('left-behind')).toBe(true)
+    expect(needsManualReview.has('left-behind')).toBe(true)
     for (const said of [`removal ${stopped.id} was closed by pat: drop it`, `delete manually: `, `nic ${ids.nic} in `, `ip ${ids.ip} in `])
       expect(finding?.message).toContain(said)
     expect(JSON.parse(finding?.evidence ?? '{}')).toMatchObject({ verdict: { reason: 'protected.removal-closed' } })

@@ -1,7 +1,7 @@
 /** The problems that both `status` and `doctor` report: sweep modes, failing removals, open findings and open circuit breakers. */
 import { sql } from 'kysely'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
-import { findingCodes, needsPerson, type FindingCode } from '../../../model/codes.ts'
+import { findingCodes, needsManualReview, type FindingCode } from '../../../model/codes.ts'
 import { longFailingMs, stuckAfter } from '../../../model/removal/index.ts'
 import { circuitOpenUntil } from '../../../model/sweep/index.ts'
 import type { CircuitView, SweepModeView, TroubleView } from '../../../model/wire/index.ts'
@@ -109,7 +109,7 @@ export const openFindingsByCode = async (session: Session, project: string | nul
 /** The codes that need manual review, with their counts. */
 export const needingReview = (byCode: Readonly<Record<string, number>>): [FindingCode, number][] =>
   (Object.keys(findingCodes) as FindingCode[]).flatMap((code) =>
-    needsPerson.has(code) && (byCode[code] ?? 0) > 0 ? [[code, byCode[code] ?? 0] as [FindingCode, number]] : [],
+    needsManualReview.has(code) && (byCode[code] ?? 0) > 0 ? [[code, byCode[code] ?? 0] as [FindingCode, number]] : [],
   )
 
 /** A token for one project sees the accounts of that project's backends. */

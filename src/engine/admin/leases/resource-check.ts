@@ -1,7 +1,7 @@
 /** Reads a lease's resource from its provider: found, missing or unknown. A failed read is never `missing` (I5). */
 import { DeadlineError, withDeadline } from '../../../lib/deadline.ts'
 import { errorText } from '../../../lib/redact.ts'
-import { absenceCountsFrom, tooYoung } from '../../../model/absence.ts'
+import { absenceCountsFrom, notVisibleYetText } from '../../../model/absence.ts'
 import type { Ref } from '../../../model/ids.ts'
 import type { AuditRow } from '../../../model/wire/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
@@ -40,7 +40,8 @@ const byExistence = (found: FoundResource): ResourceCheck =>
     : missing(found.providerState, null)
 
 /** A not-found within the consistency window proves nothing (I5). */
-const notFound = (until: number | null, why: string): ResourceCheck => (until === null ? missing(null, why) : failed(tooYoung(until)))
+const notFound = (until: number | null, why: string): ResourceCheck =>
+  until === null ? missing(null, why) : failed(notVisibleYetText(until))
 
 const readIdentity = async (
   until: number | null,

@@ -4,10 +4,10 @@ import { eligibleAt } from '../../../model/sweep/quarantine.ts'
 import type { HeldBackView, SweepOrphanView, SweepView } from '../../../model/wire/index.ts'
 import type { SweepRow } from '../../../store/sweeps.ts'
 import { explainStatus, type OrphanStatus } from '../../explain/verdicts.ts'
-import type { HeldBack } from '../../../model/explain.ts'
+import type { Blocker } from '../../../model/explain.ts'
 import type { SweepReport } from '../../sweep/report.ts'
 
-export const blockerViews = (heldBack: readonly HeldBack[]): HeldBackView[] =>
+export const blockerViews = (heldBack: readonly Blocker[]): HeldBackView[] =>
   heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) }))
 
 export interface About {

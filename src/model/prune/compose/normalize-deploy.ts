@@ -1,6 +1,6 @@
 /** The `deploy` of one service of one Compose file. */
 import { isMap, type Json, type JsonMap } from '../document.ts'
-import { compact, said, stringList, textMap } from './shapes.ts'
+import { compact, scalarText, stringList, textMap } from './shapes.ts'
 import type { DeployDef, Problem, UpdateDef } from './types.ts'
 import { goDuration, nanoCpus, ramBytes } from './units.ts'
 
@@ -90,7 +90,7 @@ const amount = (
   problems: Problem[],
 ): number | undefined => {
   if (given === undefined) return undefined
-  const found = read(said(given))
-  if (found === null) problems.push({ path, message: `"${said(given)}" is not a valid quantity`, fix })
+  const found = read(scalarText(given))
+  if (found === null) problems.push({ path, message: `"${scalarText(given)}" is not a valid quantity`, fix })
   return found ?? undefined
 }

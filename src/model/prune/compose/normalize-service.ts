@@ -3,7 +3,7 @@ import { isMap, type Json, type JsonMap } from '../document.ts'
 import { normalizeDeploy } from './normalize-deploy.ts'
 import { parseMount } from './mounts.ts'
 import { parsePorts } from './ports.ts'
-import { byText, compact, pairs, said, stringList, textMap } from './shapes.ts'
+import { byText, compact, pairs, scalarText, stringList, textMap } from './shapes.ts'
 import { shellWords } from './shell-words.ts'
 import type { FileRef, HealthCheckDef, MountDef, Port, Problem, ServiceDef } from './types.ts'
 import { goDuration } from './units.ts'
@@ -19,8 +19,10 @@ export const normalizeService = (value: JsonMap, path: At, around: Surroundings,
   }
   const blame = (at: At, message: string, fix: string | null = null): undefined => void problems.push({ path: at, message, fix })
   const words = (given: Json, at: At): string[] | undefined =>
-    Array.isArray(given) ? given.map(said) : (shellWords(said(given)) ?? blame(at, 'unterminated quote', 'Close the quote, or use a list'))
-  const text = (given: Json): string => said(given)
+    Array.isArray(given)
+      ? given.map(scalarText)
+      : (shellWords(scalarText(given)) ?? blame(at, 'unterminated quote', 'Close the quote, or use a list'))
+  const text = (given: Json): string => scalarText(given)
   const flag = (given: Json): boolean => given === true
   return compact<ServiceDef>({
     image: read('image', text),
@@ -30,7 +32,7 @@ export const normalizeService = (value: JsonMap, path: At, around: Surroundings,
     user: read('user', text),
     working_dir: read('working_dir', text),
     stop_signal: read('stop_signal', text),
-    stop_grace_period: read('stop_grace_period', (given) => goDuration(said(given)) ?? undefined),
+    stop_grace_period: read('stop_grace_period', (given) => goDuration(scalarText(given)) ?? undefined),
     isolation: read('isolation', text),
     restart: read('restart', text),
     oom_score_adj: read('oom_score_adj', Number),
@@ -50,7 +52,7 @@ export const normalizeService = (value: JsonMap, path: At, around: Surroundings,
     logging: read('logging', (given) => {
       const { driver, options } = given as JsonMap
       return compact<NonNullable<ServiceDef['logging']>>({
-        driver: driver === undefined ? undefined : said(driver),
+        driver: driver === undefined ? undefined : scalarText(driver),
         options: options === undefined || options === null ? undefined : textMap(options),
       })
     }),
@@ -95,7 +97,7 @@ const environmentOf = (value: JsonMap, around: Surroundings): Record<string, str
 const hostsOf = (given: Json, path: At, problems: Problem[]): NonNullable<ServiceDef['extra_hosts']> => {
   const entries = isMap(given)
     ? Object.entries(given)
-        .map(([host, address]) => (address === null ? host : `${host}:${said(address)}`))
+        .map(([host, address]) => (address === null ? host : `${host}:${scalarText(address)}`))
         .toSorted(byText)
     : stringList(given)
   return entries.flatMap((entry) => {
@@ -107,10 +109,11 @@ const hostsOf = (given: Json, path: At, problems: Problem[]): NonNullable<Servic
 }
 
 const healthCheckOf = (given: JsonMap): HealthCheckDef => {
-  const time = (key: string): number | undefined => (given[key] === undefined ? undefined : (goDuration(said(given[key])) ?? undefined))
+  const time = (key: string): number | undefined =>
+    given[key] === undefined ? undefined : (goDuration(scalarText(given[key])) ?? undefined)
   const test = given['test']
   return compact<HealthCheckDef>({
-    test: test === undefined ? undefined : Array.isArray(test) ? test.map(said) : ['CMD-SHELL', said(test)],
+    test: test === undefined ? undefined : Array.isArray(test) ? test.map(scalarText) : ['CMD-SHELL', scalarText(test)],
     interval: time('interval'),
     timeout: time('timeout'),
     start_period: time('start_period'),
@@ -138,7 +141,7 @@ const portsOf = (given: Json, path: At, problems: Problem[]): Port[] => {
     const number = (key: string): number => (typeof given[key] === 'number' ? given[key] : 0)
     return [{ target: number('target'), published: number('published'), protocol: text('protocol', 'tcp'), mode: text('mode', 'ingress') }]
   }
-  const parsed = parsePorts(said(given))
+  const parsed = parsePorts(scalarText(given))
   if (parsed.ok) return parsed.ports
   problems.push({ path, message: parsed.message, fix: parsed.fix })
   return []
@@ -175,7 +178,7 @@ const mountOf = (given: Json, path: At, problems: Problem[]): MountDef[] => {
       }),
     ]
   }
-  const parsed = parseMount(said(given))
+  const parsed = parseMount(scalarText(given))
   if (!parsed.ok) {
     problems.push({ path, message: parsed.message, fix: parsed.fix })
     return []
@@ -186,7 +189,7 @@ const mountOf = (given: Json, path: At, problems: Problem[]): MountDef[] => {
 }
 
 const fileRefOf = (given: Json): FileRef => {
-  if (!isMap(given)) return { source: said(given) }
+  if (!isMap(given)) return { source: scalarText(given) }
   const text = (key: string): string | undefined => (typeof given[key] === 'string' ? given[key] : undefined)
   return compact<FileRef>({
     source: text('source') ?? '',

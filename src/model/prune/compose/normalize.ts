@@ -2,7 +2,7 @@
 import { isMap, type Json, type JsonMap } from '../document.ts'
 import { normalizeFileObject, normalizeNetwork, normalizeVolume } from './normalize-objects.ts'
 import { normalizeService, type Surroundings } from './normalize-service.ts'
-import { said } from './shapes.ts'
+import { scalarText } from './shapes.ts'
 import type { Compose, Problem } from './types.ts'
 
 export const normalizeCompose = (file: JsonMap, around: Surroundings): { compose: Compose; problems: Problem[] } => {
@@ -24,7 +24,7 @@ export const envFilesOf = (file: JsonMap): { path: (string | number)[]; file: st
   Object.entries(mapOf(file['services'])).flatMap(([name, service]) => {
     const given = mapOf(service)['env_file']
     if (typeof given === 'string') return [{ path: ['services', name, 'env_file'], file: given }]
-    return (Array.isArray(given) ? given : []).map((one, index) => ({ path: ['services', name, 'env_file', index], file: said(one) }))
+    return (Array.isArray(given) ? given : []).map((one, index) => ({ path: ['services', name, 'env_file', index], file: scalarText(one) }))
   })
 
 const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})

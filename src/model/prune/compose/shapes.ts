@@ -2,17 +2,17 @@
 import { isMap, type Json } from '../document.ts'
 
 /** Formats a scalar as Docker does. */
-export const said = (value: Json): string => (typeof value === 'string' ? value : JSON.stringify(value))
+export const scalarText = (value: Json): string => (typeof value === 'string' ? value : JSON.stringify(value))
 
 /** `a` or `[a, b]`. */
-export const stringList = (value: Json): string[] => (Array.isArray(value) ? value : [value]).map(said)
+export const stringList = (value: Json): string[] => (Array.isArray(value) ? value : [value]).map(scalarText)
 
 /** `{a: 1}` or `[a=1]`. A key without a value gets `empty`. */
 export const pairs = <Empty>(value: Json, empty: Empty): Record<string, string | Empty> => {
   const entries: [string, string | Empty][] = isMap(value)
-    ? Object.entries(value).map(([key, one]) => [key, one === null ? empty : said(one)])
+    ? Object.entries(value).map(([key, one]) => [key, one === null ? empty : scalarText(one)])
     : (value as Json[]).map((one) => {
-        const text = said(one)
+        const text = scalarText(one)
         const at = text.indexOf('=')
         return at < 0 ? [text, empty] : [text.slice(0, at), text.slice(at + 1)]
       })

@@ -1,7 +1,7 @@
 /** Indexes the observed objects once, so that each release does not scan them all. */
 import type { JsonMap } from '../document.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
-import { labelOf, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject, type SeenTask } from './observed.ts'
+import { labelOf, nameIn, type Observed, type Listing, type LiveNetwork, type LiveObject, type LiveTask } from './observed.ts'
 
 /** Selects the objects relevant to a release: by its uid, by its stack label, and by the names that it declares or uses. */
 export interface Concern {
@@ -12,18 +12,18 @@ export interface Concern {
 
 export interface ByRelease {
   of: (concern: Concern) => Observed
-  tasksOf: (serviceIds: readonly string[]) => Seen<SeenTask>
+  tasksOf: (serviceIds: readonly string[]) => Listing<LiveTask>
   /** Returns an unknown id unchanged. */
   networkName: (id: string) => string
 }
 
 interface Index<T> {
-  of(concern: Concern, names: readonly string[]): Seen<T>
+  of(concern: Concern, names: readonly string[]): Listing<T>
 }
 
-const indexOf = <T>(seen: Seen<T>, specOf: (one: T) => JsonMap): Index<T> => {
-  if (!seen.ok) return { of: () => seen }
-  const by = (key: (spec: JsonMap) => string | null): Map<string | null, T[]> => Map.groupBy(seen.list, (one) => key(specOf(one)))
+const indexOf = <T>(listed: Listing<T>, specOf: (one: T) => JsonMap): Index<T> => {
+  if (!listed.ok) return { of: () => listed }
+  const by = (key: (spec: JsonMap) => string | null): Map<string | null, T[]> => Map.groupBy(listed.list, (one) => key(specOf(one)))
   const uids = by((spec) => labelOf(spec, uidLabel))
   const stacks = by((spec) => labelOf(spec, namespaceLabel))
   const names = by((spec) => nameIn(spec).toLowerCase())
@@ -40,10 +40,10 @@ const indexOf = <T>(seen: Seen<T>, specOf: (one: T) => JsonMap): Index<T> => {
 }
 
 /** `unlisted` has the names of networks that the listing omits, by id. */
-export const byRelease = (observed: Observed, tasks: Seen<SeenTask>, unlisted: ReadonlyMap<string, string> = new Map()): ByRelease => {
-  const specOf = (one: SeenObject): JsonMap => one.Spec
+export const byRelease = (observed: Observed, tasks: Listing<LiveTask>, unlisted: ReadonlyMap<string, string> = new Map()): ByRelease => {
+  const specOf = (one: LiveObject): JsonMap => one.Spec
   const services = indexOf(observed.services, specOf)
-  const networks = indexOf<SeenNetwork>(observed.networks, (one) => one)
+  const networks = indexOf<LiveNetwork>(observed.networks, (one) => one)
   const configs = indexOf(observed.configs, specOf)
   const secrets = indexOf(observed.secrets, specOf)
   const networkNames = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])

@@ -7,7 +7,7 @@ import { isMap, type Json, type JsonMap } from '../document.ts'
 
 const second = 1_000_000_000
 /** Fields that the Engine sets itself. */
-const notOurs: ReadonlySet<string> = new Set(['ForceUpdate', 'Runtime'])
+const engineManaged: ReadonlySet<string> = new Set(['ForceUpdate', 'Runtime'])
 
 /** `networkName` maps a network id to its name, and returns an unknown id unchanged. */
 export const canonicalService = (spec: JsonMap, networkName: (id: string) => string): JsonMap => {
@@ -18,7 +18,7 @@ export const canonicalService = (spec: JsonMap, networkName: (id: string) => str
   return tidy({
     Labels: spec['Labels'] ?? {},
     TaskTemplate: {
-      ...Object.fromEntries(Object.entries(task).filter(([key]) => !notOurs.has(key))),
+      ...Object.fromEntries(Object.entries(task).filter(([key]) => !engineManaged.has(key))),
       ContainerSpec: {
         StopGracePeriod: 10 * second,
         ...container,

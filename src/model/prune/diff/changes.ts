@@ -8,9 +8,9 @@ export interface Change {
   to: string | null
 }
 
-const hushed = /pass|_pwd|secret|token|credential|private|api_?key|auth|_key$|^key$|dsn|salt/i
+const sensitiveName = /pass|_pwd|secret|token|credential|private|api_?key|auth|_key$|^key$|dsn|salt/i
 /** Whether a value with this name must be masked. */
-export const isHushed = (name: string): boolean => hushed.test(name)
+export const isSensitiveName = (name: string): boolean => sensitiveName.test(name)
 const longest = 200
 
 const commands: ReadonlySet<string> = new Set(['Command', 'Args', 'Test'])
@@ -19,12 +19,12 @@ const namesIn = (word: string): string[] =>
   word.split(/\s+/).flatMap((part) => (part.startsWith('-') || part.includes('=') ? part.split('=', 1) : []))
 
 /** In a command line, applies `mask` to each word that contains a secret or follows an option with a sensitive name. */
-export const hushCommand = (field: string, value: Json, mask: (word: string) => string): Json => {
+export const maskCommand = (field: string, value: Json, mask: (word: string) => string): Json => {
   if (!commands.has(field) || !Array.isArray(value)) return value
-  const announces = (word: Json | undefined): boolean => typeof word === 'string' && /^-[^\s=]+$/.test(word) && isHushed(word)
+  const announces = (word: Json | undefined): boolean => typeof word === 'string' && /^-[^\s=]+$/.test(word) && isSensitiveName(word)
   return value.map((word, index) => {
     if (typeof word !== 'string') return word
-    return announces(value[index - 1]) || holdsSecret(word) || (!announces(word) && namesIn(word).some(isHushed)) ? mask(word) : word
+    return announces(value[index - 1]) || holdsSecret(word) || (!announces(word) && namesIn(word).some(isSensitiveName)) ? mask(word) : word
   })
 }
 
@@ -48,9 +48,12 @@ const shown = (value: Json | undefined, path: readonly string[]): string | null 
   if (value === undefined) return null
   if (path.at(-1) === 'there') return 'there'
   const inEnvironment = path.includes('Env')
-  if ((inEnvironment || path.includes('Options') || path.includes('DriverOpts') || path.includes('Labels')) && isHushed(path.at(-1) ?? ''))
+  if (
+    (inEnvironment || path.includes('Options') || path.includes('DriverOpts') || path.includes('Labels')) &&
+    isSensitiveName(path.at(-1) ?? '')
+  )
     return '***'
-  const masked = hushCommand(path.at(-1) ?? '', value, () => '***')
+  const masked = maskCommand(path.at(-1) ?? '', value, () => '***')
   const text = redact(typeof value === 'string' ? (inEnvironment ? value.replace(/^=/, '') : value) : JSON.stringify(masked))
   return text.length > longest ? `${text.slice(0, longest)}…` : text
 }

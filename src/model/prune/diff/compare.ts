@@ -6,7 +6,7 @@ import { contentLabel } from '../swarm/stamp.ts'
 import type { FileObjectSpec, NetworkSpec } from '../swarm/types.ts'
 import { canonicalService } from './canonical.ts'
 import { changesBetween, type Change } from './changes.ts'
-import { labelsIn, type SeenObject } from './observed.ts'
+import { labelsIn, type LiveObject } from './observed.ts'
 
 export interface Compared {
   changes: Change[]
@@ -19,18 +19,18 @@ export interface Compared {
 }
 
 /** Compares field by field and ignores the Engine's defaults. Decrypted values are masked. */
-export const serviceChanges = (seen: JsonMap, want: JsonMap, networkName: (id: string) => string): Change[] => {
-  const [before, after] = [canonicalService(seen, networkName), canonicalService(want, networkName)]
-  const encrypted = new Set([...encryptedNames(seen), ...encryptedNames(want)].map((name) => `Env.${name}`))
+export const serviceChanges = (live: JsonMap, want: JsonMap, networkName: (id: string) => string): Change[] => {
+  const [before, after] = [canonicalService(live, networkName), canonicalService(want, networkName)]
+  const encrypted = new Set([...encryptedNames(live), ...encryptedNames(want)].map((name) => `Env.${name}`))
   return changesBetween(withImage(before, after), after).map(({ field, from, to }) =>
     encrypted.has(field) ? { field, from: from === null ? null : '***', to: to === null ? null : '***' } : { field, from, to },
   )
 }
 
 /** Whether the Swarm has restored, or is restoring, the spec from before the last update. */
-export const wasRolledBack = ({ UpdateStatus: status }: SeenObject): boolean => status?.State.startsWith('rollback_') === true
+export const wasRolledBack = ({ UpdateStatus: status }: LiveObject): boolean => status?.State.startsWith('rollback_') === true
 
-export const rolledBackText = ({ UpdateStatus: status }: SeenObject): string =>
+export const rolledBackText = ({ UpdateStatus: status }: LiveObject): string =>
   `Swarm rolled back the update (${status?.Message === undefined || status.Message === '' ? status?.State : status.Message}); it is not retried until the service definition changes`
 
 /** An image that was resolved to a digest still counts as the declared image. */
@@ -46,9 +46,9 @@ const withImage = (before: JsonMap, after: JsonMap): JsonMap => {
 /** The Engine sets this option unless the network declares it. */
 const assignedOption = 'com.docker.network.driver.overlay.vxlanid_list'
 
-export const compareNetwork = (want: NetworkSpec, seen: JsonMap): Compared => {
-  const options = isMap(seen['Options'])
-    ? Object.entries(seen['Options']).filter(([key]) => key !== assignedOption || want.Options?.[key] !== undefined)
+export const compareNetwork = (want: NetworkSpec, live: JsonMap): Compared => {
+  const options = isMap(live['Options'])
+    ? Object.entries(live['Options']).filter(([key]) => key !== assignedOption || want.Options?.[key] !== undefined)
     : []
   const view = (of: JsonMap, opts: [string, Json][]): JsonMap => ({
     Driver: of['Driver'] ?? '',
@@ -60,7 +60,7 @@ export const compareNetwork = (want: NetworkSpec, seen: JsonMap): Compared => {
     ...((want.IPAM?.Config ?? []).length > 0 && { Subnets: subnetsOf(of['IPAM']) }),
   })
   const wanted = want as unknown as JsonMap
-  const changes = changesBetween(view(seen, options), view(wanted, Object.entries(want.Options ?? {})))
+  const changes = changesBetween(view(live, options), view(wanted, Object.entries(want.Options ?? {})))
   return { changes, why: 'networks are immutable: rename the network, or remove it first' }
 }
 
@@ -78,10 +78,10 @@ const fileObject = (of: JsonMap): JsonMap => {
 const immutable = (what: string): string =>
   `the content of a ${what} is immutable: change its "name", or remove that key to get versioned names`
 
-export const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => {
-  const changes = changesBetween(fileObject(seen), fileObject(want as unknown as JsonMap))
+export const compareConfig = (want: FileObjectSpec, live: JsonMap): Compared => {
+  const changes = changesBetween(fileObject(live), fileObject(want as unknown as JsonMap))
   const content = want.Data.reveal()
-  const had = typeof seen['Data'] === 'string' ? seen['Data'] : ''
+  const had = typeof live['Data'] === 'string' ? live['Data'] : ''
   if (had !== base64(content))
     changes.push({
       field: 'content',
@@ -95,9 +95,9 @@ export const compareConfig = (want: FileObjectSpec, seen: JsonMap): Compared => 
  * The Engine never returns a secret's content, so this compares keyed digests of the content. The digest comes from the secret's label, or
  * from the records if that label was made with another key.
  */
-export const compareSecret = (want: FileObjectSpec, seen: JsonMap, recorded: string | undefined): Compared => {
-  const [before, after] = [fileObject(seen), fileObject(want as unknown as JsonMap)]
-  const [had, wants] = [labelsIn(seen)[contentLabel], want.Labels[contentLabel]]
+export const compareSecret = (want: FileObjectSpec, live: JsonMap, recorded: string | undefined): Compared => {
+  const [before, after] = [fileObject(live), fileObject(want as unknown as JsonMap)]
+  const [had, wants] = [labelsIn(live)[contentLabel], want.Labels[contentLabel]]
   const all = changesBetween(before, after).filter(({ field }) => field !== `Labels.${contentLabel}`)
   const made = compareDigests(wants, typeof had === 'string' ? had : undefined)
   const content = made === 'unknown' ? compareDigests(wants, recorded) : made

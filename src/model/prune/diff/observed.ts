@@ -11,10 +11,10 @@ export const labelOf = (spec: JsonMap, key: string): string | null => {
 }
 
 /** A list that could not be read is not an empty one (I5). */
-export type Seen<T> = { ok: true; list: readonly T[] } | { ok: false; why: string }
+export type Listing<T> = { ok: true; list: readonly T[] } | { ok: false; why: string }
 
 /** A service, config or secret. */
-export interface SeenObject {
+export interface LiveObject {
   ID: string
   Spec: JsonMap
   /** An update is conditional on this version. */
@@ -25,13 +25,13 @@ export interface SeenObject {
   PreviousSpec?: JsonMap
 }
 
-export interface SeenNetwork extends JsonMap {
+export interface LiveNetwork extends JsonMap {
   Id: string
   Name: string
 }
 
 /** One task of a service. */
-export interface SeenTask {
+export interface LiveTask {
   id: string
   serviceId: string
   nodeId: string
@@ -51,10 +51,10 @@ export interface SeenTask {
 }
 
 export interface Observed {
-  services: Seen<SeenObject>
-  networks: Seen<SeenNetwork>
-  configs: Seen<SeenObject>
-  secrets: Seen<SeenObject>
+  services: Listing<LiveObject>
+  networks: Listing<LiveNetwork>
+  configs: Listing<LiveObject>
+  secrets: Listing<LiveObject>
 }
 
 /** The ids of the networks that a service spec is attached to. */

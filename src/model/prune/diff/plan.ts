@@ -10,7 +10,7 @@ import { byText } from '../compose/shapes.ts'
 import type { JsonMap } from '../document.ts'
 import type { Change } from './changes.ts'
 import { type Compared, compareConfig, compareNetwork, compareSecret, rolledBackText, serviceChanges, wasRolledBack } from './compare.ts'
-import { labelsIn, nameIn, type Observed, type Seen, type SeenNetwork, type SeenObject } from './observed.ts'
+import { labelsIn, nameIn, type Observed, type Listing, type LiveNetwork, type LiveObject } from './observed.ts'
 
 export type PlannedKind = SwarmKind
 /** The kinds that a manager can list. Volumes are local to each node. */
@@ -70,7 +70,7 @@ export interface OnRecord {
   /** The keyed digest of a secret's last recorded content. */
   secretDigest: (name: string) => string | undefined
   /** Whether exactly the declared spec was already applied to the service. */
-  wasPushed: (service: string, seen: SeenObject) => boolean
+  wasPushed: (service: string, seen: LiveObject) => boolean
   /** Resolves the id of a network that is not among the observed ones. */
   networkName: (id: string) => string
 }
@@ -79,7 +79,7 @@ export interface OnRecord {
 export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: string | null, record?: OnRecord): ReleasePlan => {
   const names = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
   const nameOf = (id: string): string => names.get(id) ?? record?.networkName(id) ?? id
-  const about: About = {
+  const about: ReleaseContext = {
     release: wanted.release,
     adopt: wanted.adopt === true,
     uid,
@@ -120,7 +120,7 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
 /** Predefined on every node. */
 const nodeNetworks: ReadonlySet<string> = new Set(['host', 'bridge', 'none'])
 
-interface About {
+interface ReleaseContext {
   release: string
   adopt: boolean
   uid: string | null
@@ -154,20 +154,20 @@ const volumeEntries = (wanted: ReleaseObjects, claimed: OnRecord['volumes'], ado
   return [...declared, ...dropped].toSorted((a, b) => byText(a.name, b.name))
 }
 
-export const asObjects = (seen: Seen<SeenNetwork>): Seen<SeenObject> =>
+export const asObjects = (seen: Listing<LiveNetwork>): Listing<LiveObject> =>
   seen.ok ? { ok: true, list: seen.list.map((one) => ({ ID: one.Id, Spec: one })) } : seen
 
 const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   kind: ListedKind,
   wanted: readonly Want[],
-  seen: Seen<SeenObject>,
-  { release, adopt, uid, objectId, hasRecords }: About,
-  compare: (want: Want, seen: SeenObject) => Compared,
+  seen: Listing<LiveObject>,
+  { release, adopt, uid, objectId, hasRecords }: ReleaseContext,
+  compare: (want: Want, seen: LiveObject) => Compared,
 ): PlanEntry[] => {
   const entry = (
     name: string,
     action: PlanAction,
-    one: SeenObject | null,
+    one: LiveObject | null,
     changes: Change[] = [],
     why: string | null = null,
   ): PlanEntry => ({
@@ -182,19 +182,19 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   if (!seen.ok) return wanted.map((one) => entry(one.Name, 'unknown', null, [], seen.why))
   // Swarm names are case-insensitive.
   const there = new Map(seen.list.map((one) => [nameIn(one.Spec).toLowerCase(), one]))
-  const carriesOurs = (one: SeenObject): boolean => uid !== null && labelsIn(one.Spec)[uidLabel] === uid
+  const hasReleaseUid = (one: LiveObject): boolean => uid !== null && labelsIn(one.Spec)[uidLabel] === uid
   // Labels can be copied, but Swarm never reuses an id. An adopted network has only its recorded id.
-  const isOurs = (one: SeenObject): boolean => {
+  const isOwned = (one: LiveObject): boolean => {
     const recorded = objectId(kind, nameIn(one.Spec))
-    return carriesOurs(one) ? (recorded ?? one.ID) === one.ID : kind === 'network' && recorded === one.ID
+    return hasReleaseUid(one) ? (recorded ?? one.ID) === one.ID : kind === 'network' && recorded === one.ID
   }
   const found = wanted.map((want) => {
     const one = there.get(want.Name.toLowerCase())
     if (!one) return entry(want.Name, 'create', null)
     const isLeftover = kind === 'secret' && isLeftoverSecret(one.Spec, want.Name, release, hasRecords)
-    const adoptable = !isOurs(one) && (isLeftover || isAdoptable(one.Spec, want.Name, release))
-    if (!isOurs(one) && !(adoptable && adopt)) {
-      const why = carriesOurs(one) ? notTheOne : takenBy(one.Spec, release)
+    const adoptable = !isOwned(one) && (isLeftover || isAdoptable(one.Spec, want.Name, release))
+    if (!isOwned(one) && !(adoptable && adopt)) {
+      const why = hasReleaseUid(one) ? replacedText : takenBy(one.Spec, release)
       return entry(want.Name, 'taken', one, [], adoptable ? `${why} (${adoptHint})` : why)
     }
     const { changes, why, refusal = 'blocked', doubt = null } = compare({ ...want, Labels: labelsFor(kind, want.Labels, one.Spec) }, one)
@@ -207,22 +207,22 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   const others = seen.list.flatMap((one) => {
     const name = nameIn(one.Spec)
     if (names.has(name.toLowerCase())) return []
-    if (isOurs(one)) return [entry(name, 'delete', one, [], 'no longer declared')]
-    if (labelsIn(one.Spec)[namespaceLabel] !== release && !carriesOurs(one)) return []
+    if (isOwned(one)) return [entry(name, 'delete', one, [], 'no longer declared')]
+    if (labelsIn(one.Spec)[namespaceLabel] !== release && !hasReleaseUid(one)) return []
     return [
       entry(
         name,
         'unmanaged',
         one,
         [],
-        carriesOurs(one) ? notTheOne : "labelled with this release's name, but no record shows that the release created it",
+        hasReleaseUid(one) ? replacedText : "labelled with this release's name, but no record shows that the release created it",
       ),
     ]
   })
   return [...found, ...others].toSorted((a, b) => byText(a.name, b.name))
 }
 
-const notTheOne = 'has the labels of an object that this release created, but is a different object'
+const replacedText = 'has the labels of an object that this release created, but is a different object'
 
 const takenBy = (spec: JsonMap, release: string): string => {
   const stack = labelsIn(spec)[namespaceLabel]

@@ -154,17 +154,17 @@ const volumesOf = ({ release, compose, stamp }: ConvertInput, external: External
 }
 
 const checkLabels = (compose: Compose, blame: Blame): void => {
-  const look = (labels: Labels | undefined, path: Path): void => {
+  const checkReserved = (labels: Labels | undefined, path: Path): void => {
     for (const label of Object.keys(labels ?? {})) {
       if (isReserved(label)) blame([...path, label], `the label ${label} is reserved for ownership tracking`, 'Remove the label')
     }
   }
   for (const [name, service] of Object.entries(compose.services)) {
-    look(service.labels, ['services', name, 'labels'])
-    look(service.deploy?.labels, ['services', name, 'deploy', 'labels'])
+    checkReserved(service.labels, ['services', name, 'labels'])
+    checkReserved(service.deploy?.labels, ['services', name, 'deploy', 'labels'])
   }
   for (const section of ['networks', 'volumes', 'configs', 'secrets'] as const) {
-    for (const [name, { labels }] of Object.entries(compose[section])) look(labels, [section, name, 'labels'])
+    for (const [name, { labels }] of Object.entries(compose[section])) checkReserved(labels, [section, name, 'labels'])
   }
 }
 

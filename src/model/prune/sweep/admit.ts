@@ -23,7 +23,7 @@ export interface Watched extends PlanEntry {
   foundAt: number
   quarantine: Quarantine
   /** The hold, freeze or stop that blocks it; null if there is none. */
-  heldBy: string | null
+  blockedBy: string | null
 }
 
 const kindOf = (rule: PruneRule) => ({ provider: swarmProvider, kind: rule === 'undeclared' ? 'objects' : 'release', rule })
@@ -36,7 +36,7 @@ export const entryOf = (unit: Unit, finding: string): PlanEntry => ({
 })
 
 /** A hold excludes a unit from deletion. A freeze or a stop only postpones it. */
-export const isHold = (heldBy: string | null): boolean => heldBy?.startsWith('hold ') === true
+export const isHold = (blockedBy: string | null): boolean => blockedBy?.startsWith('hold ') === true
 
 export interface AdmitInput extends Omit<PlanContext, 'canaries'> {
   /** In deletion order. */
@@ -92,14 +92,14 @@ const limitsFor = (plan: readonly Watched[], input: AdmitInput): LimitPolicy =>
 export const admit = (input: AdmitInput): Admitted => {
   const { watched, approved, limits, graceMs, now } = input
   const context = { ...input, canaries: canariesAfter(input) }
-  const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.heldBy))
-  const isDue = (one: Watched): boolean => one.heldBy === null && isEligible(one.quarantine, graceMs, now)
+  const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.blockedBy))
+  const isDue = (one: Watched): boolean => one.blockedBy === null && isEligible(one.quarantine, graceMs, now)
   const hasChanged = (shown: PlanEntry): boolean => input.complete && !wanted.some((one) => isAsShown(shown, one))
   const { granted } = planWith(wanted.filter(isReady).filter(isDue), approved, hasChanged, now, context, limits)
   const begin: Admitted['begin'] = granted.flatMap((plan) => plan.begin.map((one) => ({ one, plan: plan.id, by: 'person' as const })))
 
-  const spoken = new Set(approved.flatMap((plan) => plan.pending.map((one) => one.target)))
-  const rest = wanted.filter((one) => !spoken.has(one.target))
+  const approvedTargets = new Set(approved.flatMap((plan) => plan.pending.map((one) => one.target)))
+  const rest = wanted.filter((one) => !approvedTargets.has(one.target))
   const limited = rest.filter((one) => one.unit.needsPerson === null)
   const free = limited.filter(isReady)
   const due = free.filter(isDue)

@@ -118,14 +118,15 @@ export const openRows = (rows: readonly CoverageRow[]): CoverageRow[] => rows.fi
 export type Acknowledgement = { ok: true; rows: CoverageRow[] } | { ok: false; why: string }
 
 /** Only a node that left the Swarm can be acknowledged; any other must be checked. A reason is required. */
-export const acknowledge = (rows: readonly CoverageRow[], nodeId: string, said: Acknowledged): Acknowledgement => {
+export const acknowledge = (rows: readonly CoverageRow[], nodeId: string, acknowledgement: Acknowledged): Acknowledgement => {
   const row = rows.find((one) => one.nodeId === nodeId)
   if (row === undefined) return { ok: false, why: `node ${nodeId} has no pending volume cleanup` }
-  if (said.reason.trim() === '') return { ok: false, why: "a reason is required, because the node's volumes will not be checked again" }
+  if (acknowledgement.reason.trim() === '')
+    return { ok: false, why: "a reason is required, because the node's volumes will not be checked again" }
   if (row.coverage !== 'left')
     return {
       ok: false,
       why: `node ${nodeText({ id: nodeId, hostname: row.hostname })} has not left the Swarm: its cleanup status is ${row.coverage}`,
     }
-  return { ok: true, rows: rows.map((one) => (one === row ? { ...one, acknowledged: said } : one)) }
+  return { ok: true, rows: rows.map((one) => (one === row ? { ...one, acknowledged: acknowledgement } : one)) }
 }

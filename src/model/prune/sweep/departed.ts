@@ -7,9 +7,9 @@
  */
 import type { LeftReason } from '../application.ts'
 import { byText } from '../compose/shapes.ts'
-import { standingOfRelease, type Place } from '../places.ts'
+import { classifyRelease, type Place } from '../places.ts'
 import type { HeadState } from '../records.ts'
-import type { SweepGround } from './gate.ts'
+import type { SweepBasis } from './gate.ts'
 import { handoverOf } from './handover.ts'
 
 /** A release as its records describe it. */
@@ -37,7 +37,7 @@ export interface ApplicationPolicy {
 }
 
 export interface DepartedInput {
-  ground: SweepGround
+  ground: SweepBasis
   owned: readonly OwnedRelease[]
   policies: readonly ApplicationPolicy[]
   /** The controller's opt-in. Without it, candidates are only reported. */
@@ -90,11 +90,11 @@ export interface Departed {
 export const stampForSweep = (newest: string | undefined, head: { stamp: string; state: HeadState } | null): string | undefined =>
   newest ?? (head !== null && head.state !== 'active' ? head.stamp : undefined)
 
-type Judged = { kind: 'candidate'; candidate: Candidate } | { kind: 'spared'; spared: SparedRelease }
+type Classified = { kind: 'candidate'; candidate: Candidate } | { kind: 'spared'; spared: SparedRelease }
 
-const judge = (one: OwnedRelease, { ground, policies, optIn, ownStack }: DepartedInput): Judged => {
+const classify = (one: OwnedRelease, { ground, policies, optIn, ownStack }: DepartedInput): Classified => {
   const { clusterId, release, uid, application, state } = one
-  const spared = (code: SparedCode, why: string, warn = false): Judged => ({
+  const spared = (code: SparedCode, why: string, warn = false): Classified => ({
     kind: 'spared',
     spared: { clusterId, release, uid, application, code, why, warn },
   })
@@ -114,7 +114,7 @@ const judge = (one: OwnedRelease, { ground, policies, optIn, ownStack }: Departe
   if (application === null) return spared('unowned', `the ownership labels of ${release} match none of this controller’s applications`)
   if (ownStack !== null && ownStack.toLowerCase() === release.toLowerCase())
     return spared('own-stack', `${release} is this controller's own stack and is never deleted`, true)
-  const standing = standingOfRelease(one, application, ground.desired)
+  const standing = classifyRelease(one, application, ground.desired)
   switch (standing) {
     case 'declared':
       return spared('declared', `${application} declares it`)
@@ -159,10 +159,10 @@ export const departed = (input: DepartedInput): Departed => {
   const place = new Map<string | null, number>()
   for (const { application } of named) if (!place.has(application)) place.set(application, place.size)
   const ordered = named.toSorted((a, b) => (place.get(a.application) ?? 0) - (place.get(b.application) ?? 0) || reverseWave(a, b))
-  const judged = ordered.map((one) => judge(one, input))
+  const classified = ordered.map((one) => classify(one, input))
   return {
-    candidates: judged.flatMap((one) => (one.kind === 'candidate' ? [one.candidate] : [])),
-    spared: judged.flatMap((one) => (one.kind === 'spared' ? [one.spared] : [])),
+    candidates: classified.flatMap((one) => (one.kind === 'candidate' ? [one.candidate] : [])),
+    spared: classified.flatMap((one) => (one.kind === 'spared' ? [one.spared] : [])),
   }
 }
 

@@ -3,13 +3,13 @@
  * containers may run for their whole stop grace period. Its tasks stay listed until they are gone, or for up to a day on a node that is
  * down.
  */
-import type { SeenTask } from '../diff/observed.ts'
+import type { LiveTask } from '../diff/observed.ts'
 import { nodeText, type Read, type SwarmNode } from './facts.ts'
 
 export interface DrainInput {
   /** The ids of the services, whether or not they are still listed. */
   services: readonly string[]
-  tasks: Read<readonly SeenTask[]>
+  tasks: Read<readonly LiveTask[]>
   nodes: Read<readonly SwarmNode[]>
   /** The longest stop grace period among them, in ms. */
   graceMs: number
@@ -33,17 +33,17 @@ export const drainMarginMs = 10_000
 export const drainOf = ({ services, tasks, nodes, graceMs, removedAt, now }: DrainInput): Drain => {
   if (!tasks.read) return { kind: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
   const ids = new Set(services)
-  const left = tasks.value.filter((one) => ids.has(one.serviceId))
-  if (left.length === 0) return { kind: 'drained' }
+  const remaining = tasks.value.filter((one) => ids.has(one.serviceId))
+  if (remaining.length === 0) return { kind: 'drained' }
   if (!nodes.read) return { kind: 'unknown', why: `the nodes could not be listed: ${nodes.why}` }
   // Only nodes that the Swarm reports as down count. Tasks on a node that is unknown or no longer listed are waited for.
   const down = new Map(nodes.value.filter((one) => one.state === 'down').map((one) => [one.id, one]))
-  if (left.every((one) => down.has(one.nodeId))) {
-    const held = new Set(left.map((one) => one.nodeId))
-    return { kind: 'on-down-nodes', nodes: [...down.values()].filter((one) => held.has(one.id)), tasks: left.length }
+  if (remaining.every((one) => down.has(one.nodeId))) {
+    const busyNodes = new Set(remaining.map((one) => one.nodeId))
+    return { kind: 'on-down-nodes', nodes: [...down.values()].filter((one) => busyNodes.has(one.id)), tasks: remaining.length }
   }
   const until = removedAt + graceMs + drainMarginMs
-  return { kind: 'draining', tasks: left.length, until, late: now > until }
+  return { kind: 'draining', tasks: remaining.length, until, late: now > until }
 }
 
 export const drainText = (drain: Drain): string => {

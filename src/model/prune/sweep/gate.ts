@@ -64,7 +64,7 @@ export interface GateHold {
 }
 
 /** The declarations that a sweep of one Swarm is based on. */
-export interface SweepGround {
+export interface SweepBasis {
   clusterId: string
   /** The releases in every application's last plan, once per application. A declaration overrides any stamp. */
   declared: readonly DeclaredRelease[]
@@ -75,9 +75,9 @@ export interface SweepGround {
 }
 
 export type Gate =
-  | { kind: 'open'; ground: SweepGround }
+  | { kind: 'open'; ground: SweepBasis }
   /** Every release would be undeclared. The plan is shown, and runs only after an operator approves its hash. */
-  | { kind: 'needs-approval'; reason: 'empty set'; ground: SweepGround }
+  | { kind: 'needs-approval'; reason: 'empty set'; ground: SweepBasis }
   | { kind: 'held'; by: readonly GateHold[] }
 
 /** A stored plan is valid only while the spec, the commit and the Swarm are unchanged. */
@@ -140,7 +140,7 @@ export const gateOf = (snapshot: GateSnapshot, clusterId: string): Gate => {
   const { applications, draining, failed, load, overrides } = snapshot
   const holds = applications.filter((one) => concerns(one, clusterId)).flatMap((one) => planHold(one) ?? [])
   const used: HoldOverride[] = []
-  const standing = holds.filter(({ overridable }) => {
+  const unwaived = holds.filter(({ overridable }) => {
     const override = overridable === null ? undefined : overrides.find((one) => sameHold(one, overridable))
     if (override !== undefined) used.push(override)
     return override === undefined
@@ -148,14 +148,14 @@ export const gateOf = (snapshot: GateSnapshot, clusterId: string): Gate => {
   const by: GateHold[] = [
     ...(load.read ? [] : [fixed('load-failed', null, `the app set was not loaded in this reconciliation: ${load.why}`)]),
     ...failed.map((one) => fixed('diff-failed', one.application, `${one.application}: ${one.why}`)),
-    ...standing,
+    ...unwaived,
     ...draining
       .filter((one) => concerns(one, clusterId))
       .map(({ application }) => fixed('draining', application, `${application}: it left the app set and still has operations in progress`)),
   ]
   if (by.length > 0) return { kind: 'held', by }
   const waived = new Set(used.map((one) => one.application))
-  const ground: SweepGround = {
+  const ground: SweepBasis = {
     clusterId,
     declared: declaredIn(applications),
     desired: applications.map((one) => desiredOf(one, waived.has(one.application))),

@@ -66,9 +66,9 @@ export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'poli
 }
 
 /** `kept`: the release owns it, so its node stays open. `reported`: ownership is not verified, so it is reported and blocks nothing. */
-export type VolumeFate = { kind: 'delete' } | { kind: 'kept' | 'reported'; why: string }
+export type VolumeDecision = { kind: 'delete' } | { kind: 'kept' | 'reported'; why: string }
 
-export const fateOf = (owner: VolumeOwner, volume: NodeVolume, services: readonly string[]): VolumeFate => {
+export const decideVolume = (owner: VolumeOwner, volume: NodeVolume, services: readonly string[]): VolumeDecision => {
   const { name, stack, mounting, unused, driver } = volume
   // Volume labels are immutable, so an adopted volume has only the stack label. The approval stands in for the ownership label.
   const uid = volume.uid ?? (stack === owner.release && owner.adopted.includes(name) ? owner.uid : null)
@@ -85,13 +85,13 @@ export const fateOf = (owner: VolumeOwner, volume: NodeVolume, services: readonl
   return { kind: 'kept', why: `the volume uses the ${driver} driver, so other machines may share its data: delete it manually` }
 }
 
-const longestRestMs = 900_000
+const longestRetryMs = 900_000
 
 /**
  * When to retry nodes that refused or failed, in ms. The delay doubles up to 15 minutes, so that a shared volume does not cost a job in
  * every sweep.
  */
-export const askAgainAt = (begunAt: number, askedAt: number): number => askedAt + Math.min(askedAt - begunAt, longestRestMs)
+export const nextRetryAt = (begunAt: number, askedAt: number): number => askedAt + Math.min(askedAt - begunAt, longestRetryMs)
 
 /** Whether the node was checked and needs a retry. */
 export const isRetry = ({ coverage }: CoverageRow): boolean => coverage === 'refused' || coverage === 'failed'

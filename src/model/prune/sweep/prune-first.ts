@@ -4,7 +4,7 @@
  */
 import { drainText, type Drain } from './drain.ts'
 import { nodeText, type FindingStage, type Read, type SwarmNode } from './facts.ts'
-import type { SeenTask } from '../diff/observed.ts'
+import type { LiveTask } from '../diff/observed.ts'
 
 /** A service that is verified as dropped. A deleted one counts while its removal still has tasks. */
 export interface DroppedService {
@@ -18,7 +18,7 @@ export interface DroppedService {
 
 export interface PruneFirstInput {
   dropped: Read<readonly DroppedService[]>
-  tasks: Read<readonly SeenTask[]>
+  tasks: Read<readonly LiveTask[]>
   nodes: Read<readonly SwarmNode[]>
   /** The drain of all dropped services together. */
   drain: Drain

@@ -5,7 +5,7 @@
 import { byText } from '../compose/shapes.ts'
 import type { SwarmKind } from '../names.ts'
 import type { Place } from '../places.ts'
-import { parseRecordName, pretends } from '../record-names.ts'
+import { parseRecordName, looksLikeRecord } from '../record-names.ts'
 
 /** Records are never claimed, and never count as a stack's configs. */
 export type RemovalKind = SwarmKind | 'record'
@@ -51,7 +51,7 @@ const isOf = (record: ListedConfig, uid: string): boolean => {
 
 /** A record is never a member of a stack, whatever its stack label says. */
 export const isStackMember = (one: RemovalInput['objects'][number]): boolean =>
-  one.kind !== 'config' || !pretends({ name: one.name, labels: one.labels ?? {} })
+  one.kind !== 'config' || !looksLikeRecord({ name: one.name, labels: one.labels ?? {} })
 
 /**
  * @returns refused for an empty name, which as a label filter would match every stack, for the controller's own stack, and for records of

@@ -1,5 +1,5 @@
 /** What prune reads from the spec of a service, and the one change that it makes to it. */
-import { labelOf, labelsIn, nameIn, type SeenObject, type SeenTask } from '../diff/observed.ts'
+import { labelOf, labelsIn, nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
 import { nowhere, removingLabel, type ScaleChange, type ScaledService, type ServiceMode } from './scale-first.ts'
 import type { UnitObject } from './unit.ts'
@@ -29,7 +29,7 @@ const ended: ReadonlySet<string> = new Set(['complete', 'shutdown', 'failed', 'r
  * The users of an object: services at any scale, services that a rollback would point at it, and tasks that still run an older spec.
  * `id` is always the service's. Swarm does not protect objects that only a previous spec names.
  */
-export const referencesTo = (object: UnitObject, services: readonly SeenObject[], tasks: readonly SeenTask[]): Reference[] => {
+export const referencesTo = (object: UnitObject, services: readonly LiveObject[], tasks: readonly LiveTask[]): Reference[] => {
   const using = services.filter(({ Spec }) => specUses(Spec, object))
   const formerly = services.filter((one) => specUses(one.PreviousSpec, object) && !using.includes(one))
   const running = tasks.filter((one) => !ended.has(one.state) && uses(one.spec, object) && !using.some(({ ID }) => ID === one.serviceId))
@@ -54,7 +54,7 @@ const modeOf = (spec: JsonMap): ServiceMode => {
   return { kind: 'replicated', replicas: typeof replicas === 'number' ? replicas : 1 }
 }
 
-export const scaledService = ({ ID, Spec }: SeenObject): ScaledService => ({
+export const scaledService = ({ ID, Spec }: LiveObject): ScaledService => ({
   id: ID,
   name: nameIn(Spec),
   mode: modeOf(Spec),

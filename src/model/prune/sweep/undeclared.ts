@@ -5,9 +5,9 @@
  * remain, the folded claims of trimmed revisions are passed to `walkFolded`. Each `proved` object still needs a verdict before deletion.
  * `unexpected` objects are reported and never modified.
  */
-import { standing, type ClaimSource, type HeldClaim } from '../claims.ts'
+import { activeClaims, type ClaimSource, type BoundClaim } from '../claims.ts'
 import { byText } from '../compose/shapes.ts'
-import type { Seen } from '../diff/observed.ts'
+import type { Listing } from '../diff/observed.ts'
 import type { ListedKind } from '../diff/plan.ts'
 import { claim } from './claim.ts'
 import { listedKinds, type ByKind, type Read, type RunningObject } from './facts.ts'
@@ -25,7 +25,7 @@ export interface UndeclaredInput {
   /** Why nothing in the release may be pruned, for example because several applications declare it or its records are doubtful. */
   barred: string | null
   /** The live objects with the release's uid or name, without records. */
-  running: ByKind<Seen<RunningObject>>
+  running: ByKind<Listing<RunningObject>>
   /** The Swarm names that the release now declares, including external ones. */
   declared: Read<ByKind<readonly string[]>>
   history: Read<true>
@@ -56,17 +56,17 @@ export const undeclaredIn = ({ release, action, barred, running, declared, histo
   if (!history.read) return nothing(`the history of ${release} could not be read: ${history.why}`)
   if (!running.service.ok) return nothing(`the services of ${release} could not be listed: ${running.service.why}`)
   const of = (kind: ListedKind): RunningObject[] => {
-    const seen = running[kind]
-    if (!seen.ok) return []
+    const listed = running[kind]
+    if (!listed.ok) return []
     const names = undeclared(
-      seen.list.map((one) => one.name),
+      listed.list.map((one) => one.name),
       declared.value[kind],
     )
-    return names.flatMap((name) => seen.list.filter((one) => one.name === name))
+    return names.flatMap((name) => listed.list.filter((one) => one.name === name))
   }
   const unknown = listedKinds.flatMap((kind) => {
-    const seen = running[kind]
-    return seen.ok ? [] : [{ kind, why: `the ${kind}s of ${release} could not be listed: ${seen.why}` }]
+    const listed = running[kind]
+    return listed.ok ? [] : [{ kind, why: `the ${kind}s of ${release} could not be listed: ${listed.why}` }]
   })
   return { candidates: byKind(of), unknown }
 }
@@ -78,7 +78,7 @@ export type WalkRevision =
 
 export interface Proved {
   object: RunningObject
-  claim: HeldClaim
+  claim: BoundClaim
   /** The revision that claims it; null for a folded claim of a trimmed revision. */
   revision: number | null
 }
@@ -110,7 +110,7 @@ export const isDone = ({ rest }: Walk): boolean => listedKinds.every((kind) => r
 const unmarked = 'adopted rather than created by this controller, so its earlier use is unknown'
 
 /** Checks a live object against the claim with its name. */
-const asClaimed = (object: RunningObject, claimed: HeldClaim, revision: number | null): Proved | Unexpected => {
+const asClaimed = (object: RunningObject, claimed: BoundClaim, revision: number | null): Proved | Unexpected => {
   if (claimed.object !== null && claimed.object !== object.id)
     return { object, why: 'has the name of an object that this release created, but is a different object' }
   if ((object.kind === 'config' || object.kind === 'secret') && !object.created) return { object, why: unmarked }
@@ -120,7 +120,7 @@ const asClaimed = (object: RunningObject, claimed: HeldClaim, revision: number |
 /** @param ended claims that have ended, so a live object with such a name is not the claimed one */
 const take = (
   walk: Walk,
-  claims: readonly HeldClaim[],
+  claims: readonly BoundClaim[],
   ended: readonly { kind: string; name: string }[],
   revision: number | null,
 ): Walk => {
@@ -130,11 +130,11 @@ const take = (
     const ofKind = new Map(claims.filter((one) => one.kind === kind).map((one) => [one.name, one]))
     const taken = claim(walk.rest[kind], new Set(ofKind.keys()))
     for (const object of taken.claimed) {
-      const held = ofKind.get(object.name)
-      if (held === undefined) continue
-      const judged = asClaimed(object, held, revision)
-      if ('claim' in judged) proved.push(judged)
-      else unexpected.push(judged)
+      const bound = ofKind.get(object.name)
+      if (bound === undefined) continue
+      const checked = asClaimed(object, bound, revision)
+      if ('claim' in checked) proved.push(checked)
+      else unexpected.push(checked)
     }
     const over = claim(taken.rest, new Set(ended.filter((one) => one.kind === kind).map((one) => one.name)))
     for (const object of over.claimed)
@@ -156,11 +156,11 @@ export const walk = (state: Walk, revision: WalkRevision): Walk => {
     }
   if (revision.application !== state.application) return state
   const ended = [...revision.claims, ...revision.carried].filter((one) => !Object.hasOwn(revision.objects, one.id))
-  return take(state, standing(revision), ended, revision.number)
+  return take(state, activeClaims(revision), ended, revision.number)
 }
 
 /** Processes the claims of trimmed revisions. Call it after the oldest revision. */
-export const walkFolded = (state: Walk, folded: readonly HeldClaim[]): Walk => take(state, folded, [], null)
+export const walkFolded = (state: Walk, folded: readonly BoundClaim[]): Walk => take(state, folded, [], null)
 
 export interface Walked {
   proved: readonly Proved[]

@@ -7,7 +7,7 @@
  * spares the object. The proof is stored with the deletion, for `explain`.
  */
 import { mayDelete } from '../controller-lease.ts'
-import type { HeldClaim } from '../claims.ts'
+import type { BoundClaim } from '../claims.ts'
 import type { SwarmKind } from '../names.ts'
 import type { Place } from '../places.ts'
 import type { Read } from './facts.ts'
@@ -45,7 +45,7 @@ export interface ObjectFacts {
   inspectedMs: number
   nowMs: number
   /** The claim for this kind and name in the release's verified records; null if there is none. Doubtful records count as unread. */
-  claim: Read<HeldClaim | null>
+  claim: Read<BoundClaim | null>
   /** Some revision of the release uses it as external, so it existed before or is shared. */
   external: Read<boolean>
   /**
@@ -68,7 +68,7 @@ export interface ObjectFacts {
 }
 
 /** The facts for the first four proofs, which are available when planning. */
-export type StandingFacts = Omit<ObjectFacts, 'inspected' | 'inspectedMs' | 'nowMs' | 'lease' | 'plan'>
+export type PlanFacts = Omit<ObjectFacts, 'inspected' | 'inspectedMs' | 'nowMs' | 'lease' | 'plan'>
 
 export type ProofName = 'P1' | 'P2' | 'P3' | 'P4' | 'P5'
 
@@ -111,7 +111,7 @@ const spare = (code: VerdictSparedCode, why: string): Spared => ({ kind: 'spared
 const sparing = ({ name, by }: Reference): string => `the ${by} ${name}`
 
 /** The first known reason to spare the object; null if there is none. */
-export const against = (facts: StandingFacts, inspected: Inspected | null): Spared | null => {
+export const reasonToSpare = (facts: PlanFacts, inspected: Inspected | null): Spared | null => {
   const { target, claim, external, freshPlan, lastPlans, references, leaving } = facts
   const declaring = [...new Set([freshPlan, lastPlans].flatMap((one) => (one.read ? one.value : [])))]
   if (declaring.length > 0) return spare('declared', `${declaring.join(' and ')} declare it`)
@@ -162,14 +162,14 @@ const missing = (facts: ObjectFacts): { proof: ProofName; why: string }[] => {
 
 export const objectVerdict = (facts: ObjectFacts): ObjectVerdict => {
   const { target, inspected, claim, lease, plan } = facts
-  const seen = inspected.read ? inspected.value : null
-  const spared = against(facts, seen)
+  const live = inspected.read ? inspected.value : null
+  const spared = reasonToSpare(facts, live)
   if (spared !== null) return spared
   if (inspected.read && inspected.value === null) return { kind: 'gone' }
-  const held = missing(facts)
+  const missingProofs = missing(facts)
   // An unread fact is already in the list. The other conditions only narrow the types.
-  if (held.length > 0 || seen === null || !claim.read || claim.value === null || !lease.read || lease.value === null)
-    return { kind: 'held', missing: held }
+  if (missingProofs.length > 0 || live === null || !claim.read || claim.value === null || !lease.read || lease.value === null)
+    return { kind: 'held', missing: missingProofs }
   const by = claim.value.object === null ? 'uid-label' : 'object-id'
   return { kind: 'deletable', proof: { ...target, by, claim: claim.value.id, plan: plan.shown, epoch: lease.value.epoch } }
 }

@@ -58,16 +58,16 @@ export const volumeVerdict = (facts: VolumeFacts): VolumeVerdict => {
   }
   if (unread !== undefined && !unread.read) return { kind: 'held', why: `${name} could not be inspected: ${unread.why}` }
   if (!recorded.read || !labels.read) return { kind: 'held', why: `${name} could not be inspected` }
-  const ours = labels.value.uid === uid
-  if (!ours && labels.value.uid !== null) return { kind: 'spared', code: 'stranger', why: `${name} was created by another release` }
-  if (ours && !recorded.value)
+  const hasLabel = labels.value.uid === uid
+  if (!hasLabel && labels.value.uid !== null) return { kind: 'spared', code: 'stranger', why: `${name} was created by another release` }
+  if (hasLabel && !recorded.value)
     return { kind: 'report', why: `${name} has the label of ${release}, but no record shows that the release mounts it` }
-  if (!ours && recorded.value)
+  if (!hasLabel && recorded.value)
     return {
       kind: 'report',
       why: `${release} mounts ${name}, but the volume already existed and no record shows that the release created it`,
     }
-  if (!ours) {
+  if (!hasLabel) {
     return labels.value.stack === release
       ? { kind: 'report', why: `${name} has only the stack label of ${release}, which does not prove ownership` }
       : { kind: 'spared', code: 'stranger', why: `no record shows that ${release} created ${name}` }

@@ -11,7 +11,7 @@ import {
 } from '../../../../src/model/prune/sweep/departed.ts'
 import { emptiedBy, type ReleaseOutcome } from '../../../../src/model/prune/sweep/emptied.ts'
 import { known } from '../../../../src/model/prune/sweep/facts.ts'
-import { gateOf, type GateApplication, type SweepGround } from '../../../../src/model/prune/sweep/gate.ts'
+import { gateOf, type GateApplication, type SweepBasis } from '../../../../src/model/prune/sweep/gate.ts'
 import { handoverOf } from '../../../../src/model/prune/sweep/handover.ts'
 
 const owned = (release: string, application: string | null, more: Partial<OwnedRelease> = {}): OwnedRelease => ({
@@ -40,7 +40,7 @@ const policy = (application: string, more: Partial<ApplicationPolicy> = {}): App
   converged: true,
   ...more,
 })
-const groundOf = (applications: readonly GateApplication[], clusterId = 'A'): SweepGround => {
+const groundOf = (applications: readonly GateApplication[], clusterId = 'A'): SweepBasis => {
   const gate = gateOf({ load: known(true), failed: [], applications, draining: [], overrides: [] }, clusterId)
   if (gate.kind === 'held') throw new Error('held')
   return gate.ground
@@ -145,7 +145,7 @@ describe('undeclared releases', () => {
   })
 
   it('of an application whose Swarm is unknown are spared', () => {
-    const ground: SweepGround = { ...groundOf([app('shop', ['x'])]), desired: [{ application: 'edge', clusterId: null, releases: [] }] }
+    const ground: SweepBasis = { ...groundOf([app('shop', ['x'])]), desired: [{ application: 'edge', clusterId: null, releases: [] }] }
     const found = sweep([app('shop', ['x'])], [owned('web', 'edge'), owned('old', 'gone')], { ground })
     expect([names(found), codes(found)]).toEqual([['old departed'], ['web unknown']])
   })

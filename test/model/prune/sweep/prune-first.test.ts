@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import type { SeenTask } from '../../../../src/model/prune/diff/observed.ts'
+import type { LiveTask } from '../../../../src/model/prune/diff/observed.ts'
 import { drainOf } from '../../../../src/model/prune/sweep/drain.ts'
 import { known, unread, type FindingStage, type SwarmNode } from '../../../../src/model/prune/sweep/facts.ts'
 import { pruneFirst, type PruneFirst, type PruneFirstInput } from '../../../../src/model/prune/sweep/prune-first.ts'
 
-const task: SeenTask = {
+const task: LiveTask = {
   id: 't1',
   serviceId: 's1',
   nodeId: 'n1',
@@ -16,7 +16,7 @@ const task: SeenTask = {
   spec: {},
 }
 const node = (state: SwarmNode['state']): SwarmNode => ({ id: 'n1', hostname: 'one', state, availability: 'active' })
-const of = (more: Partial<PruneFirstInput> & { there?: boolean; finding?: FindingStage | null; left?: SeenTask[] } = {}): PruneFirst => {
+const of = (more: Partial<PruneFirstInput> & { there?: boolean; finding?: FindingStage | null; left?: LiveTask[] } = {}): PruneFirst => {
   const { there = false, finding = null, left = [], ...rest } = more
   const tasks = rest.tasks ?? known(left)
   const nodes = rest.nodes ?? known([node('ready')])

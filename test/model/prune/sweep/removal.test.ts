@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { SeenTask } from '../../../../src/model/prune/diff/observed.ts'
+import type { LiveTask } from '../../../../src/model/prune/diff/observed.ts'
 import { drainMarginMs, drainOf, drainText, type DrainInput } from '../../../../src/model/prune/sweep/drain.ts'
 import { known, unread, type SwarmNode } from '../../../../src/model/prune/sweep/facts.ts'
 import {
@@ -92,7 +92,7 @@ describe('the removal of a release', () => {
 })
 
 const node = (id: string, state: SwarmNode['state'] = 'ready'): SwarmNode => ({ id, hostname: `host-${id}`, state, availability: 'active' })
-const task = (serviceId: string, nodeId: string, state = 'running'): SeenTask => ({
+const task = (serviceId: string, nodeId: string, state = 'running'): LiveTask => ({
   id: `${serviceId}-${nodeId}`,
   serviceId,
   nodeId,

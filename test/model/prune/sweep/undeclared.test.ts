@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { claimId } from '../../../../src/model/prune/swarm/stamp.ts'
-import type { Claim, ClaimObjects, HeldClaim } from '../../../../src/model/prune/claims.ts'
+import type { Claim, ClaimObjects, BoundClaim } from '../../../../src/model/prune/claims.ts'
 import type { SwarmKind } from '../../../../src/model/prune/names.ts'
 import { claim } from '../../../../src/model/prune/sweep/claim.ts'
 import { known, unread, type ByKind, type RunningObject } from '../../../../src/model/prune/sweep/facts.ts'
@@ -50,7 +50,7 @@ const revision = (
 })
 
 /** Walks as a caller does: newest first, each revision once, and no further than needed. */
-const readThrough = (start: Walk, history: readonly WalkRevision[], folded: readonly HeldClaim[] = []): Walked & { reads: number } => {
+const readThrough = (start: Walk, history: readonly WalkRevision[], folded: readonly BoundClaim[] = []): Walked & { reads: number } => {
   let state = start
   let reads = 0
   for (const one of history.toSorted((a, b) => b.number - a.number)) {

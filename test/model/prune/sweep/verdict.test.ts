@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { HeldClaim } from '../../../../src/model/prune/claims.ts'
+import type { BoundClaim } from '../../../../src/model/prune/claims.ts'
 import { swarmKinds, type SwarmKind } from '../../../../src/model/prune/names.ts'
 import { known, unread, type Read } from '../../../../src/model/prune/sweep/facts.ts'
 import { inspectedForMs, objectVerdict, type ObjectFacts, type ObjectVerdict } from '../../../../src/model/prune/sweep/verdict.ts'
@@ -14,7 +14,7 @@ const target = {
   name: 'web_a',
   id: 'id-1' as string | null,
 }
-const claimed: HeldClaim = { id: 'claim-1', kind: 'service', name: 'web_a', object: 'id-1' }
+const claimed: BoundClaim = { id: 'claim-1', kind: 'service', name: 'web_a', object: 'id-1' }
 const inspected = { id: 'id-1' as string | null, name: 'web_a', uid: target.uid as string | null, created: true }
 const proven: ObjectFacts = {
   target,
@@ -166,7 +166,10 @@ const world: fc.Arbitrary<ObjectFacts> = fc
 const mayGo = (f: ObjectFacts): boolean => {
   const reads = [f.inspected, f.claim, f.external, f.freshPlan, f.lastPlans, f.references, f.lease, f.plan.now]
   if (!reads.every((one) => one.read)) return false
-  const [object, signed] = [f.inspected, f.claim].map((one) => (one.read ? one.value : null)) as [typeof inspected | null, HeldClaim | null]
+  const [object, signed] = [f.inspected, f.claim].map((one) => (one.read ? one.value : null)) as [
+    typeof inspected | null,
+    BoundClaim | null,
+  ]
   if (object === null || signed === null) return false
   const same = object.id === 'id-1' && object.name === 'web_a'
   const p1 =

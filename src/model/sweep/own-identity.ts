@@ -1,10 +1,10 @@
 /** What this installation knows about itself when it classifies a listing, and how it detects that its ledger was rewound. */
-import type { SeenResource } from './seen.ts'
+import type { ObservedResource } from './observed-resource.ts'
 import type { Group } from './group.ts'
 import type { MacVerdict } from '../mac.ts'
 import type { VerdictReason } from './verdict-reasons.ts'
 
-export interface Own {
+export interface OwnIdentity {
   /** This database's installation ids before forks. Resources with them belong to another installation. */
   former: readonly string[]
   /** Refs issued before this time belong to a former installation, in ms; 0 if it was never forked. */
@@ -15,12 +15,12 @@ export interface Own {
   adoptedAt: number | null
   /** Since when created resources have a signed tag, in ms; null if the provider has no room for it. */
   macSince: number | null
-  judgeMac(tags: SeenResource['tags'], scope: string): MacVerdict
+  verifyMac(tags: ObservedResource['tags'], scope: string): MacVerdict
 }
 
 /** Whether the resource would have a signed tag if this installation had created it. False if its age is unknown. */
-export const macExpected = (own: Own, seen: SeenResource): boolean =>
-  own.macSince !== null && seen.createdAt !== null && seen.createdAt > own.macSince
+export const macExpected = (own: OwnIdentity, observed: ObservedResource): boolean =>
+  own.macSince !== null && observed.createdAt !== null && observed.createdAt > own.macSince
 
 /** Evidence of resources that this installation created and its ledger lacks. */
 export interface Rewind {
@@ -35,10 +35,10 @@ export interface Rewind {
  * Whether this group shows that the ledger was rewound. Null for a resource that predates an adoption, which is only reported: only a later
  * one shows that another database still uses this installation's id.
  */
-export const rewindOf = (reason: VerdictReason, group: Group, own: Own): Rewind | null => {
+export const rewindOf = (reason: VerdictReason, group: Group, own: OwnIdentity): Rewind | null => {
   if (reason !== 'contradiction.unknown-ref-of-ours' && reason !== 'contradiction.newer-epoch') return null
   const epochs = group.members.flatMap((member) => {
-    const mac = own.judgeMac(member.tags, member.resource.scope)
+    const mac = own.verifyMac(member.tags, member.resource.scope)
     return mac.kind === 'valid' ? [mac.epoch] : []
   })
   const made = group.members.flatMap((member) => (member.createdAt === null ? [] : [member.createdAt]))

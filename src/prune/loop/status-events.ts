@@ -30,8 +30,8 @@ const pending = (releases: readonly ReleaseView[]): string =>
     .join('; ')
 
 /** A release that was never deployed is not unhealthy. */
-const ill = ({ health, revision }: ReleaseView): boolean => revision !== null && (health === 'degraded' || health === 'missing')
-const illIn = (shown: Shown): ReleaseView[] => shown.releases.filter(ill)
+const isUnhealthy = ({ health, revision }: ReleaseView): boolean => revision !== null && (health === 'degraded' || health === 'missing')
+const unhealthyIn = (shown: Shown): ReleaseView[] => shown.releases.filter(isUnhealthy)
 
 const driftText = (now: Shown): string =>
   now.releases
@@ -41,26 +41,26 @@ const driftText = (now: Shown): string =>
 
 /** The releases that became degraded or missing, with their reasons; null if none did. */
 export const newlyUnhealthy = (before: Shown, now: Shown): string | null =>
-  illIn(now)
-    .filter((one) => !illIn(before).some(({ release }) => release === one.release))
+  unhealthyIn(now)
+    .filter((one) => !unhealthyIn(before).some(({ release }) => release === one.release))
     .map((one) => `${one.release} is ${one.health}${one.healthReason ? ` (${one.healthReason})` : ''}`)
     .join('; ') || null
 
 /** The events for a change of status. An unknown status emits none. */
-export const changesTold = (tx: Tx, name: string, before: Shown, now: Shown): NewEvent[] => {
+export const statusEvents = (tx: Tx, name: string, before: Shown, now: Shown): NewEvent[] => {
   const on = about(name)
-  const told: NewEvent[] = []
+  const events: NewEvent[] = []
   if (now.error !== null && now.failures > 0 && (before.error !== now.error || before.failures === 0))
-    told.push(event(tx, 'application.sync-failed', { failures: now.failures, error: now.error }, on))
-  if (now.failures === 0 && before.failures > 0) told.push(event(tx, 'application.recovered', { failures: before.failures }, on))
+    events.push(event(tx, 'application.sync-failed', { failures: now.failures, error: now.error }, on))
+  if (now.failures === 0 && before.failures > 0) events.push(event(tx, 'application.recovered', { failures: before.failures }, on))
   if (now.waitsForPerson && (!before.waitsForPerson || before.planHash !== now.planHash))
-    told.push(event(tx, 'application.out-of-sync', { commit: short(now.commit), releases: pending(now.releases) }, on))
-  if (now.drift === 'detected' && before.drift !== 'detected') told.push(event(tx, 'application.drifted', { what: driftText(now) }, on))
-  if (now.drift === 'none' && before.drift === 'detected') told.push(event(tx, 'application.drift-ended', {}, on))
+    events.push(event(tx, 'application.out-of-sync', { commit: short(now.commit), releases: pending(now.releases) }, on))
+  if (now.drift === 'detected' && before.drift !== 'detected') events.push(event(tx, 'application.drifted', { what: driftText(now) }, on))
+  if (now.drift === 'none' && before.drift === 'detected') events.push(event(tx, 'application.drift-ended', {}, on))
   const what = newlyUnhealthy(before, now)
-  if (what !== null) told.push(event(tx, 'application.degraded', { health: now.health, what }, on))
-  if (now.health === 'healthy' && illIn(before).length > 0) told.push(event(tx, 'application.healthy', {}, on))
-  return told
+  if (what !== null) events.push(event(tx, 'application.degraded', { health: now.health, what }, on))
+  if (now.health === 'healthy' && unhealthyIn(before).length > 0) events.push(event(tx, 'application.healthy', {}, on))
+  return events
 }
 
 export const syncStarted = (tx: Tx, name: string, commit: string, plan: string, actor: string): NewEvent =>

@@ -6,18 +6,18 @@ import { isHold } from './admit.ts'
 import type { Read } from './facts.ts'
 import { isReversible, type PruneRemoval, type Unit } from './unit.ts'
 
-export interface CourseInput {
+export interface ContinuationInput {
   removal: PruneRemoval
   /** An application that declares the release again; null if there is none. */
   declaredBy: string | null
-  heldBy: string | null
+  blockedBy: string | null
   /** This sweep's classification of the release. */
   now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'objects'>>
   /** All open removals on its Swarm. */
   others: readonly PruneRemoval[]
 }
 
-export type Course = { kind: 'withdraw' | 'wait'; why: string } | { kind: 'go'; volumes: 'keep' | 'delete' }
+export type Continuation = { kind: 'withdraw' | 'wait'; why: string } | { kind: 'go'; volumes: 'keep' | 'delete' }
 
 /** A release is scaled down after those of later waves, and deleted after they are gone. */
 const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
@@ -26,11 +26,11 @@ const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
   other.body.wave > removal.body.wave &&
   (removal.state === 'begun' ? other.state === 'begun' : other.endedAt === null && other.state !== 'residual')
 
-export const courseOf = ({ removal, declaredBy, heldBy, now, others }: CourseInput): Course => {
+export const decideContinuation = ({ removal, declaredBy, blockedBy, now, others }: ContinuationInput): Continuation => {
   const { body, state } = removal
-  const stop = (why: string): Course => ({ kind: isReversible(state) ? 'withdraw' : 'wait', why })
+  const stop = (why: string): Continuation => ({ kind: isReversible(state) ? 'withdraw' : 'wait', why })
   if (declaredBy !== null) return { kind: 'withdraw', why: `${declaredBy} declares it again` }
-  if (isHold(heldBy)) return stop(`blocked by ${heldBy}`)
+  if (isHold(blockedBy)) return stop(`blocked by ${blockedBy}`)
   if (!now.read) return { kind: 'wait', why: now.why }
   const unit = now.value
   const whole = body.rule !== 'undeclared'
@@ -40,7 +40,7 @@ export const courseOf = ({ removal, declaredBy, heldBy, now, others }: CourseInp
     return { kind: 'withdraw', why: 'the resources changed since they were planned' }
   if (unit.volumes === 'keep' && body.adopted?.some(({ kind }) => kind === 'secret'))
     return { kind: 'withdraw', why: 'volume pruning was disabled, so the adopted secrets are kept' }
-  if (heldBy !== null) return { kind: 'wait', why: `blocked by ${heldBy}` }
+  if (blockedBy !== null) return { kind: 'wait', why: `blocked by ${blockedBy}` }
   if (unit.waitsFor !== null) return { kind: 'wait', why: unit.waitsFor }
   const before = whole ? others.find((other) => goesBefore(other, removal)) : undefined
   if (before !== undefined) return { kind: 'wait', why: `waiting for ${before.release}, which is in a later wave and is deleted first` }

@@ -65,8 +65,8 @@ export const checkHealth = async (
     if (!names.has(name) || rendered === null || shown.health !== 'healthy') continue
     const found = swarms.found(application.swarm)
     if (found.kind !== 'found') continue
-    const { clusterId, looks } = found.place
-    const { health } = planApplication(application, rendered, await looks.after(askedMs), { clusterId, controllerId, signer, others })
+    const { clusterId, snapshots } = found.place
+    const { health } = planApplication(application, rendered, await snapshots.after(askedMs), { clusterId, controllerId, signer, others })
     if (health === 'healthy') continue
     entry.shown = { ...entry.shown, health: 'unknown' }
     dueAtOnce(entry)

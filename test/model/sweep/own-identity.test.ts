@@ -1,7 +1,7 @@
 /** How a sweep treats signed tags, resources from before a fork, and signs that the ledger was rewound. */
 import { describe, expect, it } from 'vitest'
 import type { MacVerdict } from '../../../src/model/mac.ts'
-import { rewindOf, type Own } from '../../../src/model/sweep/own.ts'
+import { rewindOf, type OwnIdentity } from '../../../src/model/sweep/own-identity.ts'
 import { isPlainlyTracked } from '../../../src/model/sweep/plainly-tracked.ts'
 import { reasonOf, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import {
@@ -23,8 +23,8 @@ import {
 } from './build.ts'
 
 /** Every signed tag verifies to this result, whatever its value. */
-const proving = (verdict: MacVerdict, more: Partial<Own> = {}): { own: Own } => ({
-  own: { ...own, judgeMac: ({ mac }) => (mac === null ? { kind: 'none' } : verdict), ...more },
+const proving = (verdict: MacVerdict, more: Partial<OwnIdentity> = {}): { own: OwnIdentity } => ({
+  own: { ...own, verifyMac: ({ mac }) => (mac === null ? { kind: 'none' } : verdict), ...more },
 })
 const valid = proving({ kind: 'valid', epoch: own.epoch })
 const tagged = (mac: string | null, patch: Parameters<typeof machine>[0] = {}) => machine({ ...patch, tags: { ...patch.tags, mac } })
@@ -141,7 +141,7 @@ describe('after a fork', () => {
 describe('a sign that the ledger was rewound', () => {
   const group = groupOf(machine({ createdAt: T - hour }))
   const unknown = 'contradiction.unknown-ref-of-ours'
-  const sees = (more: Partial<Own>, seen = group, why: VerdictReason = unknown) => rewindOf(why, seen, { ...own, ...more }) !== null
+  const sees = (more: Partial<OwnIdentity>, seen = group, why: VerdictReason = unknown) => rewindOf(why, seen, { ...own, ...more }) !== null
 
   it('is only a verifiably managed resource that the ledger lacks', () => {
     expect([sees({}), sees({}, group, 'contradiction.newer-epoch')]).toEqual([true, true])
@@ -155,7 +155,7 @@ describe('a sign that the ledger was rewound', () => {
     const undated = groupOf(machine({ createdAt: null }))
     expect(sees({ adoptedAt: T }, undated)).toBe(false)
     // The creation time is unknown, but the epoch in its tag is after the adoption.
-    const judgeMac = (): MacVerdict => ({ kind: 'valid', epoch: own.epoch + 1 })
-    expect(sees({ adoptedAt: T, judgeMac }, undated)).toBe(true)
+    const verifyMac = (): MacVerdict => ({ kind: 'valid', epoch: own.epoch + 1 })
+    expect(sees({ adoptedAt: T, verifyMac }, undated)).toBe(true)
   })
 })

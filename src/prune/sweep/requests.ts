@@ -12,7 +12,7 @@ import { removalItem, sparedItem } from './views.ts'
 import type { PruneItemView } from './view-types.ts'
 
 /** Releases that sweeps do not report: declared and unmanaged ones. */
-const bystanders = ({ applications, leftovers }: StatusView): PruneItemView[] => [
+const unsweptReleases = ({ applications, leftovers }: StatusView): PruneItemView[] => [
   ...applications.flatMap(({ name, clusterId, declared }) =>
     clusterId === null
       ? []
@@ -45,7 +45,7 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
     return [...new Map(found.map((one) => [one.id, removalItem(one)])).values()]
   })
   const swept = status.sweeps.flatMap((one) => one.items).filter((one) => one.removal === null)
-  const others = bystanders(status).filter((one) => !swept.some(({ target }) => target === one.target))
+  const others = unsweptReleases(status).filter((one) => !swept.some(({ target }) => target === one.target))
   const leftovers = others.filter((one) => one.application === null && removals.some(({ target }) => target === one.target))
   const all = [...swept, ...others.filter((one) => !leftovers.includes(one)), ...removals, ...leftovers]
   const exact = all.filter(isNamed)
@@ -65,7 +65,7 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
  * commit stay as they were shown.
  * @throws LeaseholdError bad_request
  */
-export const letPass = async (
+export const overrideBlock = async (
   store: Store,
   status: StatusView,
   actor: Actor,

@@ -6,7 +6,7 @@ import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
 import { event, systemActor } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
 import { adopts } from '../../model/prune/adoption.ts'
-import { decideSync, nextPassMs, type RequestOutcome } from '../../model/prune/application.ts'
+import { decideSync, nextReconcileMs, type RequestOutcome } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import { endRequest, saveApplication } from '../../store/prune/applications.ts'
@@ -17,24 +17,24 @@ import type { Tx } from '../../store/store.ts'
 import { obstacleTo } from '../sweep/context.ts'
 import type { LoopContext } from './context.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
-import type { Holder } from './holder.ts'
+import type { Leader } from './leader.ts'
 import { planApplication, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
 import { renderApplication } from './render.ts'
 import type { EndedRequestView, RequestView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
-import { about, changesTold, newlyUnhealthy, synced, syncStarted } from './told.ts'
+import { about, statusEvents, newlyUnhealthy, synced, syncStarted } from './status-events.ts'
 import { applyWaves, type WavesOutcome } from './waves.ts'
 import type { Sweeper } from '../sweep/index.ts'
 
 /** A snapshot up to this age is shared. A write always takes its own. */
-const sharedLookMs = 1000
+const sharedSnapshotMs = 1000
 /** The retry delay for a temporary block. */
-const heldMs = 15_000
+const deferMs = 15_000
 
-export interface PassContext {
+export interface ReconcileContext {
   loop: LoopContext
-  holder: Holder
+  leader: Leader
   sources: Sources
   swarms: Swarms
   /** The releases in all applications' last plans. */
@@ -43,7 +43,7 @@ export interface PassContext {
 }
 
 /** Another process is now active, so this one must report nothing more. */
-class HoldLostError extends Error {}
+class LeadershipLostError extends Error {}
 
 interface End {
   outcome: RequestOutcome
@@ -60,14 +60,19 @@ interface End {
 }
 
 /** Writes the status, events and audit records of one step in one transaction. @throws HoldLostError */
-const record = async ({ holder, loop }: PassContext, entry: Entry, next: Shown, more?: (tx: Tx) => Promise<NewEvent[]>): Promise<void> => {
+const record = async (
+  { leader, loop }: ReconcileContext,
+  entry: Entry,
+  next: Shown,
+  more?: (tx: Tx) => Promise<NewEvent[]>,
+): Promise<void> => {
   const before = entry.shown
-  const written = await holder.write(async (tx, holding) => {
+  const written = await leader.write(async (tx, holding) => {
     await saveApplication(tx, holding, statusOf({ ...entry, shown: next }))
-    await appendEvents(tx, [...changesTold(tx, entry.application.name, before, next), ...((await more?.(tx)) ?? [])])
+    await appendEvents(tx, [...statusEvents(tx, entry.application.name, before, next), ...((await more?.(tx)) ?? [])])
     return true
   })
-  if (written === undefined) throw new HoldLostError()
+  if (written === undefined) throw new LeadershipLostError()
   entry.shown = next
   const reason = newlyUnhealthy(before, next)
   if (reason !== null) loop.log.warn({ application: entry.application.name, reason }, 'an application is unhealthy')
@@ -110,31 +115,31 @@ const failedShown = (shown: Shown, planned: PlannedApplication | null, resolved:
 const outcomeEnd = (outcome: WavesOutcome): End => {
   switch (outcome.kind) {
     case 'applied':
-      return { outcome: 'applied', text: outcome.said.join('; '), failed: false }
+      return { outcome: 'applied', text: outcome.summary.join('; '), failed: false }
     case 'unchanged':
-      return { outcome: 'unchanged', text: outcome.said.join('; ') || 'no changes to apply', failed: false }
+      return { outcome: 'unchanged', text: outcome.summary.join('; ') || 'no changes to apply', failed: false }
     case 'changed':
       return { outcome: 'changed', text: 'the Swarm changed after planning; nothing was applied', failed: false, again: true }
     case 'refused':
       return { outcome: 'refused', text: outcome.why, failed: true }
     case 'failed':
-      return { outcome: 'failed', text: [...outcome.said, outcome.error].join('; '), failed: true }
+      return { outcome: 'failed', text: [...outcome.summary, outcome.error].join('; '), failed: true }
     case 'hurried':
       return { outcome: 'failed', text: 'superseded by a newer request while queued', failed: false, held: true, again: true }
   }
 }
 
-const finish = async (context: PassContext, entry: Entry, request: string | null, end: End, syncedNow: boolean): Promise<void> => {
+const finish = async (context: ReconcileContext, entry: Entry, request: string | null, end: End, syncedNow: boolean): Promise<void> => {
   const { application, shown } = entry
   const failures = end.failed ? shown.failures + 1 : 0
   const now = await context.loop.store.now()
-  const inMs = nextPassMs(application.syncPolicy.intervalMs, failures)
+  const inMs = nextReconcileMs(application.syncPolicy.intervalMs, failures)
   // A rollout is checked again soon, so that its health does not stay at `progressing` for a whole interval.
   const soon = end.held === true || (end.outcome === 'applied' && shown.health === 'progressing')
-  entry.dueAt = end.again === true ? now : now + (soon ? Math.min(heldMs, inMs) : inMs)
+  entry.dueAt = end.again === true ? now : now + (soon ? Math.min(deferMs, inMs) : inMs)
   entry.state = entry.state === 'draining' ? 'draining' : 'active'
   entry.prunesFirstAt = end.prunesFirstAt ?? null
-  entry.heldRequest = end.held === true ? request : null
+  entry.deferredRequest = end.held === true ? request : null
   const next: Shown = {
     ...shown,
     failures,
@@ -144,9 +149,9 @@ const finish = async (context: PassContext, entry: Entry, request: string | null
   }
   const asked = request === null || end.held === true ? null : (JSON.parse(request) as RequestView)
   const before = entry.shown
-  const written = await context.holder.write(async (tx, holding) => {
+  const written = await context.leader.write(async (tx, holding) => {
     await saveApplication(tx, holding, statusOf({ ...entry, shown: next, running: null }))
-    const events = changesTold(tx, application.name, before, next)
+    const events = statusEvents(tx, application.name, before, next)
     if (asked !== null && request !== null) {
       const ended: EndedRequestView = { ...asked, endedAt: tx.now, outcome: end.outcome, text: end.text }
       await endRequest(tx, holding, application.name, request, JSON.stringify(ended))
@@ -155,12 +160,12 @@ const finish = async (context: PassContext, entry: Entry, request: string | null
     await appendEvents(tx, events)
     return true
   })
-  if (written === undefined) throw new HoldLostError()
+  if (written === undefined) throw new LeadershipLostError()
   entry.shown = next
 }
 
 const apply = async (
-  context: PassContext,
+  context: ReconcileContext,
   entry: Entry,
   place: SwarmPlace,
   planned: PlannedApplication,
@@ -170,7 +175,7 @@ const apply = async (
   const { application } = entry
   const { name, syncPolicy } = application
   const actor = { name: request?.by ?? systemActor }
-  const said = {
+  const details = {
     application: name,
     clusterId: planned.clusterId,
     commit: planned.commit,
@@ -180,14 +185,14 @@ const apply = async (
   }
   const none = { project: null, scope: null }
   await record(context, entry, entry.shown, async (tx) => {
-    await auditOperator(tx, actor, none, { action: 'application-apply', ...said })
+    await auditOperator(tx, actor, none, { action: 'application-apply', ...details })
     return [syncStarted(tx, name, planned.commit, planned.hash, actor.name)]
   })
   const { store } = context.loop
   const now = await store.now()
   const obstacles = await store.read((session) => readObstacles(session, now))
   // Trimming deletes revisions, so whatever blocks removals blocks it too. The deploy continues, since it may be the repair.
-  const isHeld = planned.parts.some(
+  const isBlocked = planned.parts.some(
     (one) =>
       obstacleTo({ clusterId: planned.clusterId, release: one.entry.name }, { members: [], volumeNames: [], createdAt: now }, obstacles) !==
       null,
@@ -197,7 +202,7 @@ const apply = async (
       application: name,
       commit: planned.commit,
       parts: planned.parts,
-      policy: isHeld ? { ...syncPolicy, historyMax: 0 } : syncPolicy,
+      policy: isBlocked ? { ...syncPolicy, historyMax: 0 } : syncPolicy,
       drift: request !== null ? 'repair' : application.driftDetection === 'live' ? 'converge' : 'leave',
       logins: context.loop.logins?.(application.registryAuth),
       exactly: request !== null && request.approve !== null,
@@ -207,20 +212,20 @@ const apply = async (
     }),
   )
   const end = outcomeEnd(outcome)
-  await context.holder.write(async (tx) => {
-    await auditOperator(tx, actor, none, { action: 'application-applied', ...said, outcome: end.outcome, text: end.text })
-    if (outcome.kind === 'applied') await appendEvents(tx, [synced(tx, name, planned.commit, outcome.said, actor.name)])
+  await context.leader.write(async (tx) => {
+    await auditOperator(tx, actor, none, { action: 'application-applied', ...details, outcome: end.outcome, text: end.text })
+    if (outcome.kind === 'applied') await appendEvents(tx, [synced(tx, name, planned.commit, outcome.summary, actor.name)])
   })
   return { end, outcome }
 }
 
-const steps = async (context: PassContext, entry: Entry, request: RequestView | null): Promise<{ end: End; synced: boolean }> => {
+const steps = async (context: ReconcileContext, entry: Entry, request: RequestView | null): Promise<{ end: End; synced: boolean }> => {
   const { loop, swarms, sources } = context
   const { application, specHash } = entry
   const { signal } = entry.abort
   // A requested sync must use the current state of git and the Swarm, not an earlier read.
   const askedMs = request === null ? null : loop.time.monotonic()
-  const look = (place: SwarmPlace) => (askedMs === null ? place.looks.within(sharedLookMs) : place.looks.after(askedMs))
+  const snapshot = (place: SwarmPlace) => (askedMs === null ? place.snapshots.within(sharedSnapshotMs) : place.snapshots.after(askedMs))
   const fail = async (
     text: string,
     planned: PlannedApplication | null,
@@ -243,18 +248,18 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   const rendered = await renderApplication(sources, application, specHash, entry.rendered, signal, askedMs)
   if (!rendered.ok) {
     const before = entry.rendered
-    const planned = before === null ? null : planApplication(application, before, await look(place), around())
+    const planned = before === null ? null : planApplication(application, before, await snapshot(place), around())
     return fail(rendered.error, planned, rendered.faults, rendered.commit)
   }
   entry.rendered = rendered.rendered
-  const planned = planApplication(application, rendered.rendered, await look(place), around())
+  const planned = planApplication(application, rendered.rendered, await snapshot(place), around())
   // Sweeps must see the versioned names of configs and secrets as the declared ones.
   const releases = planned.parts.map((part) => ({ entry: part.entry, objects: part.objects, warnings: part.warnings }))
   entry.rendered = { ...rendered.rendered, releases }
   signal.throwIfAborted()
-  const writer = await swarms.writer(place, () => context.holder.holds(), signal)
+  const writer = await swarms.writer(place, () => context.leader.isLeader(), signal)
   // Its source, Swarm or policy may have changed meanwhile. The old plan is then neither shown nor applied.
-  if (entry.specHash !== specHash) return { end: outcomeEnd({ kind: 'hurried', said: [] }), synced: false }
+  if (entry.specHash !== specHash) return { end: outcomeEnd({ kind: 'hurried', summary: [] }), synced: false }
   const decision = decideSync({
     automated: application.syncPolicy.automated,
     requested: request,
@@ -303,7 +308,7 @@ const steps = async (context: PassContext, entry: Entry, request: RequestView | 
   entry.prunesFirstAt = null
   const { end, outcome } = await apply(context, entry, place, planned, request, writer)
   // Plan again from the live state, also after a failure.
-  const confirmed = planApplication(application, rendered.rendered, await place.looks.within(0), around())
+  const confirmed = planApplication(application, rendered.rendered, await place.snapshots.within(0), around())
   await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed, await loop.store.now()), waitsForPerson: false })
   if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
     const text = `${end.text}; changes are still pending after the sync`
@@ -321,12 +326,12 @@ const unknownText = ({ parts }: PlannedApplication): string => {
  * An error affects only this reconciliation.
  * @returns once its result is recorded, or another process is active
  */
-export const runPass = async (context: PassContext, entry: Entry): Promise<void> => {
+export const reconcile = async (context: ReconcileContext, entry: Entry): Promise<void> => {
   const { request, newer } = entry
   const asked = request === null ? null : (JSON.parse(request) as RequestView)
   try {
     const { end, synced: now } = await steps(context, entry, asked).catch((error: unknown): { end: End; synced: false } => {
-      if (error instanceof HoldLostError || entry.abort.signal.aborted) throw error
+      if (error instanceof LeadershipLostError || entry.abort.signal.aborted) throw error
       context.loop.log.error(
         { application: entry.application.name, error: errorText(error) },
         'an application reconciliation failed unexpectedly',
@@ -338,12 +343,12 @@ export const runPass = async (context: PassContext, entry: Entry): Promise<void>
     await finish(context, entry, request, end, now)
     if (entry.newer === newer) entry.newer = null
   } catch (error) {
-    if (error instanceof HoldLostError || entry.abort.signal.aborted) return
+    if (error instanceof LeadershipLostError || entry.abort.signal.aborted) return
     // The database is unavailable, so not even the result could be recorded. Retry later.
     context.loop.log.error(
       { application: entry.application.name, error: errorText(error) },
       'failed to record the result of a reconciliation',
     )
-    entry.dueAt += nextPassMs(entry.application.syncPolicy.intervalMs, 1)
+    entry.dueAt += nextReconcileMs(entry.application.syncPolicy.intervalMs, 1)
   }
 }

@@ -1,24 +1,24 @@
 /** Gathers the facts for one object's verdict, in the same way for the plan and just before the deletion. */
-import { labelOf, nameIn, type Seen, type SeenObject, type SeenTask } from '../../model/prune/diff/observed.ts'
+import { labelOf, nameIn, type Listing, type LiveObject, type LiveTask } from '../../model/prune/diff/observed.ts'
 import type { ListedKind } from '../../model/prune/diff/plan.ts'
 import { externalsIn } from '../../model/prune/manifest.ts'
 import { createdLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
 import { known, unread, type Read, type RunningObject } from '../../model/prune/sweep/facts.ts'
 import { referencesTo } from '../../model/prune/sweep/specs.ts'
 import type { PruneRule } from '../../model/prune/sweep/unit.ts'
-import type { Reference, StandingFacts } from '../../model/prune/sweep/verdict.ts'
+import type { Reference, PlanFacts } from '../../model/prune/sweep/verdict.ts'
 import { claimsOf, type ReleaseRecords } from '../records/read.ts'
 import type { Sweep } from './context.ts'
 import { namesIn, sameName } from './declarations.ts'
 
 export interface Users {
-  services: Seen<SeenObject>
-  tasks: Seen<SeenTask>
+  services: Listing<LiveObject>
+  tasks: Listing<LiveTask>
 }
 
-export const readOf = <T>(seen: Seen<T>): Read<readonly T[]> => (seen.ok ? known(seen.list) : unread(seen.why))
+export const readOf = <T>(listed: Listing<T>): Read<readonly T[]> => (listed.ok ? known(listed.list) : unread(listed.why))
 
-export const runningOf = (kind: ListedKind, { ID, Spec }: SeenObject): RunningObject => ({
+export const runningOf = (kind: ListedKind, { ID, Spec }: LiveObject): RunningObject => ({
   kind,
   id: ID,
   name: nameIn(Spec),
@@ -35,9 +35,9 @@ export const externalsOf = (records: ReleaseRecords, kind: ListedKind): Read<str
     : known(each.flatMap((one) => one ?? []))
 }
 
-type Judged = Pick<RunningObject, 'kind' | 'id' | 'name'>
+type ObjectRef = Pick<RunningObject, 'kind' | 'id' | 'name'>
 
-const usersOf = (object: Judged, { services, tasks }: Users): Read<Reference[]> => {
+const usersOf = (object: ObjectRef, { services, tasks }: Users): Read<Reference[]> => {
   if (!services.ok) return unread(services.why)
   return tasks.ok ? known(referencesTo(object, services.list, tasks.list)) : unread(tasks.why)
 }
@@ -46,10 +46,10 @@ const usersOf = (object: Judged, { services, tasks }: Users): Read<Reference[]> 
 export const factsOf = (
   { clusterId, declared }: Pick<Sweep, 'clusterId' | 'declared'>,
   { records, rule, application }: { records: ReleaseRecords; rule: PruneRule; application: string },
-  object: Judged,
+  object: ObjectRef,
   users: Users,
   leaving: ReadonlySet<string>,
-): StandingFacts => {
+): PlanFacts => {
   const { kind, id, name } = object
   const { release, uid, doubts } = records
   const isIt = (other: string): boolean => sameName(other, name)

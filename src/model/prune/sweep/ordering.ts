@@ -9,7 +9,7 @@ import { objectText, type PruneRule, type Unit } from './unit.ts'
  */
 export type Progress = 'applied' | 'prune-first' | 'pending'
 
-export interface TurnInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
+export interface OrderingInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
   rule: PruneRule
   /** Null: it is not in the app set. */
   application: { name: string; automated: boolean; progress: Progress } | null
@@ -18,23 +18,23 @@ export interface TurnInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
   appSetChanged: boolean
 }
 
-const whyPerson = ({ rule, application, emptySet, appSetChanged, volumeNames }: TurnInput): string | null => {
+const whyApproval = ({ rule, application, emptySet, appSetChanged, volumeNames }: OrderingInput): string | null => {
   if (emptySet) return 'needs-approval(empty set): the app set is empty'
   if (appSetChanged) return "the controller's app set source has changed"
   if (rule === 'moved' && volumeNames.length > 0) return `the data in ${volumeNames.join(', ')} did not move with its application`
   // Dropping a release gives a sync nothing to write, so no operator has reviewed it yet.
-  const unseen = rule === 'orphaned' && application?.automated === false && application.progress !== 'prune-first'
-  return unseen ? `${application.name} uses manual sync` : null
+  const unreviewed = rule === 'orphaned' && application?.automated === false && application.progress !== 'prune-first'
+  return unreviewed ? `${application.name} uses manual sync` : null
 }
 
-const whyAdopted = ({ adopted = [] }: TurnInput): string | null =>
+const whyAdopted = ({ adopted = [] }: OrderingInput): string | null =>
   adopted.length === 0 ? null : `this deletes data from before the stack was adopted: ${adopted.map(objectText).join(', ')}`
 
-export const turnOf = (input: TurnInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {
-  const own = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
+export const orderingOf = (input: OrderingInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {
+  const declaring = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
   return {
-    waitsFor: own?.progress === 'pending' ? `${own.name} has not been applied successfully at its current commit` : null,
-    needsPerson: [whyPerson(input), whyAdopted(input)].filter((why) => why !== null).join('; ') || null,
-    first: own?.progress === 'prune-first',
+    waitsFor: declaring?.progress === 'pending' ? `${declaring.name} has not been applied successfully at its current commit` : null,
+    needsPerson: [whyApproval(input), whyAdopted(input)].filter((why) => why !== null).join('; ') || null,
+    first: declaring?.progress === 'prune-first',
   }
 }

@@ -1,6 +1,6 @@
 /** A resource as a provider lists it. `ListedResource` of the provider contract fits this type. */
 
-export interface SeenResource {
+export interface ObservedResource {
   resource: { scope: string; location: string; kind: string; nativeId: string; immutableId: string }
   /** Null: absent or unreadable. */
   tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }

@@ -9,9 +9,9 @@ import type { LoopContext } from './context.ts'
 const lockMs = 30_000
 const renewMs = 10_000
 
-export interface Holder {
+export interface Leader {
   /** Whether this process is the leader, as far as it knows without a query. */
-  holds(): boolean
+  isLeader(): boolean
   /**
    * Acquires or renews the lock when that is due.
    * @returns whether this process is the leader
@@ -22,16 +22,16 @@ export interface Holder {
   leave(): Promise<void>
 }
 
-export const createHolder = ({ store, replicaId, controllerId, time }: LoopContext): Holder => {
+export const createLeader = ({ store, replicaId, controllerId, time }: LoopContext): Leader => {
   let holding: Holding | null = null
   /** When the last renewal was sent, by the monotonic clock, so that a stalled process does not assume that it is still the leader. */
   let renewedMs = 0
-  const holds = (): boolean => holding !== null && time.monotonic() - renewedMs < lockMs
+  const isLeader = (): boolean => holding !== null && time.monotonic() - renewedMs < lockMs
   return {
-    holds,
+    isLeader,
     async tick() {
       const sentMs = time.monotonic()
-      if (holds() && sentMs - renewedMs < renewMs) return true
+      if (isLeader() && sentMs - renewedMs < renewMs) return true
       const before = holding
       holding = await store.write(async (tx) => {
         const until = tx.now + lockMs
@@ -42,14 +42,14 @@ export const createHolder = ({ store, replicaId, controllerId, time }: LoopConte
       return holding !== null
     },
     async write(body) {
-      const mine = holding
-      if (mine === null) return undefined
-      return store.write((tx) => whileLocked(tx, mine, () => body(tx, mine)))
+      const current = holding
+      if (current === null) return undefined
+      return store.write((tx) => whileLocked(tx, current, () => body(tx, current)))
     },
     async leave() {
-      const mine = holding
+      const current = holding
       holding = null
-      if (mine !== null) await store.write((tx) => leaveAppSet(tx, mine))
+      if (current !== null) await store.write((tx) => leaveAppSet(tx, current))
     },
   }
 }

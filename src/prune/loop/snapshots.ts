@@ -6,55 +6,55 @@ import type { Swarm } from '../../providers/swarm/index.ts'
 import { observe, recordsIn, type Observation } from '../apply/observe.ts'
 import type { KnownKey } from '../records/keys.ts'
 
-export interface Look {
+export interface Snapshot {
   /** In ms of the monotonic clock. */
   begunMs: number
   observation: Observation
   records: ReturnType<typeof recordsIn>
 }
 
-export interface Looks {
+export interface Snapshots {
   /** A snapshot that began at most this long ago; 0 takes a new one. */
-  within(ms: number): Promise<Look>
+  within(ms: number): Promise<Snapshot>
   /** A snapshot that began after this monotonic time, for a request that needs the current state. */
-  after(ms: number): Promise<Look>
+  after(ms: number): Promise<Snapshot>
   /** The latest finished snapshot. */
-  last(): Look | null
+  last(): Snapshot | null
 }
 
-export interface LooksOptions {
+export interface SnapshotsOptions {
   swarm: Swarm
   clusterId: string
-  own(): Promise<readonly KnownKey[]>
+  trustedKeys(): Promise<readonly KnownKey[]>
   /** Called with every observation before any caller receives it. */
-  seen(observation: Observation): Promise<void>
+  observed(observation: Observation): Promise<void>
   /** Called with every snapshot that a newer one has not superseded. */
-  ended(look: Look): Promise<void>
+  ended(snapshot: Snapshot): Promise<void>
   monotonic(): number
   signal: AbortSignal
 }
 
-export const createLooks = (options: LooksOptions): Looks => {
+export const createSnapshots = (options: SnapshotsOptions): Snapshots => {
   const { swarm, clusterId, signal } = options
-  let newest: { begunMs: number; look: Promise<Look> } | null = null
-  let last: Look | null = null
-  const begin = async (begunMs: number): Promise<Look> => {
+  let newest: { begunMs: number; snapshot: Promise<Snapshot> } | null = null
+  let last: Snapshot | null = null
+  const begin = async (begunMs: number): Promise<Snapshot> => {
     const observation = await observe(swarm, signal)
-    await options.seen(observation)
-    const look = { begunMs, observation, records: recordsIn(observation, clusterId, await options.own()) }
-    if (last === null || last.begunMs <= begunMs) last = look
-    if (last === look) await options.ended(look)
-    return look
+    await options.observed(observation)
+    const snapshot = { begunMs, observation, records: recordsIn(observation, clusterId, await options.trustedKeys()) }
+    if (last === null || last.begunMs <= begunMs) last = snapshot
+    if (last === snapshot) await options.ended(snapshot)
+    return snapshot
   }
-  const share = (isRecent: (begunMs: number) => boolean): Promise<Look> => {
-    if (newest !== null && isRecent(newest.begunMs)) return newest.look
+  const share = (isRecent: (begunMs: number) => boolean): Promise<Snapshot> => {
+    if (newest !== null && isRecent(newest.begunMs)) return newest.snapshot
     const now = options.monotonic()
-    const look = begin(now)
-    newest = { begunMs: now, look }
-    look.catch(() => {
-      if (newest?.look === look) newest = null
+    const snapshot = begin(now)
+    newest = { begunMs: now, snapshot }
+    snapshot.catch(() => {
+      if (newest?.snapshot === snapshot) newest = null
     })
-    return look
+    return snapshot
   }
   return {
     within: (ms) => share((begunMs) => ms > 0 && options.monotonic() - begunMs <= ms),
