@@ -170,8 +170,8 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
   /** @returns 0: nothing is due before the next tick */
   const fetch = async (now: number): Promise<number> => {
     const free = Math.min(batch, spec.capacity - inProgress.size)
-    const rest = (await spec.settle?.(now)) ?? 'lock'
-    if (rest !== 'lock') return rest === 'again' ? 1 : 0
+    const settled = (await spec.settle?.(now)) ?? 'lock'
+    if (settled !== 'lock') return settled === 'again' ? 1 : 0
     const taken = backlogged ? 0 : await fetchOldest(free)
     return backlogged && taken === 0 ? fetchFairly(free, now) : taken
   }

@@ -42,24 +42,24 @@ export const compactedBySlug = (session: Session, project: string | null, slug: 
     .executeTakeFirst()
 
 /** The cursor after a page. */
-export interface Place {
+export interface Cursor {
   /** ms */
   at: number
   id: string
 }
 
-const stands = (now: number) => sql`h.removed_at is null and (h.until_at is null or h.until_at > ${now})`
+const isActiveHold = (now: number) => sql`h.removed_at is null and (h.until_at is null or h.until_at > ${now})`
 
 /**
  * An instance can be compacted if its deletion and all its removals are verified, and it has no live or retained lease, no open finding and
  * no attempt that may still produce a resource. It must also have no hold, because a hold refers to its target's row (I10).
  */
-const nothingLeft = (now: number) => sql`i.state = 'terminated' and i.gave_up_at is null
+const isCompactable = (now: number) => sql`i.state = 'terminated' and i.gave_up_at is null
   and not exists (select 1 from removals r where r.instance_id = i.id and r.state <> 'gone')
   and not exists (select 1 from attempts a where a.ref = i.ref and a.outcome in ('open', 'abandoned'))
   and not exists (select 1 from findings f where f.ref = i.ref and f.state = 'open')
   and not exists (select 1 from leases s where s.id = i.lease_id and (s.state in ('provisioning', 'active') or s.due_at is not null))
-  and not exists (select 1 from holds h where ${stands(now)}
+  and not exists (select 1 from holds h where ${isActiveHold(now)}
     and ((h.target_type = 'lease' and h.target_id = i.lease_id) or (h.target_type = 'instance' and h.target_id = i.id)))`
 
 const compactedOf = (instance: InstanceRow, lease: LeaseRow | undefined, now: number): CompactedRow => ({
@@ -95,7 +95,7 @@ export const compactReturned = async (tx: Tx, cutoff: number, limit: number): Pr
     from leases s join ledger g on g.owner_id = s.instance_id
     where s.fleet is not null and s.ended_at is not null and s.ended_at < ${cutoff} and s.due_at is null
       and not exists (select 1 from instances i where i.lease_id = s.id)
-      and not exists (select 1 from holds h where ${stands(tx.now)} and h.target_type = 'lease' and h.target_id = s.id)
+      and not exists (select 1 from holds h where ${isActiveHold(tx.now)} and h.target_type = 'lease' and h.target_id = s.id)
     order by s.ended_at limit ${limit}
     on conflict do nothing returning lease_id`.execute(tx.db)
   await dropLeases(tx, rows)
@@ -103,8 +103,8 @@ export const compactReturned = async (tx: Tx, cutoff: number, limit: number): Pr
 }
 
 /** One page of the instances whose end is before `cutoff` (ms), the oldest first. */
-export const readEnded = async (session: Session, cutoff: number, limit: number, after: Place): Promise<Place[]> => {
-  const query = sql<Place>`select id, terminated_at as at from instances where terminated_at is not null and terminated_at < ${cutoff}
+export const readEnded = async (session: Session, cutoff: number, limit: number, after: Cursor): Promise<Cursor[]> => {
+  const query = sql<Cursor>`select id, terminated_at as at from instances where terminated_at is not null and terminated_at < ${cutoff}
     and (terminated_at > ${after.at} or (terminated_at = ${after.at} and id > ${after.id})) order by terminated_at, id limit ${limit}`
   return (await query.execute(session.db)).rows
 }
@@ -119,7 +119,7 @@ export const compact = async (tx: Tx, ids: readonly string[]): Promise<number> =
   const instances = new Map((await lockInstances(tx, ids as InstanceId[])).map((row) => [row.id, row]))
   if (instances.size === 0) return 0
   const among = sql.join([...instances.keys()].map((id) => sql`${id}`))
-  const query = sql<{ id: InstanceId }>`select i.id from instances i where i.id in (${among}) and ${nothingLeft(tx.now)}`
+  const query = sql<{ id: InstanceId }>`select i.id from instances i where i.id in (${among}) and ${isCompactable(tx.now)}`
   const going = (await query.execute(tx.db)).rows.flatMap((row) => instances.get(row.id) ?? [])
   if (going.length === 0) return 0
   const rows = going.map((row) => compactedOf(row, row.lease_id === null ? undefined : leases.get(row.lease_id), tx.now))
@@ -163,7 +163,7 @@ export const dropResolvedFindings = async (tx: Tx, cutoff: number, limit: number
  * @param after the cursor from the previous page
  * @returns the new cursor; null: there are no more old reports
  */
-export const dropSweepsAfter = async (tx: Tx, cutoff: number, limit: number, after: Place): Promise<Place | null> => {
+export const dropSweepsAfter = async (tx: Tx, cutoff: number, limit: number, after: Cursor): Promise<Cursor | null> => {
   const query = sql<{ id: string; started_at: number; kept: number }>`select s.id, s.started_at,
     case when exists (select 1 from removals r where r.scope = s.scope and r.opened_at between s.started_at and s.finished_at)
       or exists (select 1 from removals r where r.scope = s.scope and r.begun_at is not null and r.begun_at between s.started_at and s.finished_at)

@@ -132,7 +132,7 @@ export const expireEventsAfter = async (
   store: Store,
   after: string,
   cutoff: number,
-  goes: (code: string) => boolean,
+  mayDelete: (code: string) => boolean,
 ): Promise<string | null> => {
   const end = `ev_${Math.max(0, cutoff).toString(16).padStart(12, '0')}`
   const page = await store.read((session) =>
@@ -147,7 +147,7 @@ export const expireEventsAfter = async (
   )
   const last = page.at(-1)
   if (!last) return null
-  const ids = page.filter((row) => row.at < cutoff && goes(row.code)).map((row) => row.id)
+  const ids = page.filter((row) => row.at < cutoff && mayDelete(row.code)).map((row) => row.id)
   if (ids.length === 0) return last.id
   await store.write(async (tx) => {
     await alone(tx)

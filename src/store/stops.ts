@@ -34,8 +34,8 @@ export const addStop = async (tx: Tx, row: Omit<StopRow, 'since_at'>): Promise<b
   const stops = await listStops(tx)
   const global = stops.find(({ scope }) => scope === everywhere)
   const since = async (): Promise<number> => global?.since_at ?? (await newestMade(tx))
-  const standing = stops.find(({ scope }) => scope === row.scope)
-  if (standing === undefined) {
+  const existing = stops.find(({ scope }) => scope === row.scope)
+  if (existing === undefined) {
     const result = await tx.db
       .insertInto('stops')
       .values({ ...row, since_at: await since() })
@@ -43,7 +43,7 @@ export const addStop = async (tx: Tx, row: Omit<StopRow, 'since_at'>): Promise<b
       .executeTakeFirst()
     return (result.numInsertedOrUpdatedRows ?? 0n) > 0n
   }
-  if (row.epoch !== null && row.epoch > (standing.epoch ?? -1))
+  if (row.epoch !== null && row.epoch > (existing.epoch ?? -1))
     await tx.db
       .updateTable('stops')
       .set({ epoch: row.epoch, since_at: await since() })
@@ -54,7 +54,7 @@ export const addStop = async (tx: Tx, row: Omit<StopRow, 'since_at'>): Promise<b
 
 /** @returns the stops that were ended */
 export const endStops = async (tx: Tx): Promise<StopRow[]> => {
-  const standing = await listStops(tx)
+  const existing = await listStops(tx)
   await tx.db.deleteFrom('stops').execute()
-  return standing
+  return existing
 }

@@ -6,7 +6,7 @@ import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
 import { isKeptForever } from '../../model/codes.ts'
 import { defaultRetainDays } from '../../model/settings/config.ts'
-import { compact, compactReturned, dropResolvedFindings, dropSweepsAfter, readEnded, type Place } from '../../store/compacted.ts'
+import { compact, compactReturned, dropResolvedFindings, dropSweepsAfter, readEnded, type Cursor } from '../../store/compacted.ts'
 import { expireEventsAfter } from '../../store/events.ts'
 import { tallyRemovals } from '../../store/removal-tally.ts'
 import { dropSilentReplicas } from '../../store/replicas.ts'
@@ -55,7 +55,7 @@ export const compactOld = async (
 ): Promise<{ instances: number; findings: number }> => {
   const now = await store.now()
   const deleted = { instances: 0, findings: 0 }
-  for (let after: Place = { at: 0, id: '' }; !stopped();) {
+  for (let after: Cursor = { at: 0, id: '' }; !stopped();) {
     const from = after
     const ended = await store.read((session) => readEnded(session, now - policy.leasesMs, page, from))
     const last = ended.at(-1)
@@ -72,8 +72,8 @@ export const compactOld = async (
     if (dropped === 0) break
     await giveWay()
   }
-  for (let after: Place | null = { at: 0, id: '' }; after !== null && !stopped();) {
-    const from: Place = after
+  for (let after: Cursor | null = { at: 0, id: '' }; after !== null && !stopped();) {
+    const from: Cursor = after
     after = await store.write((tx) => dropSweepsAfter(tx, now - policy.sweepsMs, page, from))
     await giveWay()
   }

@@ -24,9 +24,9 @@ export interface Snapshot {
 const verify = (database: DatabaseSync): Omit<Snapshot, 'bytes'> => {
   const problem = database.prepare('pragma integrity_check(1)').get()?.['integrity_check']
   if (problem !== 'ok') throw new Error(`the database is damaged: ${String(problem)}`)
-  const isOurs = database.prepare("select 1 from sqlite_schema where name = 'installation'").get()
+  const isLeasehold = database.prepare("select 1 from sqlite_schema where name = 'installation'").get()
   const row =
-    isOurs && database.prepare('select installation_id as installation, version as schema from installation, schema_version').get()
+    isLeasehold && database.prepare('select installation_id as installation, version as schema from installation, schema_version').get()
   if (!row) throw new Error('it is not a Leasehold database')
   return { installation: String(row['installation']), schema: Number(row['schema']) }
 }

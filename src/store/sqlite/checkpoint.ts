@@ -29,7 +29,7 @@ export const setUpCheckpoints = (writer: DatabaseSync, path: string, version: st
       writer.exec('begin immediate')
       other.exec('pragma wal_checkpoint(passive)')
     } catch {
-      // As with automatic checkpoints, the commit stands and the next one tries again.
+      // As with automatic checkpoints, the commit is unaffected, and the next one tries again.
     } finally {
       if (other) rollBackIfOpen(writer)
       other?.close()

@@ -30,7 +30,7 @@ class SqliteStore implements Store {
   #scheduled = false
   #running: Promise<void> = Promise.resolve()
   /** The pending flushes of all groups, which can finish out of order. No file is closed until they have ended. */
-  readonly #untold = new Set<Promise<void>>()
+  readonly #unflushed = new Set<Promise<void>>()
   #flush: LogFlush | null = null
   /** Set by a failed flush. The data on disk is then unknown, even after a later flush succeeds. */
   #broken: Error | null = null
@@ -87,8 +87,8 @@ class SqliteStore implements Store {
    */
   async #onceFlushed<T>(reading: Promise<T>): Promise<T> {
     const value = await reading
-    if (this.#untold.size === 0) return value
-    await Promise.all(this.#untold)
+    if (this.#unflushed.size === 0) return value
+    await Promise.all(this.#unflushed)
     return new Promise((resolve) => setImmediate(resolve, value))
   }
 
@@ -137,8 +137,8 @@ class SqliteStore implements Store {
     this.#scheduled = false
     if (this.#queue.length > 0) this.#schedule()
     if (settle.length === 0) return
-    const told: Promise<void> = this.#settle(group, settle).finally(() => this.#untold.delete(told))
-    this.#untold.add(told)
+    const flushed: Promise<void> = this.#settle(group, settle).finally(() => this.#unflushed.delete(flushed))
+    this.#unflushed.add(flushed)
   }
 
   /** Resolves the group's writers once the commit is on disk. The next group runs meanwhile. */
@@ -177,7 +177,7 @@ class SqliteStore implements Store {
       await new Promise((resolve) => setImmediate(resolve))
       await this.#running
     }
-    await Promise.all(this.#untold)
+    await Promise.all(this.#unflushed)
     if (this.#closed) return
     this.#closed = true
     this.#flush?.close()
