@@ -1,7 +1,7 @@
 /** Builds events and findings, which are written in the same transaction as the change that they report. */
 import { uuidv7Hex } from '../lib/ids.ts'
 import { eventCodes, eventText, type EventCode, type EventPayload, type FindingCode } from '../model/codes.ts'
-import { resourceKey } from '../model/removal/index.ts'
+import { resourceKey } from '../model/removal/identity.ts'
 import { systemActor } from '../model/removal/evidence.ts'
 import { appendEvents } from '../store/events.ts'
 import type { NewEvent } from '../store/event-rows.ts'

@@ -1,5 +1,5 @@
 /** A fleet's box is set aside while something blocks its use: its fleet does not lease, count or delete it. */
-import type { HoldFacts } from './removal/holds-index.ts'
+import type { HoldFacts } from './removal/blocks.ts'
 import { stopForPossibleCopy, type Stop } from './stop.ts'
 
 export interface WaitingBox {

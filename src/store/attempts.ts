@@ -2,7 +2,7 @@
 import type { Placement } from '../model/machine.ts'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
-import { wholeKey } from '../model/removal/member-key.ts'
+import { identityKey } from '../model/removal/identity.ts'
 import { forUpdate, rowsIn } from './bulk.ts'
 import type { Selectable, Updateable } from 'kysely'
 import type { AttemptId, ScopeId } from '../model/ids.ts'
@@ -127,6 +127,8 @@ export const rejectedSince = async ({ db }: Session, scope: ScopeId, since: numb
 
 type Identity = NonNullable<ReturnType<typeof identityOf>>
 
+export const recordedMachine = (attempt: AttemptRow | undefined): Identity | null => (attempt ? identityOf(attempt) : null)
+
 /** A companion whose id was recorded at creation. `cascade`: the provider deletes it with the box. */
 export interface RecordedMember {
   resource: Identity
@@ -143,5 +145,5 @@ export const recordMembers = async (tx: Tx, id: AttemptId, resources: readonly I
   if (resources.length === 0) return
   const row = await forUpdate(tx, tx.db.selectFrom('attempts').select('members').where('id', '=', id)).executeTakeFirstOrThrow()
   const all = [...recordedMembers(row), ...resources.map((resource) => ({ resource, cascade }))]
-  await updateAttempt(tx, id, { members: JSON.stringify([...new Map(all.map((one) => [wholeKey(one.resource), one])).values()]) })
+  await updateAttempt(tx, id, { members: JSON.stringify([...new Map(all.map((one) => [identityKey(one.resource), one])).values()]) })
 }

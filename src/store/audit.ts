@@ -1,7 +1,7 @@
 /** The audit log: intents and outcomes of destructive calls, verifications and operator actions. Append-only, and kept forever (I7). */
 import type { Selectable } from 'kysely'
 import { timeHex } from '../lib/ids.ts'
-import { wholeKey, type Itself } from '../model/removal/member-key.ts'
+import { identityKey, type MemberId } from '../model/removal/identity.ts'
 import { insertEach, rowsIn } from './bulk.ts'
 import type { AuditTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
@@ -36,18 +36,19 @@ export interface CalledMembers {
   unanswered: Set<string>
 }
 
-/** The members that this removal sent delete calls for, by `wholeKey`. */
+/** The members that this removal sent delete calls for, by `identityKey`. */
 export const calledMembers = async (session: Session, removalId: string): Promise<CalledMembers> => {
   const records = await auditOfRemoval(session, removalId)
-  const bodyOf = ({ body }: AuditRecord): { identity?: Itself; kind?: string } => JSON.parse(body) as { identity?: Itself; kind?: string }
+  const bodyOf = ({ body }: AuditRecord): { identity?: MemberId; kind?: string } =>
+    JSON.parse(body) as { identity?: MemberId; kind?: string }
   const outcomes = new Map(records.filter(({ kind }) => kind === 'outcome').map((record) => [record.intent_id, bodyOf(record).kind]))
   const called: CalledMembers = { answered: new Set(), unanswered: new Set() }
   for (const intent of records.filter(({ kind }) => kind === 'intent')) {
     const { identity } = bodyOf(intent)
     const outcome = outcomes.get(intent.id) ?? 'unknown'
     if (identity === undefined) continue
-    if (outcome === 'accepted' || outcome === 'gone') called.answered.add(wholeKey(identity))
-    else if (outcome === 'unknown') called.unanswered.add(wholeKey(identity))
+    if (outcome === 'accepted' || outcome === 'gone') called.answered.add(identityKey(identity))
+    else if (outcome === 'unknown') called.unanswered.add(identityKey(identity))
   }
   return called
 }

@@ -6,7 +6,7 @@ import { companionsOf } from './attempts.ts'
 import { CompiledQuery } from 'kysely'
 import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/sweep/evidence.ts'
 import { keepOfLease } from '../model/keep.ts'
-import { isFound, isOpenRemoval } from '../model/removal/index.ts'
+import { isOpenRemoval, isOrphanCause } from '../model/removal/state.ts'
 import { systemActor } from '../model/removal/evidence.ts'
 import { membersIn, progressIn, whyUnreadable } from '../model/removal/record.ts'
 import type { InstanceState, LeaseState } from '../model/wire/index.ts'
@@ -97,7 +97,7 @@ const attemptOf = (row: Joined, id: string): AttemptEvidence => ({
 
 /** Only for orphan removals that have started. Before that, the whole group still exists and its orphan finding covers it. */
 const stoppedBy = ({ removal_state: state, removal_cause: cause, held_by: by }: Joined): string | null =>
-  state !== null && isOpenRemoval(state) && state !== 'preparing' && isFound(cause ?? '') ? by : null
+  state !== null && isOpenRemoval(state) && state !== 'preparing' && isOrphanCause(cause ?? '') ? by : null
 
 const removalOf = (row: Joined, id: string): RemovalEvidence => ({
   id,

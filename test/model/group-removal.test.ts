@@ -1,15 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import {
-  judgeGroup,
-  memberChange,
-  removalFingerprintText,
-  type BoundMember,
-  type GroupFacts,
-  type MemberRead,
-} from '../../src/model/removal/group.ts'
-import { goneBefore } from '../../src/model/removal/gone-before.ts'
-import { memberNames } from '../../src/model/removal/member-key.ts'
+import { judgeGroup, memberChange, type GroupFacts, type MemberRead } from '../../src/model/removal/group.ts'
+import { memberNames } from '../../src/model/removal/identity.ts'
+import { goneBefore } from '../../src/model/removal/progress.ts'
+import { removalFingerprintText, type BoundMember } from '../../src/model/removal/record.ts'
 import { missingMemberPolicies } from '../../src/model/removal/missing-member.ts'
 import { mergeProgress } from '../../src/model/removal/progress.ts'
 import { longRemoval } from '../simulation/soak/scale.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { holdAmong, type HoldFacts } from '../../src/model/removal/holds-index.ts'
+import { holdAmong, type HoldFacts } from '../../src/model/removal/blocks.ts'
 import { countingHolds, membership, targetOf } from '../simulation/soak/scale.ts'
 
 const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { keyMismatch, type RemovalKey } from '../../src/model/removal/key.ts'
+import { keyMismatch, type RemovalKey } from '../../src/model/removal/ownership.ts'
 
 const key: RemovalKey = { scope: 's:1', ref: 'abc', attemptId: 'at_1', instanceId: 'in_1' }
 const member = { scope: 's:1', kind: 'machine', nativeId: 'i-1' }

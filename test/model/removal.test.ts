@@ -1,25 +1,19 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { blockedBy, type HoldFacts } from '../../src/model/removal/blocks.ts'
+import { resourceKey, sameResource, type Identity } from '../../src/model/removal/identity.ts'
+import { preflight, type Bound } from '../../src/model/removal/ownership.ts'
 import {
   budgetSince,
-  cleanupState,
-  givenUpLookMs,
+  exhaustedCheckMs,
   givesUp,
   giveUpCode,
-  heldBy,
-  isOpenRemoval,
   nextTryMs,
   pollDelayMs,
-  preflight,
   removalKind,
-  resourceKey,
   retryDelayMs,
-  sameResource,
-  type Bound,
-  type FreshRead,
-  type Identity,
-} from '../../src/model/removal/index.ts'
-import type { HoldFacts } from '../../src/model/removal/holds-index.ts'
+} from '../../src/model/removal/retry.ts'
+import { cleanupState, isOpenRemoval } from '../../src/model/removal/state.ts'
 import { forkStop } from '../../src/model/stop.ts'
 
 describe('the retry delay of a failed removal', () => {
@@ -39,26 +33,26 @@ describe('the retry delay of a failed removal', () => {
 
 describe('the cause of a removal decides how long it is retried', () => {
   it.each([
-    ['released', 'lh_1', 'ordered'],
-    ['expired', 'lh_1', 'ordered'],
-    ['cancelled', 'lh_1', 'ordered'],
-    ['leftover', 'lh_1', 'ordered'],
-    ['leftover', null, 'unheld'],
-    ['admin', null, 'unheld'],
+    ['released', 'lh_1', 'leased'],
+    ['expired', 'lh_1', 'leased'],
+    ['cancelled', 'lh_1', 'leased'],
+    ['leftover', 'lh_1', 'leased'],
+    ['leftover', null, 'unleased'],
+    ['admin', null, 'unleased'],
     // The lease of an interrupted create has failed, so it is linked but did not order the removal.
-    ['create-interrupted', 'lh_1', 'unheld'],
-    ['create-interrupted', null, 'unheld'],
-    ['orphan.owner-ended', null, 'found'],
-    ['orphan.gave-up', 'lh_1', 'found'],
+    ['create-interrupted', 'lh_1', 'unleased'],
+    ['create-interrupted', null, 'unleased'],
+    ['orphan.owner-ended', null, 'orphan'],
+    ['orphan.gave-up', 'lh_1', 'orphan'],
   ] as const)('cause %s, lease %s: %s', (cause, leaseId, kind) => {
     expect(removalKind({ cause, leaseId })).toBe(kind)
   })
 
   it('only an unleased resource is retried every 30 s; others back off from 300 s and never stop', () => {
     for (const failures of [1, 12, 100]) {
-      expect(nextTryMs('unheld', failures)).toBe(30_000)
-      expect(nextTryMs('ordered', failures)).toBe(retryDelayMs(failures))
-      expect(nextTryMs('found', failures)).toBe(retryDelayMs(failures))
+      expect(nextTryMs('unleased', failures)).toBe(30_000)
+      expect(nextTryMs('leased', failures)).toBe(retryDelayMs(failures))
+      expect(nextTryMs('orphan', failures)).toBe(retryDelayMs(failures))
     }
   })
 
@@ -91,7 +85,7 @@ describe('the cause of a removal decides how long it is retried', () => {
   })
 
   it('after retries are exhausted, it is checked after a minute, then less often, but at least hourly', () => {
-    expect([0, 1, 2, 5, 6, 1000].map(givenUpLookMs)).toEqual([60_000, 120_000, 240_000, 1_920_000, 3_600_000, 3_600_000])
+    expect([0, 1, 2, 5, 6, 1000].map(exhaustedCheckMs)).toEqual([60_000, 120_000, 240_000, 1_920_000, 3_600_000, 3_600_000])
   })
 
   it('a removal with exhausted retries is not gone, and blocks no other', () => {
@@ -119,7 +113,7 @@ describe('the delay between verification checks', () => {
 
 const resource: Identity = { scope: 'machine:one', location: 'here', kind: 'box', nativeId: 'abc-1', immutableId: 'ns#4026531836' }
 const bound: Bound = { resource, ref: 'rabcdefghijk', installation: 'inst0001', attemptToken: 'token-1' }
-const fresh: FreshRead = {
+const fresh = {
   resource: { ...resource },
   tags: { ref: bound.ref, installation: bound.installation, attempt: bound.attemptToken },
 }
@@ -208,42 +202,42 @@ describe('what blocks a removal', () => {
     ['project', 'default'],
     ['scope', 'machine:one'],
   ] as const)('a hold on its %s, but not one on another', (type, id) => {
-    expect(heldBy(target, [hold(type, id)], [])).toBe('hold hd_1')
-    expect(heldBy(target, [hold(type, `${id}x`)], [])).toBeNull()
+    expect(blockedBy(target, [hold(type, id)], [])).toBe('hold hd_1')
+    expect(blockedBy(target, [hold(type, `${id}x`)], [])).toBeNull()
   })
 
   it('a hold applies only to its own target type', () => {
-    expect(heldBy(target, [hold('project', 'in_1'), hold('instance', 'default'), hold('lease', 'machine:one')], [])).toBeNull()
+    expect(blockedBy(target, [hold('project', 'in_1'), hold('instance', 'default'), hold('lease', 'machine:one')], [])).toBeNull()
   })
 
   it('without a lease no hold on a lease applies', () => {
-    expect(heldBy({ ...target, leaseId: null }, [hold('lease', 'null'), hold('lease', '')], [])).toBeNull()
+    expect(blockedBy({ ...target, leaseId: null }, [hold('lease', 'null'), hold('lease', '')], [])).toBeNull()
   })
 
   it('a freeze of everything or of its scope, and not of another scope', () => {
-    expect(heldBy(target, [], ['*'])).toBe('freeze')
-    expect(heldBy(target, [], ['machine:one'])).toBe('freeze of machine:one')
-    expect(heldBy(target, [], ['machine:two'])).toBeNull()
-    expect(heldBy(target, [], [])).toBeNull()
+    expect(blockedBy(target, [], ['*'])).toBe('freeze')
+    expect(blockedBy(target, [], ['machine:one'])).toBe('freeze of machine:one')
+    expect(blockedBy(target, [], ['machine:two'])).toBeNull()
+    expect(blockedBy(target, [], [])).toBeNull()
   })
 
   it('a stop blocks everything or its scope, ahead of any freeze; a fork blocks only what was created before it', () => {
     const stop = { scope: '*', by: 'a stop' }
-    expect(heldBy(target, [hold('instance', 'in_1')], ['*', stop])).toBe('a stop')
-    expect(heldBy(target, [], [{ ...stop, scope: 'machine:one' }])).toBe('a stop')
-    expect(heldBy(target, [], [{ ...stop, scope: 'machine:two' }])).toBeNull()
+    expect(blockedBy(target, [hold('instance', 'in_1')], ['*', stop])).toBe('a stop')
+    expect(blockedBy(target, [], [{ ...stop, scope: 'machine:one' }])).toBe('a stop')
+    expect(blockedBy(target, [], [{ ...stop, scope: 'machine:two' }])).toBeNull()
     const [fork] = forkStop(['k3f9a1bc'], 1000)
     if (!fork) throw new Error('a fork stops what was made before it')
-    expect(heldBy({ ...target, madeAt: 999 }, [], [fork])).toContain('it belongs to installation k3f9a1bc')
-    expect(heldBy({ ...target, madeAt: 1000 }, [], [fork])).toBeNull()
+    expect(blockedBy({ ...target, madeAt: 999 }, [], [fork])).toContain('it belongs to installation k3f9a1bc')
+    expect(blockedBy({ ...target, madeAt: 1000 }, [], [fork])).toBeNull()
     // The creation time is unknown.
-    expect(heldBy(target, [], [fork])).not.toBeNull()
+    expect(blockedBy(target, [], [fork])).not.toBeNull()
     expect(forkStop([], 0)).toEqual([])
   })
 
   it('a block is found among any number of others', () => {
     const others = Array.from({ length: 50 }, (_, i) => hold('instance', `in_${i + 2}`))
-    expect(heldBy(target, [...others, { ...hold('instance', 'in_1'), id: 'hd_9' }], ['elsewhere'])).toBe('hold hd_9')
+    expect(blockedBy(target, [...others, { ...hold('instance', 'in_1'), id: 'hd_9' }], ['elsewhere'])).toBe('hold hd_9')
   })
 })
 

@@ -5,7 +5,7 @@ import { listFindings, resolveFindings, sight, type NewFinding } from '../../src
 import { everyScope, freeze, insertHold, listFreezes, listHolds, removeHold, activeHolds, unfreeze } from '../../src/store/holds.ts'
 import { closeOwners, ledgerByRef } from '../../src/store/ledger.ts'
 import { extendIdleDeadlines, liveLeasesBySlug, slugIsLive } from '../../src/store/leases.ts'
-import { wakeHeldRemovals } from '../../src/store/removals.ts'
+import { wakeBlockedRemovals } from '../../src/store/removal-writes.ts'
 import type { Store } from '../../src/store/store.ts'
 import { eachStore, setClock } from '../support/stores.ts'
 import { insertRows } from './rows.ts'
@@ -139,7 +139,7 @@ eachStore('holds and freezes', (open) => {
           ][n] as object,
       ),
     )
-    await store.write(wakeHeldRemovals)
+    await store.write(wakeBlockedRemovals)
     const due = await store.read(({ db }) => db.selectFrom('removals').select(['id', 'due_at']).orderBy('id').execute())
     expect(due.map((row) => row.due_at)).toEqual([t0, t0 + 60_000, t0 + 60_000, null, null])
   })

@@ -18,7 +18,7 @@ import {
 import { inHaste } from '../../lib/turns.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
-import { isCleaningUp } from '../../model/removal/index.ts'
+import { isCleaningUp } from '../../model/removal/state.ts'
 import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { preferredWaitMs, wantsNoWait } from '../prefer.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'

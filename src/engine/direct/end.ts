@@ -5,7 +5,8 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { DirectEvidence } from '../../model/removal/evidence.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
-import { evidenceOf } from '../remove/ended.ts'
+import { setCause } from '../../store/removal-writes.ts'
+import { evidenceOf } from '../remove/request.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -29,11 +30,11 @@ export const finish = async (runtime: DirectRuntime, file: LockedClaim, claim: C
  */
 const reorder = async ({ context, actor }: DirectRuntime, { removals }: LeaseRecord, direct?: DirectEvidence): Promise<void> => {
   const evidence = evidenceOf({ actor: actor.name, ...(direct ? { direct } : {}) })
-  for (const { id } of removals.filter((row) => row.cause === 'expired')) {
-    await context.store.write(async ({ db }) => {
-      const audited = await db.selectFrom('audit').select('id').where('removal_id', '=', id).executeTakeFirst()
+  for (const removal of removals.filter((row) => row.cause === 'expired')) {
+    await context.store.write(async (tx) => {
+      const audited = await tx.db.selectFrom('audit').select('id').where('removal_id', '=', removal.id).executeTakeFirst()
       const values = { cause: direct ? 'expired' : 'released', ...(audited ? {} : { evidence }) }
-      await db.updateTable('removals').set(values).where('id', '=', id).execute()
+      await setCause(tx, removal, values)
     })
   }
 }

@@ -3,7 +3,9 @@ import { claimTime, directAddress, isDirectClaim, isReady, sharedSlug, type Clai
 import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRef } from '../../model/ids.ts'
-import { heldBy, isOverRemoval, resourceKey } from '../../model/removal/index.ts'
+import { blockedBy } from '../../model/removal/blocks.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import { isOverRemoval } from '../../model/removal/state.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
@@ -160,5 +162,5 @@ export const deletionBlock = async (
     madeAt: attempt.opened_at,
     issuedAt: instance.created_at,
   }
-  return heldBy({ ...target, resourceKeys: [...own, ...members] }, holds, frozenScopes)
+  return blockedBy({ ...target, resourceKeys: [...own, ...members] }, holds, frozenScopes)
 }

@@ -3,14 +3,14 @@ import { waitText } from '../../model/budget.ts'
 import type { Blocker } from '../../model/explain.ts'
 import { enableDeleteMode, reportOnly, stamp, step, whileBlocked, type Outlook } from '../../model/explain-outlook.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
-import { asksWhy } from '../../model/removal/stopped.ts'
+import { baselineOf, identitiesOf, progressOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
+import { canWithdraw, isOrphanCause } from '../../model/removal/state.ts'
+import { awaitsAcknowledgement } from '../../model/removal/stopped.ts'
 import { stopText } from '../../model/stop.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { FreezeRow, HoldRow } from '../../store/holds.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
-import { canWithdraw, isFound } from '../../model/removal/index.ts'
-import { baselineOf, identitiesOf, leftTexts, progressOf, stoppedOf } from '../remove/row.ts'
 import type { Conclusion } from './types.ts'
 
 /** Stops, freezes and holds block every removal, whatever ordered it. */
@@ -49,7 +49,7 @@ const fixCause = 'First fix the cause of the deletion error above.'
 
 const givenUpOutlook = (removal: RemovalRow, mode: SweepMode): Outlook => {
   const retry = removal.lease_id === null ? inspect(removal) : step(`stop ${removal.lease_id}`, 'retry the deletion now')
-  const next = isFound(removal.cause) ? [retry] : [fixCause, retry]
+  const next = isOrphanCause(removal.cause) ? [retry] : [fixCause, retry]
   return mode === 'delete'
     ? { result: 'Will be deleted once sweeps have found it as an orphan and its quarantine has ended.', next }
     : { ...reportOnly(mode), next: [...next, enableDeleteMode] }
@@ -69,7 +69,7 @@ const lastFailure = (removal: RemovalRow): Blocker => ({
 const concludeGivenUp = (removal: RemovalRow, stops: readonly Blocker[], mode: SweepMode): Conclusion => ({
   verdict: 'orphan',
   reason: 'orphan.gave-up',
-  text: isFound(removal.cause)
+  text: isOrphanCause(removal.cause)
     ? 'The instance has ended. Its removal was dropped because the resource changed after the sweep.'
     : 'The instance has ended, and deletion retries are exhausted.',
   heldBack: [
@@ -88,7 +88,7 @@ const concludeGivenUp = (removal: RemovalRow, stops: readonly Blocker[], mode: S
 const progressText = (removal: RemovalRow): string => {
   const gone = progressOf(removal).length
   if (gone === 0) return ''
-  return ` partway: ${gone} of ${identitiesOf(removal).length} resources are gone; remaining: ${leftTexts(removal, undefined).join(', ')}`
+  return ` partway: ${gone} of ${identitiesOf(removal).length} resources are gone; remaining: ${remainingTexts(removal, null).join(', ')}`
 }
 
 /** @param byMode the outlook if the sweep mode forbids the deletion */
@@ -121,7 +121,7 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly Blocker[], 
     }
   if (removal.state === 'gave-up') return concludeGivenUp(removal, stops, mode)
   const forbidden =
-    isFound(removal.cause) && mode !== 'delete' ? [{ what: `sweep mode "${mode}", which deletes nothing`, until: null }] : []
+    isOrphanCause(removal.cause) && mode !== 'delete' ? [{ what: `sweep mode "${mode}", which deletes nothing`, until: null }] : []
   // A protecting label from the removal's last read is recorded only in `held_by`.
   const label = removal.held_by !== null && stops.length === 0 && forbidden.length === 0 ? [{ what: removal.held_by, until: null }] : []
   const heldBack = [...stops, ...label, ...forbidden, ...(removal.failures > 0 && removal.error !== null ? [lastFailure(removal)] : [])]
@@ -141,7 +141,7 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly Blocker[], 
       ...base,
       text: 'The removal needs manual review.',
       heldBack,
-      change: !asksWhy(stoppedOf(removal))
+      change: !awaitsAcknowledgement(stoppedOf(removal))
         ? 'manual review: the removal-needs-person finding gives the cause'
         : `acknowledging the missing resources: leasehold admin removals show ${removal.id}`,
       outlook: underWay(removal, 'Will not be deleted until the removal has had a manual review.'),
@@ -170,7 +170,7 @@ export const concludeRemoval = (removal: RemovalRow, stops: readonly Blocker[], 
       heldBack: [{ what: 'the grace period of the disks', until: removal.retry_at }],
       change: 'the end of the grace period, or a hold',
       outlook: {
-        result: `The remaining resources will be deleted at ${stamp(removal.retry_at)}: ${leftTexts(removal, undefined).join(', ')}.`,
+        result: `The remaining resources will be deleted at ${stamp(removal.retry_at)}: ${remainingTexts(removal, null).join(', ')}.`,
         next: [step(`hold add ${removal.lease_id ?? removal.instance_id} --reason TEXT`, 'keep them')],
       },
     }

@@ -1,7 +1,7 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
 import type { ExplanationNode, Blocker } from '../../model/explain.ts'
 import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain-outlook.ts'
-import { isOpenRemoval } from '../../model/removal/index.ts'
+import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { counted } from '../../lib/counted.ts'
 import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'

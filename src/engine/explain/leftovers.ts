@@ -2,7 +2,7 @@
 import { enableDeleteMode, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain-outlook.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import type { FindingRow } from '../../store/findings.ts'
-import { goneOf, identitiesOf } from '../remove/row.ts'
+import { goneOf, identitiesOf } from '../../model/removal/record.ts'
 import { membersOf, type MemberSnapshot } from '../member-snapshot.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
 import { node, type Conclusion, type Explained } from './types.ts'

@@ -1,6 +1,8 @@
 /** Loads all records of one ref: its ledger row, instance, attempts, lease, removals, open findings and deletion blocks. */
 import type { LeaseId } from '../../model/ids.ts'
-import { isOpenRemoval, resourceKey } from '../../model/removal/index.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import { resourcesOf } from '../../model/removal/record.ts'
+import { isOpenRemoval } from '../../model/removal/state.ts'
 import { isIssuedAfter } from '../../model/stop.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { recordsOfRemovals, type AuditRecord } from '../../store/audit.ts'
@@ -16,7 +18,6 @@ import { ledgerByRef, type LedgerRow } from '../../store/ledger.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { listStops, type StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
-import { resourcesOf } from '../remove/row.ts'
 
 export interface Owner {
   ref: string

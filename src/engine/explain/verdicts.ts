@@ -2,8 +2,7 @@
 import type { PlanDecision } from '../../model/sweep/limits.ts'
 import { explain, type Explanation, type Blocker } from '../../model/explain.ts'
 import { isEligible, type Quarantine } from '../../model/sweep/quarantine.ts'
-import { heldBy } from '../../model/removal/index.ts'
-import type { HoldFacts } from '../../model/removal/holds-index.ts'
+import { blockedBy, type HoldFacts } from '../../model/removal/blocks.ts'
 import type { SweepSettings } from '../../model/settings/sweep.ts'
 import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-reasons.ts'
 import type { Verdict } from '../../model/sweep/verdict-case.ts'
@@ -104,7 +103,7 @@ export const statusesOf = async (
     const eligible = one.quarantine !== null && isEligible(one.quarantine, settings.graceMs.value, now)
     const { target, name, findingId, quarantine, verdict, judgedAt } = one
     const plan = planFor(one.plan, target, eligible)
-    const stoppedBy = heldBy(about, holds as HoldFacts[], frozenScopes)
+    const stoppedBy = blockedBy(about, holds as HoldFacts[], frozenScopes)
     return {
       target,
       name,

@@ -1,6 +1,6 @@
 /** Finds the fleet boxes that are excluded from leasing, and why. Shared by assignment, counting and reporting. */
-import { resourceKey } from '../../model/removal/index.ts'
-import type { HoldFacts } from '../../model/removal/holds-index.ts'
+import type { HoldFacts } from '../../model/removal/blocks.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
 import { setAsideBy } from '../../model/set-aside.ts'
 import type { Stop } from '../../model/stop.ts'
 import { attemptsOf } from '../../store/attempts.ts'

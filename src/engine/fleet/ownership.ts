@@ -2,7 +2,7 @@
  * Reports a fleet box whose ownership no longer verifies, and excludes it from leasing until it verifies again. It is never deleted
  * automatically.
  */
-import { resourceKey } from '../../model/removal/index.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'

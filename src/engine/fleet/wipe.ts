@@ -6,7 +6,9 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import { idleLifeMs, upkeepMs } from '../../model/fleet.ts'
-import { heldBy, heldRecheckMs, resourceKey } from '../../model/removal/index.ts'
+import { blockedBy } from '../../model/removal/blocks.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import { blockedRecheckMs } from '../../model/removal/retry.ts'
 import type { FoundResource, LeftoverOutcome, Provider, ResourceIdentity, Wipe, WipeOutcome } from '../../providers/contract.ts'
 import { appendAudit, type NewAudit } from '../../store/audit.ts'
 import { attemptById, type AttemptRow } from '../../store/attempts.ts'
@@ -67,7 +69,7 @@ const writeIntent = async (
     issuedAt: fresh.instance.created_at,
     ...(fresh.attempt ? { madeAt: fresh.attempt.opened_at } : {}),
   }
-  const by = heldBy(target, holds, frozenScopes)
+  const by = blockedBy(target, holds, frozenScopes)
   if (by !== null) return { kind: 'held', by }
   const { attempt, instance } = fresh
   const seen = { tags, state: providerState }
@@ -191,7 +193,7 @@ export const wipeBox = async (
   if (intent.kind === 'held') {
     // Postpone the backstop, so that it does not destroy a protected box.
     await rearm(context, clock)
-    return reschedule(context, lock, work, { dueIn: heldRecheckMs })
+    return reschedule(context, lock, work, { dueIn: blockedRecheckMs })
   }
   if (intent.kind === 'lost' || !isLockValid(lock)) return
   const answer = await clear(provider, wipe, work, identity, lock)

@@ -2,7 +2,8 @@
 import { hex } from '../../lib/ids.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { isOpenRemoval } from '../../model/removal/index.ts'
+import { evidenceOf } from '../remove/request.ts'
+import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { HostView } from '../../model/wire/hosts.ts'
 import type { Config } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
@@ -11,6 +12,7 @@ import { wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { hostRecord, listHostRecords, type HostRecord } from '../../store/hosts.ts'
 import { lockInstances, machineOf, type InstanceRow } from '../../store/instances.ts'
+import { setCause } from '../../store/removal-writes.ts'
 import { removalsOfAttempt } from '../../store/removals.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { projectFor, requireAdmin, type Actor } from '../actor.ts'
@@ -20,7 +22,6 @@ import { requireKnown } from '../validate-filters.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
 import { insertPlaceholder } from '../provision/placeholder.ts'
 import { event, instanceTarget } from '../record.ts'
-import { evidenceOf } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
 import { releasableAt, releaseAt } from './upkeep.ts'
 
@@ -100,11 +101,7 @@ export const listHosts = async (
 const takeOverRelease = async (tx: Tx, { attempt }: HostRecord, actor: Actor): Promise<void> => {
   const removal = (await removalsOfAttempt(tx, attempt.id)).at(-1)
   if (removal?.cause !== 'host-idle' || !isOpenRemoval(removal.state) || removal.state === 'verifying') return
-  await tx.db
-    .updateTable('removals')
-    .set({ cause: 'host-released', evidence: evidenceOf({ actor: actor.name }) })
-    .where('id', '=', removal.id)
-    .execute()
+  await setCause(tx, removal, { cause: 'host-released', evidence: evidenceOf({ actor: actor.name }) })
   await wakeRow(tx, 'removals', removal.id)
 }
 

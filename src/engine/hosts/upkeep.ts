@@ -1,7 +1,8 @@
 /** Reads each dedicated host periodically, and orders its release once it has been idle for long enough. */
 import { upkeepMs } from '../../model/fleet.ts'
 import { hostReleaseAt, idleSinceAfter } from '../../model/host.ts'
-import { heldBy, resourceKey } from '../../model/removal/index.ts'
+import { blockedBy } from '../../model/removal/blocks.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
@@ -25,7 +26,7 @@ export const releaseAt = async (context: EngineContext, session: Session, host: 
   const { holds, frozenScopes } = await readObstacles(session, now)
   const resourceKeys = [resourceKey(instance.provider, attempt.location, attempt.native_id ?? '')]
   const target = { resourceKeys, instanceId: instance.id, leaseId: null, project: instance.project, scope: attempt.scope }
-  const by = heldBy({ ...target, madeAt: attempt.opened_at, issuedAt: instance.created_at }, holds, frozenScopes)
+  const by = blockedBy({ ...target, madeAt: attempt.opened_at, issuedAt: instance.created_at }, holds, frozenScopes)
   if (by !== null) return `its release is blocked by ${by}`
   return hostReleaseAt(
     { ...host, releasableAt: releasableAt(context, host), idleSince: instance.idle_since },

@@ -10,6 +10,7 @@ import { forgetApplications } from '../../store/prune/applications.ts'
 import { updateInstallation, type InstallationRow } from '../../store/installation.ts'
 import { addKey } from '../../store/keys.ts'
 import { endStops } from '../../store/stops.ts'
+import { closeUnfinishedRemovals } from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
 import { freshKey } from '../keyring.ts'
 
@@ -56,20 +57,7 @@ const endWork = async (tx: Tx, why: string, by: string): Promise<void> => {
     .set((set) => ({ state: 'terminated', changed_at: tx.now, terminated_at: tx.now, lock_fence: set('lock_fence', '+', 1), ...parked }))
     .where('state', '<>', 'terminated')
     .execute()
-  await tx.db
-    .updateTable('removals')
-    .set((set) => ({
-      state: 'closed',
-      closed_at: tx.now,
-      closed_by: by,
-      closed_reason: why,
-      held_by: null,
-      retry_at: null,
-      lock_fence: set('lock_fence', '+', 1),
-      ...parked,
-    }))
-    .where('state', 'not in', ['gone', 'closed'])
-    .execute()
+  await closeUnfinishedRemovals(tx, by, why)
   // The applications' requests and status belong to the other installation.
   await forgetApplications(tx)
   await tx.db.updateTable('plans').set({ state: 'dropped', settled_at: tx.now }).where('state', 'in', ['waiting', 'approved']).execute()

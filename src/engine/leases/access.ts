@@ -5,7 +5,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { yieldToBursts } from '../../lib/turns.ts'
-import { isOverRemoval } from '../../model/removal/index.ts'
+import { isOverRemoval } from '../../model/removal/state.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'

@@ -15,7 +15,7 @@ import { leaseById, leasesByIds, type LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
-import type { Ended } from '../remove/ended.ts'
+import type { RemovalRequest } from '../remove/request.ts'
 import { openRemovals } from '../remove/open.ts'
 import { batch, type RowLock, type PipelineSpec } from '../pipeline.ts'
 import { rearm } from '../rearm.ts'
@@ -105,7 +105,7 @@ const applyDue = async (tx: Tx, rows: readonly Locked[], mine: Iterable<string>)
     ).map((row) => [row.id, row]),
   )
   const attempts = new Map((await attemptsOf(tx, [...instances.keys()])).map((row) => [row.id, row]))
-  const ended = expiring.flatMap((lease): Ended[] => {
+  const ended = expiring.flatMap((lease): RemovalRequest[] => {
     const instance = instances.get(lease.instance_id)
     const attempt = instance?.attempt_id ? attempts.get(instance.attempt_id) : undefined
     return instance && instance.lease_id === lease.id && attempt ? [{ instance, lease, attempt, cause: 'expired' }] : []

@@ -1,7 +1,7 @@
 /** Lists what a vanished machine left behind, for the finding that reports it. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { isUntagged } from '../../model/removal/internal-member.ts'
+import { isUntagged } from '../../model/removal/ownership.ts'
 import type { Ref } from '../../model/ids.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 

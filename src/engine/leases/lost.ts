@@ -1,6 +1,6 @@
 /** Records that a machine is gone although Leasehold did not delete it, and fails its lease. */
 import { isLive } from '../../model/lease.ts'
-import { resourceKey } from '../../model/removal/index.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
 import { absenceCause } from '../../model/removal/missing-member.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { updateAttempt, type AttemptRow } from '../../store/attempts.ts'

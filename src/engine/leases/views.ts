@@ -1,10 +1,12 @@
 /** API views of leases and instances. */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
-import { cleanupState, failsOn } from '../../model/removal/index.ts'
+import { failingOf, isInOtherAccount, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
+import { keepsFailing } from '../../model/removal/retry.ts'
+import { cleanupState } from '../../model/removal/state.ts'
 import { isLive } from '../../model/lease.ts'
 import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../../model/wire/index.ts'
-import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
+import { recordedMachine, attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { waitsUntil } from '../../store/due.ts'
 import { openUnderRefs } from '../../store/findings.ts'
@@ -13,7 +15,6 @@ import { instancesByIds, machineOf, type InstanceRow } from '../../store/instanc
 import type { LeaseRow } from '../../store/leases.ts'
 import { removalsOfLeases, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
-import { failingOf, isUnreached, leftTexts, stoppedOf } from '../remove/row.ts'
 
 const noCleanup: CleanupView = {
   state: 'none',
@@ -40,7 +41,7 @@ const noCleanup: CleanupView = {
  */
 const mayBeLeft = (removal: RemovalRow, attempt: AttemptRow | undefined): string[] | null => {
   if (removal.state !== 'closed' || attempt?.outcome === 'absent') return null
-  const left = leftTexts(removal, attempt)
+  const left = remainingTexts(removal, recordedMachine(attempt))
   return left.length === 0 && stoppedOf(removal)?.seen !== undefined ? null : left
 }
 
@@ -62,7 +63,7 @@ const cleanupOf = (
       startedAt: isoOrNull(removal.started_at),
       claimExpiresAt: isoOrNull(removal.lock_until),
       goneAt: isoOrNull(removal.gone_at),
-      stuck: failsOn(failingOf(removal)) || isUnreached(removal),
+      stuck: keepsFailing(failingOf(removal)) || isInOtherAccount(removal),
       heldBy: removal.held_by,
       closedBy: removal.closed_by,
       mayBeLeft: mayBeLeft(

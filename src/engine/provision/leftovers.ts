@@ -1,7 +1,7 @@
 /** Finds what an attempt created besides its machine, which a lookup by ref does not return. The machine may have vanished before it was recorded. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { uniqueMembers } from '../../model/removal/member-key.ts'
+import { uniqueMembers } from '../../model/removal/identity.ts'
 import { backendPolicy } from '../../model/removal/missing-member.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { companionsOf } from '../../store/attempts.ts'

@@ -5,8 +5,8 @@
 import { iso } from '../../lib/iso-time.ts'
 import { bodyOf, type AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
-import { wholeKey, type Itself } from '../../model/removal/member-key.ts'
-import { baselineOf, identitiesOf, namesIn, progressOf } from '../remove/row.ts'
+import { identityKey, type MemberId } from '../../model/removal/identity.ts'
+import { baselineOf, identitiesOf, namesIn, progressOf } from '../../model/removal/record.ts'
 import { inner, textIn } from './record-fields.ts'
 import type { Chained } from './verify-chain.ts'
 
@@ -27,7 +27,7 @@ const callGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[
 /** The key of the resource that a verification record is about. */
 const absentIn = (record: AuditRecord): string => {
   const body = inner(bodyOf(record), 'absent')
-  return wholeKey(body as unknown as Itself)
+  return identityKey(body as unknown as MemberId)
 }
 
 /** Versions that recorded no evidence wrote no verification records either. */
@@ -42,7 +42,7 @@ const proofGaps = (removal: RemovalRow, records: readonly AuditRecord[], elsewhe
   const members = new Map(identitiesOf(removal).map((one) => [nameOf(one), one]))
   const gaps = progressOf(removal).flatMap((name) => {
     const member = members.get(name)
-    const key = member === undefined ? name : wholeKey(member)
+    const key = member === undefined ? name : identityKey(member)
     if (proved.has(key) || (before.has(name) && earlier.has(key))) return []
     return [`the verification record for ${member?.immutableId ?? name} is missing`]
   })
@@ -65,13 +65,13 @@ const isOfMember = (removal: RemovalRow, record: AuditRecord): boolean => {
  */
 const rowGaps = (removal: RemovalRow, records: readonly AuditRecord[]): string[] => {
   // A resource that was verified as gone without being bound appears only in the progress, by its full key.
-  const named = new Set([...identitiesOf(removal).map(wholeKey), ...progressOf(removal)])
+  const named = new Set([...identitiesOf(removal).map(identityKey), ...progressOf(removal)])
   if (removal.version !== 2 || removal.evidence === null) return []
   const about = records.filter((record) => isOfMember(removal, record))
   const cut = new Map(
     about.flatMap((record) => {
       const one = inner(bodyOf(record), record.kind === 'intent' ? 'identity' : 'absent')
-      const key = wholeKey(one as unknown as Itself)
+      const key = identityKey(one as unknown as MemberId)
       return one['immutableId'] === undefined || named.has(key) ? [] : [[key, `${textIn(one, 'kind')} ${textIn(one, 'nativeId')}`]]
     }),
   )

@@ -1,7 +1,7 @@
 /** Resolves a key to removals: those of a lease, instance, ref, attempt or resource, or a single removal by its id. */
 import { sql } from 'kysely'
 import { membersIn } from '../../model/removal/record.ts'
-import { resourceKey } from '../../model/removal/index.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { ledgerByRef, type LedgerRow } from '../../store/ledger.ts'
 import type { RemovalRow } from '../../store/removals.ts'

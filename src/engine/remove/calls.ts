@@ -1,93 +1,86 @@
-/** What removals ask of providers, each with its deadline; a provider that throws has answered "unknown". No other file calls `provider.remove`. */
-import { adoptedFrom } from '../../store/attempts.ts'
+/** A removal's provider calls, each with a deadline. A provider that throws has answered "unknown". No other file calls `provider.remove`. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import type { InspectOutcome, Precondition, Provider, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../../providers/contract.ts'
+import type { ReadResult } from '../../model/removal/member-state.ts'
+import type { Found } from '../../model/removal/ownership.ts'
+import type {
+  CallContext,
+  FindOutcome,
+  FoundResource,
+  InspectOutcome,
+  Precondition,
+  Provider,
+  RemoveOutcome,
+  ResourceIdentity,
+} from '../../providers/contract.ts'
 import { forRemoval } from '../budget/admit.ts'
-import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
-import type { Keyring } from '../keyring.ts'
-import type { RowLock } from '../pipeline.ts'
-import type { RemovalWork } from './load.ts'
-import { gotTags, isStillUntagged, wasUntagged } from './row.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
+import { providerOf } from '../context.ts'
+import type { Pass } from './pass.ts'
 
-/**
- * Reads a member from its provider and verifies its signed tag.
- * @throws if the signing keys cannot be loaded: a database error must not count as a provider failure and start the backoff
- */
-export const readMember = async (
-  keyring: Keyring,
-  work: RemovalWork,
-  provider: Provider,
-  identity: ResourceIdentity,
-  signal: AbortSignal,
-): Promise<ReadOutcome> => {
-  let answer: ReadOutcome
+const call = async <T>(
+  pass: Pass,
+  what: string,
+  send: (provider: Provider, context: CallContext) => Promise<T>,
+  failed: (error: string) => T,
+): Promise<T> => {
+  const provider = providerOf(pass.context, pass.removal.provider)
   try {
-    answer = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      provider.read(identity, work.config, forRemoval(inner)),
-    )
+    return await withDeadline(what, provider.callDeadlineSeconds * 1000, pass.lock.signal, (signal) => send(provider, forRemoval(signal)))
   } catch (error) {
     rethrowIfDeferred(error)
-    return { kind: 'unknown', error: errorText(error) }
-  }
-  // An untagged resource has no signature to verify.
-  const why =
-    answer.kind === 'present' && !isStillUntagged(work.removal, answer.found) && adoptedFrom(work.attempt) === null
-      ? await keyring.signatureProblem(answer.found, work.attempt.mac_key)
-      : null
-  if (why === null) return answer
-  return { kind: 'replaced', why: wasUntagged(work.removal, identity) ? `${gotTags}: ${why}` : why }
-}
-
-export const callRemove = async (
-  lock: RowLock,
-  work: RemovalWork,
-  provider: Provider,
-  identity: ResourceIdentity,
-  precondition: Precondition,
-): Promise<RemoveOutcome> => {
-  try {
-    return await withDeadline(`removing ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (inner) =>
-      provider.remove(identity, work.config, forRemoval(inner), precondition),
-    )
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return { kind: 'unknown', error: errorText(error) }
+    return failed(errorText(error))
   }
 }
 
-/** Undefined: the provider knows no groups. */
-export const inspectGroup = async (
-  work: RemovalWork,
-  provider: Provider,
-  known: readonly ResourceIdentity[],
-  signal: AbortSignal,
-): Promise<InspectOutcome | undefined> => {
-  const { removal, attempt, config } = work
-  try {
-    return await withDeadline(`inspecting the group of ${removal.ref}`, provider.callDeadlineSeconds * 1000, signal, async (inner) =>
-      provider.inspect?.({ ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }, config, forRemoval(inner)),
-    )
-  } catch (error) {
-    rethrowIfDeferred(error)
-    return { kind: 'incomplete', why: errorText(error) }
-  }
+const unknown = (error: string): { kind: 'unknown'; error: string } => ({ kind: 'unknown', error })
+const incomplete = (why: string): { kind: 'incomplete'; why: string } => ({ kind: 'incomplete', why })
+
+/** @throws if the signing keys cannot be loaded: a database error must not count as a provider failure and start the backoff */
+export const withSignature = async ({ context, attempt }: Pass, found: FoundResource): Promise<Found> => ({
+  ...found,
+  signatureError: await context.keyring.signatureProblem(found, attempt.mac_key),
+})
+
+export const readMember = async (pass: Pass, member: ResourceIdentity): Promise<ReadResult> => {
+  const read = await call(pass, `reading ${member.nativeId}`, (provider, context) => provider.read(member, pass.config, context), unknown)
+  return read.kind === 'present' ? { ...read, found: await withSignature(pass, read.found) } : read
 }
 
-/** Why the delete that the provider accepted has failed; null if it has not, or that is unknown. */
-export const operationFailure = async (
-  lock: RowLock,
-  { removal, config }: RemovalWork,
-  provider: Provider,
-  identity: ResourceIdentity,
-): Promise<string | null> => {
-  const { operation } = removal
-  if (operation === null) return null
-  const outcome = await withDeadline(
-    `polling the deletion of ${identity.nativeId}`,
-    provider.callDeadlineSeconds * 1000,
-    lock.signal,
-    async (signal) => provider.poll?.(identity, operation, config, forRemoval(signal)),
-  ).catch(undefinedUnlessDeferred)
+export const findByRef = (pass: Pass): Promise<FindOutcome> => {
+  const { removal, attempt, config } = pass
+  const request = { location: attempt.location, attemptToken: attempt.token, known: [] }
+  return call(
+    pass,
+    'looking up the create attempt',
+    (provider, context) => provider.find(removal.ref, config, context, request),
+    incomplete,
+  )
+}
+
+/** Undefined if the provider cannot inspect groups. */
+export const inspectGroup = (pass: Pass, known: readonly ResourceIdentity[]): Promise<InspectOutcome | undefined> => {
+  const { removal, attempt, config } = pass
+  const request = { ref: removal.ref, location: removal.location, attemptToken: attempt.token, known }
+  return call(
+    pass,
+    `inspecting the group of ${removal.ref}`,
+    async (provider, context) => provider.inspect?.(request, config, context),
+    incomplete,
+  )
+}
+
+/** Why the accepted delete operation failed; null if it has not, or that is unknown. */
+export const operationError = async (pass: Pass, member: ResourceIdentity, operation: string): Promise<string | null> => {
+  const what = `polling the deletion of ${member.nativeId}`
+  const outcome = await call(
+    pass,
+    what,
+    async (provider, context) => provider.poll?.(member, operation, pass.config, context),
+    () => undefined,
+  )
   return outcome?.kind === 'failed' ? outcome.why : null
 }
+
+export const callRemove = (pass: Pass, member: ResourceIdentity, precondition: Precondition): Promise<RemoveOutcome> =>
+  call(pass, `removing ${member.nativeId}`, (provider, context) => provider.remove(member, pass.config, context, precondition), unknown)

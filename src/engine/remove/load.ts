@@ -1,81 +1,119 @@
-/** What a removal needs to know, read for many at once. */
-import type { RemovalTarget } from '../../model/removal/index.ts'
-import { resourceKey } from '../../model/removal/index.ts'
-import type { ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf, type AttemptRow } from '../../store/attempts.ts'
+/** Loads what the state machine needs to know, for many removals at once. */
+import type { RemovalTarget } from '../../model/removal/blocks.ts'
+import { blockOf } from '../../model/removal/decide.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import { parseRemoval } from '../../model/removal/parse.ts'
+import { identitiesOf, plannedOf } from '../../model/removal/record.ts'
+import type { Facts } from '../../model/removal/steps.ts'
+import { adoptedFrom, companionsOf, identityOf, recordedMembers, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
-import { identitiesOf, plannedOf } from './row.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Store } from '../../store/store.ts'
+import type { EngineContext } from '../context.ts'
+import { hostPolicy } from '../host-policy.ts'
 
 export interface RemovalWork extends Obstacles {
   removal: RemovalRow
   attempt: AttemptRow
   config: Record<string, unknown>
-  /** Its row is gone: nobody can say by which configuration the account is reached (orphans R92). */
+  /** The backend was deleted, so the settings that reach its account are unknown. */
   backendMissing: boolean
   target: RemovalTarget
+  loadedAt: number
 }
 
-/** A hold on any resource that goes stops all of it: its attempt's, and each that is bound. */
-export const namesOf = (removal: RemovalRow, attempt: AttemptRow): string[] => {
-  const bound: ResourceIdentity[] = [...identitiesOf(removal), ...plannedOf(removal), ...companionsOf(attempt)]
-  return [
-    resourceKey(removal.provider, attempt.location, attempt.native_id ?? `${attempt.ref}-${attempt.number}`),
-    ...bound.map((member) => resourceKey(removal.provider, member.location, member.nativeId)),
-  ]
-}
+/** A hold on any of these resources blocks the whole removal. */
+export const resourceKeysOf = (removal: RemovalRow, attempt: AttemptRow): string[] => [
+  resourceKey(removal.provider, attempt.location, attempt.native_id ?? `${attempt.ref}-${attempt.number}`),
+  ...[...identitiesOf(removal), ...plannedOf(removal), ...companionsOf(attempt)].map((member) =>
+    resourceKey(removal.provider, member.location, member.nativeId),
+  ),
+]
 
-/** Answers in the order of the ids; undefined where the removal or its attempt is not there. */
+/** Returns them in the order of the ids; undefined where the removal or its attempt does not exist. */
 export const loadRemovals = async (store: Store, ids: readonly string[]): Promise<(RemovalWork | undefined)[]> => {
   const now = await store.now()
   return store.read(async (session) => {
-    const removals = new Map((await removalsByIds(session, ids)).map((row) => [row.id as string, row]))
-    if (removals.size === 0) return ids.map(() => undefined)
-    const rows = [...removals.values()]
-    const attempts = await rowsIn(
-      session,
-      'attempts',
-      'id',
-      rows.map((row) => row.attempt_id),
-    )
-    const byAttempt = new Map(attempts.map((row) => [row.id, row]))
-    const configs = new Map(
-      (await session.db.selectFrom('backends').select(['project', 'name', 'config']).execute()).map((row) => [
-        `${row.project}/${row.name}`,
-        row.config,
-      ]),
-    )
+    const rows = await removalsByIds(session, ids)
+    if (rows.length === 0) return ids.map(() => undefined)
+    const attemptIds = rows.map((row) => row.attempt_id)
+    const attempts = new Map((await rowsIn(session, 'attempts', 'id', attemptIds)).map((row) => [row.id, row]))
+    const backends = await session.db.selectFrom('backends').select(['project', 'name', 'config']).execute()
+    const configs = new Map(backends.map((row) => [`${row.project}/${row.name}`, row.config]))
     const { holds, frozenScopes } = await readObstacles(session, now)
     // The instance gives the lease of a sweep's removal, whose hold also applies, and the age of the ref during a stop.
-    const instances = await instancesByIds(
-      session,
-      rows.filter((row) => row.lease_id === null || frozenScopes.length > 0).map((row) => row.instance_id),
-    )
-    const instanceOf = new Map(instances.map((row) => [row.id, row]))
+    const instanceIds = rows.filter((row) => row.lease_id === null || frozenScopes.length > 0).map((row) => row.instance_id)
+    const instances = new Map((await instancesByIds(session, instanceIds)).map((row) => [row.id, row]))
+    const removals = new Map(rows.map((row) => [row.id as string, row]))
     return ids.map((id) => {
       const removal = removals.get(id)
-      const attempt = removal && byAttempt.get(removal.attempt_id)
+      const attempt = removal && attempts.get(removal.attempt_id)
       if (!removal || !attempt) return undefined
+      const [config, instance] = [configs.get(`${removal.project}/${removal.backend}`), instances.get(removal.instance_id)]
       return {
         removal,
         attempt,
-        backendMissing: !configs.has(`${removal.project}/${removal.backend}`),
-        config: JSON.parse(configs.get(`${removal.project}/${removal.backend}`) ?? '{}') as Record<string, unknown>,
+        backendMissing: config === undefined,
+        config: JSON.parse(config ?? '{}') as Record<string, unknown>,
         holds,
         frozenScopes,
+        loadedAt: now,
         target: {
-          resourceKeys: namesOf(removal, attempt),
+          resourceKeys: resourceKeysOf(removal, attempt),
           instanceId: removal.instance_id,
-          leaseId: removal.lease_id ?? instanceOf.get(removal.instance_id)?.lease_id ?? null,
+          leaseId: removal.lease_id ?? instance?.lease_id ?? null,
           project: removal.project,
           scope: removal.scope,
           madeAt: attempt.opened_at,
-          issuedAt: instanceOf.get(removal.instance_id)?.created_at,
+          issuedAt: instance?.created_at,
         },
       }
     })
   })
+}
+
+export const settingsOf = (context: EngineContext, provider: string): Pick<Facts, 'mode' | 'hostPolicy'> => ({
+  mode: context.sweepSettings(provider).mode.value,
+  hostPolicy: hostPolicy(context, provider),
+})
+
+/** The input of `nextStep` before any read. */
+export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
+  const { attempt, config } = work
+  const provider = context.providers.get(work.removal.provider)
+  const creator = adoptedFrom(attempt)
+  const removal = parseRemoval(work.removal, config, {
+    scope: attempt.scope,
+    ref: attempt.ref,
+    attemptId: attempt.id,
+    instanceId: attempt.instance_id,
+    token: attempt.token,
+    deadlineAt: attempt.deadline_at,
+    installation: creator ?? context.installation.installation_id,
+    isAdopted: creator !== null,
+    machine: identityOf(attempt),
+    companions: recordedMembers(attempt),
+  })
+  const settings = settingsOf(context, removal.provider)
+  return {
+    removal,
+    block: blockOf(removal, work, settings.mode),
+    provider: provider
+      ? {
+          ownerKind: provider.ownerKind,
+          hostKind: provider.hosts?.kind,
+          inspects: provider.inspect !== undefined,
+          // Lazy, because a provider may reject the empty settings of a deleted backend.
+          get topology() {
+            return provider.topology?.(config)
+          },
+        }
+      : null,
+    backendMissing: work.backendMissing,
+    reads: {},
+    now: work.loadedAt,
+    ...settings,
+  }
 }

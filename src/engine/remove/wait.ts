@@ -1,19 +1,105 @@
-import { unlocked } from '../../store/due.ts'
+/** Performs a wait step: unlocks the row until it is due again, and reports why. */
+import { redact } from '../../lib/redact.ts'
+import { notVisibleYetText } from '../../model/absence.ts'
+import { hasFailedLong, nextTryMs } from '../../model/removal/retry.ts'
+import type { WaitStep } from '../../model/removal/steps.ts'
 import { appendEvents } from '../../store/events.ts'
+import type { LeaseRow } from '../../store/leases.ts'
+import * as writes from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
-import type { RowLock } from '../pipeline.ts'
-import { expireLive, lockAll } from './apply.ts'
-import type { RemovalWork } from './load.ts'
+import { missingProvider } from '../context.ts'
+import { outOfReachMs } from '../reachability.ts'
+import { rearm } from '../rearm.ts'
+import { event, reportFinding } from '../record.ts'
+import { checkLater } from './give-up.ts'
+import { about, expireLive, ifLocked, lockAll, notifyLease, reportOnInstance, type Pass } from './pass.ts'
+import { reportReappeared } from './progress.ts'
 
-/** Postpones a removal. This is not a failure and restarts its retry limit, and an expired lease ends now. */
-export const applyWait = async (tx: Tx, lock: RowLock, work: RemovalWork, until: number, why: string): Promise<void> => {
-  const { mine, leases } = await lockAll(tx, [{ lock, work }])
-  if (mine.size === 0) return
-  const unfailed = { failures: 0, failed_at: null, first_failed_at: null }
-  await tx.db
-    .updateTable('removals')
-    .set({ ...unlocked(until), ...unfailed, retry_at: until, error: why, held_by: null })
-    .where('id', '=', work.removal.id)
-    .execute()
-  await appendEvents(tx, await expireLive(tx, [{ work, lease: leases.get(work.removal.lease_id ?? '') }]))
+/** How soon an invisible resource is read again, in case it shows before its consistency window ends. */
+const invisibleRecheckMs = 15_000
+
+const withLease = (pass: Pass, write: (tx: Tx, lease: LeaseRow | undefined) => Promise<void>): Promise<void> =>
+  pass.context.store.write(async (tx) => {
+    const locked = await lockAll(tx, [pass])
+    if (locked.has(pass)) await write(tx, locked.get(pass))
+  })
+
+/** The lease keeps its state and shows the error. A finding opens after an hour of failures, or at once for a contradiction. */
+const writeFailure = async (
+  tx: Tx,
+  pass: Pass,
+  lease: LeaseRow | undefined,
+  error: string,
+  contradiction: string | null,
+): Promise<void> => {
+  const { removal } = pass
+  const failures = removal.failures + 1
+  const retryAt = tx.now + nextTryMs(pass.facts.removal.kind, failures)
+  const firstFailedAt = await writes.markFailed(tx, removal, error, retryAt)
+  await appendEvents(tx, [event(tx, 'removal.failed', { failures, error, retryAt: new Date(retryAt).toISOString() }, about(pass, lease))])
+  if (hasFailedLong({ failures, failedAt: tx.now, firstFailedAt }))
+    await reportOnInstance(
+      tx,
+      removal,
+      'removal-stuck',
+      `the removal has been failing since ${new Date(firstFailedAt).toISOString()}: ${error}`,
+    )
+  if (contradiction === null) return
+  await reportFinding(tx, {
+    code: 'contradiction',
+    project: removal.project,
+    scope: removal.scope,
+    target: { type: 'resource', id: contradiction, name: contradiction },
+    message: error,
+    evidence: { ref: removal.ref, removal: removal.id, instance: removal.instance_id, why: error },
+  })
+}
+
+export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
+  const { context, removal, attempt, provider, config, lock } = pass
+  const unreachable = (why: string): void => context.log.debug({ removal: removal.id, why }, 'the account of a removal is unreachable')
+  switch (step.reason) {
+    case 'blocked': {
+      const box = { config, instanceId: attempt.instance_id, madeAt: attempt.opened_at, lock, table: 'removals' } as const
+      if (provider && step.postponeBackstop) await rearm(context, { ...box, provider, identity: step.postponeBackstop })
+      return withLease(pass, async (tx, lease) => {
+        await writes.markBlocked(tx, removal, step.why)
+        if (removal.held_by !== step.why) await appendEvents(tx, [event(tx, 'removal.held', { by: step.why }, about(pass, lease))])
+      })
+    }
+    case 'no-provider':
+    case 'unknown-account': {
+      const why = 'why' in step ? step.why : missingProvider(removal.provider)
+      unreachable(why)
+      return ifLocked(pass, (tx) => writes.unlockRemoval(tx, removal.id, tx.now + outOfReachMs, why))
+    }
+    case 'other-account':
+      unreachable(step.why)
+      await ifLocked(pass, (tx) => writes.markInOtherAccount(tx, removal, step, tx.now + outOfReachMs))
+      return notifyLease(pass)
+    case 'invisible':
+      return ifLocked(pass, (tx) =>
+        writes.markWaiting(tx, removal, notVisibleYetText(step.until), Math.max(tx.now, Math.min(step.until, tx.now + invisibleRecheckMs))),
+      )
+    case 'postponed':
+      await withLease(pass, async (tx, lease) => {
+        await writes.markPostponed(tx, removal, redact(step.why), step.until)
+        await appendEvents(tx, await expireLive(tx, [[pass, lease]]))
+      })
+      return notifyLease(pass)
+    case 'verifying':
+    case 'quick-retry':
+      if (step.reason === 'verifying') context.log.debug({ removal: removal.id }, 'deletion accepted, not verified yet')
+      await ifLocked(pass, (tx) =>
+        'why' in step ? writes.markQuickRetry(tx, removal, redact(step.why), step.afterMs) : writes.markPolled(tx, removal, step.afterMs),
+      )
+      return step.afterMs === 0 ? context.signals.wake('remove') : undefined
+    case 'throttled':
+      return ifLocked(pass, (tx) => writes.markThrottled(tx, removal, pass.facts.removal.kind === 'unleased'))
+    case 'failed':
+      if (step.reappeared) await reportReappeared(pass, step.reappeared)
+      return withLease(pass, (tx, lease) => writeFailure(tx, pass, lease, redact(step.why), step.contradiction))
+    case 'exhausted':
+      return checkLater(pass, step.readsRemaining)
+  }
 }

@@ -2,7 +2,7 @@
 import { marginMs, type SweepSettings } from '../../model/settings/sweep.ts'
 import type { LimitPolicy } from '../../model/sweep/limits.ts'
 import type { SweepPolicy } from '../../model/sweep/evidence.ts'
-import type { HoldFacts } from '../../model/removal/holds-index.ts'
+import type { HoldFacts } from '../../model/removal/blocks.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'

@@ -15,9 +15,9 @@ import { isInState, unfinishedRemovalsOf } from '../../store/removals.ts'
 import type { AttemptId, InstanceId, Ref } from '../../model/ids.ts'
 import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import { membersIn, objectIn } from '../../model/removal/record.ts'
-import { isFound } from '../../model/removal/index.ts'
+import type { RemovalRequest } from '../remove/request.ts'
+import { isOrphanCause } from '../../model/removal/state.ts'
 import { shapeOfGroup } from '../../model/sweep/verdict-protection.ts'
-import type { Ended } from '../remove/ended.ts'
 import { openRemovals } from '../remove/open.ts'
 import { type RecordedFinding, fingerprintOf } from './findings.ts'
 import type { SweepWork } from './load.ts'
@@ -136,7 +136,7 @@ const withDropped = async (session: Session, eligible: readonly OrphanEntry[]): 
   const rows = await unfinishedRemovalsOf(session, eligible.flatMap(attemptOf))
   const dropped = new Set(
     rows
-      .filter((row) => row.state === 'gave-up' && isFound(row.cause) && row.evidence !== null)
+      .filter((row) => row.state === 'gave-up' && isOrphanCause(row.cause) && row.evidence !== null)
       .map((row) => `${row.attempt_id} ${objectIn<RemovalEvidence>(row.evidence)?.found?.fingerprint}`),
   )
   return eligible.map((entry) => (dropped.has(`${attemptOf(entry)[0]} ${entry.fingerprint}`) ? { ...entry, dropped: true } : entry))
@@ -190,7 +190,7 @@ export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], basis: 
     ).map((row) => [row.id, row]),
   )
   const findings = await findingsOf(tx, entries, basis)
-  const ended = entries.flatMap((entry): Ended[] => {
+  const ended = entries.flatMap((entry): RemovalRequest[] => {
     const { recorded, provider } = entry
     const { group, verdict, evidence } = recorded.classified
     const attempt = verdict.kind === 'orphan' ? attempts.get(verdict.proofs[0]?.attemptId ?? '') : undefined

@@ -1,7 +1,6 @@
 /** The evidence stored with an orphan removal. Its receipt needs it after findings and events have expired. */
 import { redact } from '../../lib/redact.ts'
-import { sha256 } from '../../lib/sha256.ts'
-import { seenThen } from '../../model/removal/fresh-protection.ts'
+import { snapshotOf } from '../../model/removal/fresh-protection.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
 import type { FoundEvidence } from '../../model/removal/evidence.ts'
 import type { Topology } from '../../model/removal/topology.ts'
@@ -58,7 +57,7 @@ export const orphanEvidence = (entry: OrphanEntry, finding: string | null, basis
       .filter((cell) => cell.location === group.location)
       .map((cell) => ({ location: cell.location, kind: cell.kind, state: cell.state.kind, resources: cell.resources })),
     plan: basis.plan,
-    members: group.members.map((member) => seenThen(member, sha256)),
+    members: group.members.map((member) => snapshotOf(member)),
     proofs: verdict.proofs,
     facts: verdict.facts.slice(0, mostFacts).map(({ fact, source, at }) => ({ fact: redact(fact), source, at })),
   }

@@ -1,7 +1,7 @@
 /** Detects vanished boxes. A box counts as missing only after two complete inventories and an exact read have not found it. */
 import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
 import { advanceAbsence, missing, type Absence } from '../../model/sweep/missing.ts'
-import { resourceKey } from '../../model/removal/index.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
 import type { AttemptId, InstanceId, Ref } from '../../model/ids.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { lockInstances } from '../../store/instances.ts'

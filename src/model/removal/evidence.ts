@@ -1,48 +1,46 @@
-/** What a removal stands on, kept with it and with each of its intents: findings and events are kept for a time only, a receipt must be told for ever. */
+/** The evidence for a removal. It is stored with the removal and each intent, because findings and events expire and a receipt must not. */
 import type { FactSource } from '../sweep/evidence.ts'
-import type { SeenThen } from './fresh-protection.ts'
+import type { SweepSnapshot } from './fresh-protection.ts'
 import type { Proof } from '../sweep/ownership.ts'
 
-/** A person's word that a plan begins; missing with a plan: it was within the limits, or an older version began it. */
+/** A plan has none if it was within the limits, or an older version started it. */
 export interface PlanApproval {
   by: string
-  /** Empty: none was given. */
+  /** May be empty. */
   reason: string
-  /** ms */
   at: number
-  /** A token's name; `system`: a sweep that was beyond the limits. */
+  /** A token's name, or `system` for a sweep that exceeded the limits. */
   madeBy: string
 }
 
 export interface FoundEvidence {
-  /** The reason code of the verdict: the rule that it was ordered by. */
+  /** The reason code of the verdict. */
   reason: string
   finding: string | null
   fingerprint: string
-  /** ms: the listings that showed the same fingerprint, the first and the last of them, and how many were complete. */
+  /** The first and last listing that showed this fingerprint, and the number of complete listings that did. */
   firstSeenAt: number
   lastSeenAt: number
   timesSeen: number
-  /** The sweep, whose certificate names it. */
   sweep: string
-  /** ms: when its listing began. */
+  /** When the sweep's listing began. */
   listedAt: number
-  /** The cells of the location that it was seen in. */
+  /** The listing's coverage of the resource's location. */
   coverage: { location: string; kind: string; state: string; resources: number }[]
-  /** `id` ends in the SHA-256 over everything in it. */
+  /** `id` ends in the SHA-256 of the plan's contents. */
   plan: { id: string; size: number; approval?: PlanApproval } | null
-  /** Its members as they were seen; missing: an older version ordered it. */
-  members?: readonly SeenThen[]
-  /** The two facts of each member (I6). */
+  /** Missing if an older version ordered the removal. */
+  members?: readonly SweepSnapshot[]
+  /** Each member's matching tags and immutable attribute (I6). */
   proofs: readonly Proof[]
   facts: readonly { fact: string; source: FactSource; at: number | null }[]
 }
 
-/** Why a direct lease was taken back without its holder asking. */
+/** Why `cleanup` ordered the removal of a direct lease. */
 export interface DirectEvidence {
   why: string
   claimRevision: string
-  /** ms: the time that its labels were judged by. */
+  /** The time against which its labels were evaluated. */
   at: number
 }
 
@@ -52,11 +50,11 @@ export interface VanishedEvidence {
   reason: string | null
 }
 
-/** Who acts where no person does; nobody else can be called so. */
+/** The actor of automatic actions. No token can have this name. */
 export const systemActor = 'system'
 
 export interface RemovalEvidence {
-  /** A token's name; `system`: a clock, a sweep, or what a crash left. */
+  /** A token's name, or `system`. */
   orderedBy: string
   found?: FoundEvidence
   direct?: DirectEvidence

@@ -1,47 +1,23 @@
-/**
- * The judgement of a removal of several members: what is bound, what its progress and its own records explain, and what a fresh read of every survivor shows
- * (leases R77-R84). Pure; the engine reads, writes and calls.
- */
-import { memberNames } from './member-key.ts'
-import type { Identity } from './index.ts'
+/** Compares the fresh reads of a bound group with its baseline, its progress and its own delete calls. */
+import { notVisibleYetText } from '../absence.ts'
+import { labelsHash as hashOf } from './fresh-protection.ts'
+import { identityKey, memberNames, named } from './identity.ts'
+import type { MemberState } from './member-state.ts'
 import type { MissingMemberPolicy } from './missing-member.ts'
-import { progressIn } from './record.ts'
-
-/** A member as it was when it was bound, right before the first deletion; hashes where people wrote. */
-export interface BoundMember extends Identity {
-  /** Null, as the two below: it was not known then, and is not compared. */
-  labelsHash: string | null
-  attachedTo: readonly string[] | null
-  /** Native ids of what is deleted with it. */
-  takesAlong: readonly string[] | null
-  /** It was taken in without tags (leases R85). Missing: it carried ours. */
-  untagged?: true
-}
-
-/** The baseline that is kept with a removal. */
-export interface Baseline {
-  /** ms */
-  boundAt: number
-  /** Names, as the progress has them, of what earlier removals of the same attempt had proved gone: their records hold the proofs. Missing: none had. */
-  before?: readonly string[]
-  /** Names of those that were taken in without tags: they stay so, or get what their group carries (leases R85). Missing: none. */
-  untagged?: readonly string[]
-  /** The machine was gone before the group was bound. `disksUntil`: the end of its disks' grace period in ms, if they have one. */
-  vanished?: { disksUntil: number | null }
-  /** Kinds that a complete group has and this one lacked when it was bound. */
-  absentKinds?: readonly string[]
-  /** `immutableId` is its name here too. */
-  members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'attachedTo' | 'takesAlong'>[]
-}
+import type { Found } from './ownership.ts'
+import type { Removal } from './parse.ts'
+import { withBaseline, type BoundMember } from './record.ts'
+import type { MemberStates } from './steps.ts'
+import { isMissing } from './stopped.ts'
 
 export type MemberRead =
-  /** Identity and ownership agree with what is bound. Missing: the provider's reads don't show it. */
+  /** Identity and ownership agree with the records. A missing field is one that the provider's reads do not show. */
   | {
       kind: 'present'
-      labelsHash?: string
-      attachedTo?: readonly string[]
-      takesAlong?: readonly string[]
-      /** The provider itself says that it is on its way out. */
+      labelsHash?: string | undefined
+      attachedTo?: readonly string[] | undefined
+      takesAlong?: readonly string[] | undefined
+      /** The provider reports that it is being deleted. */
       going?: true
     }
   /** An exact not-found for the bound immutable id. */
@@ -50,28 +26,27 @@ export type MemberRead =
   | { kind: 'contradiction'; why: string }
 
 export interface GroupFacts {
-  /** In the order in which they go. What follows names them as `memberNames` of these does. */
+  /** In deletion order. The other fields name them by `memberNames`. */
   members: readonly BoundMember[]
-  /** Names, in order. */
   progress: readonly string[]
-  /** Those with an intent of this removal whose outcome, accepted or gone, is recorded. */
+  /** The members whose delete call was accepted or confirmed. */
   answered: ReadonlySet<string>
-  /** Those of which a person said that they know why they are gone: who and why. */
+  /** The members whose absence an operator acknowledged, each with the name and reason. */
   acknowledged: ReadonlyMap<string, string>
-  /** The member whose removal was accepted just now and is looked for; missing: none. */
-  underWay?: string
-  /** Of every survivor. */
+  /** The member whose deletion is being verified. */
+  underWay?: string | undefined
+  /** One for each remaining member. */
   reads: ReadonlyMap<string, MemberRead>
   onMissingMember: MissingMemberPolicy
 }
 
 export type GroupJudgement =
-  /** A person had said that these are gone, and they are there: that word is none any more. */
+  /** These members exist although an operator acknowledged their absence. */
   | { kind: 'lapsed'; members: BoundMember[] }
-  /** Proved gone and explained: it is appended before anything else is touched. */
+  /** Verified gone, with a known cause. It is added to the progress before any further call. */
   | { kind: 'append'; member: BoundMember; proof: string }
   | { kind: 'failed'; member: BoundMember; error: string; contradiction: boolean }
-  /** It is not any more what was bound. */
+  /** It differs from its baseline. */
   | { kind: 'changed'; member: BoundMember; why: string }
   /** Verified absent without a confirmed delete call. It is appended with its cause, and the removal continues. */
   | { kind: 'missing'; member: BoundMember }
@@ -81,34 +56,69 @@ export type GroupJudgement =
   /** Every member is in the progress. */
   | { kind: 'done' }
 
-export const named = (member: Pick<Identity, 'kind' | 'nativeId'>): string => `${member.kind} ${member.nativeId}`
+const memberRead = (state: MemberState): MemberRead => {
+  if (state.kind === 'absent') return state
+  if (state.kind === 'invisible') return { kind: 'unknown', error: notVisibleYetText(state.until) }
+  if (state.kind === 'failed')
+    return state.contradiction ? { kind: 'contradiction', why: state.error } : { kind: 'unknown', error: state.error }
+  const { existence, labels, attachedTo, takesAlong } = state.found
+  // The labels of a resource that is being deleted may be unreadable already.
+  const rest = existence === 'exists' ? { labelsHash: labels === undefined ? undefined : hashOf(labels) } : { going: true as const }
+  return { kind: 'present', attachedTo, takesAlong, ...rest }
+}
+
+/** @param answered the `identityKey` of each member whose delete call the provider accepted */
+export const groupFacts = (removal: Removal, states: MemberStates, answered: ReadonlySet<string> = new Set()): GroupFacts => {
+  const { members, progress } = removal
+  const nameOf = memberNames(members)
+  const acknowledged = removal.acknowledged.flatMap((one) =>
+    members.filter((member) => isMissing(one, member)).map((member) => [nameOf(member), `${one.by}: ${one.reason}`] as const),
+  )
+  return {
+    members: withBaseline(members, removal.baseline),
+    progress,
+    answered: new Set(members.filter((one) => answered.has(identityKey(one))).map(nameOf)),
+    acknowledged: new Map(acknowledged),
+    underWay: removal.phase === 'verifying' ? members.map(nameOf).find((name) => !progress.includes(name)) : undefined,
+    reads: new Map(states.map(({ member, state }) => [nameOf(member), memberRead(state)])),
+    onMissingMember: removal.onMissingMember,
+  }
+}
+
+/** The members that are deleted with `parent`, directly or through another, with the versions that were just read. */
+export const cascadeOf = (states: MemberStates, parent: Found): { nativeId: string; version: string }[] => {
+  const present = states.flatMap(({ state }) => (state.kind === 'present' ? [state.found] : []))
+  const deleted = new Set([parent])
+  for (const one of deleted) for (const other of present) if (one.takesAlong?.includes(other.resource.nativeId)) deleted.add(other)
+  return [...deleted].slice(1).flatMap(({ resource, version }) => (version === undefined ? [] : [{ nativeId: resource.nativeId, version }]))
+}
 
 const nameIn = ({ members }: Pick<GroupFacts, 'members'>): ((member: BoundMember) => string) => memberNames(members)
 
-const takersOf = ({ members }: GroupFacts, member: BoundMember): BoundMember[] =>
+const parentsOf = ({ members }: GroupFacts, member: BoundMember): BoundMember[] =>
   members.filter((other) => other.takesAlong?.includes(member.nativeId) === true)
 
-/** Our own call is doing it: the answer is recorded, and it is on its way out, or absent. What still stands has taken nothing along. */
-const isGoing = (facts: GroupFacts, taker: BoundMember): boolean => {
-  const name = nameIn(facts)(taker)
+/** This removal's call is deleting the member. One that still exists has not deleted its cascade. */
+const isGoing = (facts: GroupFacts, parent: BoundMember): boolean => {
+  const name = nameIn(facts)(parent)
   const read = facts.reads.get(name)
   return facts.answered.has(name) && (read?.kind === 'absent' || (read?.kind === 'present' && read.going === true))
 }
 
-/** It may have gone with a member that was taken on just now, and that a read still shows as if nothing were: the next look tells. */
-const awaitsTaker = (facts: GroupFacts, member: BoundMember): boolean =>
-  takersOf(facts, member)
+/** The member may have gone with a parent whose deletion was just accepted but does not show yet. The next read decides. */
+const awaitsParent = (facts: GroupFacts, member: BoundMember): boolean =>
+  parentsOf(facts, member)
     .map(nameIn(facts))
-    .some((taker) => taker === facts.underWay && facts.answered.has(taker) && facts.reads.get(taker)?.kind === 'present')
+    .some((parent) => parent === facts.underWay && facts.answered.has(parent) && facts.reads.get(parent)?.kind === 'present')
 
 /**
- * What of the bound cascades is none any more: the taker's own read, before it is called, does not show it, or the taker is proved gone and the member still
- * stands. Whatever becomes of such a member, that taker did not do it (leases R80).
- * @returns by name of the taker, the native ids that it takes along as far as is still known; empty: nothing has changed
+ * Finds bound cascades that no longer apply: the parent's read before its call does not show them, or the parent is gone and the member
+ * still exists. Such a cascade no longer explains an absence.
+ * @returns the remaining cascade of each parent that changed
  */
 export const cascadesNow = (facts: GroupFacts): ReadonlyMap<string, readonly string[]> => {
   const nameOf = nameIn(facts)
-  const stands = new Set(
+  const existing = new Set(
     facts.members.flatMap((member) => {
       const read = facts.reads.get(nameOf(member))
       return read?.kind === 'present' && read.going !== true ? [member.nativeId] : []
@@ -122,8 +132,8 @@ export const cascadesNow = (facts: GroupFacts): ReadonlyMap<string, readonly str
     const read = facts.reads.get(name)
     const shown = read?.kind === 'present' && read.going !== true && !facts.answered.has(name) ? read.takesAlong : undefined
     const isGone = facts.progress.includes(name)
-    const left = takesAlong.filter((id) => (shown === undefined || shown.includes(id)) && !(isGone && stands.has(id)))
-    if (left.length < takesAlong.length) now.set(name, left)
+    const kept = takesAlong.filter((id) => (shown === undefined || shown.includes(id)) && !(isGone && existing.has(id)))
+    if (kept.length < takesAlong.length) now.set(name, kept)
   }
   return now
 }
@@ -133,18 +143,15 @@ const explained = (facts: GroupFacts, member: BoundMember, proof: string): strin
   if (facts.answered.has(nameOf(member))) return proof
   const who = facts.acknowledged.get(nameOf(member))
   if (who !== undefined) return `${proof}; its absence was acknowledged by ${who}`
-  const taker = takersOf(facts, member).find((other) => facts.progress.includes(nameOf(other)) || isGoing(facts, other))
-  return taker === undefined ? null : `${proof}; deleted by cascade from ${named(taker)}`
+  const parent = parentsOf(facts, member).find((other) => facts.progress.includes(nameOf(other)) || isGoing(facts, other))
+  return parent === undefined ? null : `${proof}; deleted by cascade from ${named(parent)}`
 }
 
-/** What was bound without tags may get its own late: exactly those that another member was bound with, and not one label more (leases R85). */
-const gotItsTags = (member: BoundMember, labels: string, { members }: Pick<GroupFacts, 'members'>): boolean =>
+/** A member that was bound without tags may get them late, but only exactly the labels that another member was bound with. */
+const gainedItsTags = (member: BoundMember, labels: string, { members }: Pick<GroupFacts, 'members'>): boolean =>
   member.untagged === true && members.some((other) => other.untagged !== true && other.labelsHash === labels)
 
-/**
- * What of a survivor is not as it was bound; null: all that the read shows is. A reference that is stale, or gone, is tolerated only where the other member
- * is in the progress (leases R84).
- */
+/** How a member differs from its baseline; null if it does not. It may lose an attachment only to a member that is in the progress. */
 export const memberChange = (
   member: BoundMember,
   read: MemberRead & { kind: 'present' },
@@ -152,17 +159,17 @@ export const memberChange = (
 ): string | null => {
   const { labelsHash } = read
   const isAsBound = labelsHash === undefined || member.labelsHash === null || labelsHash === member.labelsHash
-  if (!isAsBound && !gotItsTags(member, labelsHash, facts)) return `the labels of ${named(member)} have changed`
+  if (!isAsBound && !gainedItsTags(member, labelsHash, facts)) return `the labels of ${named(member)} have changed`
   const isGone = (id: string): boolean => facts.members.some((one) => one.nativeId === id && facts.progress.includes(nameIn(facts)(one)))
-  for (const [now, then, word] of [
+  for (const [now, then, relation] of [
     [read.attachedTo, member.attachedTo, 'attached to'],
     [read.takesAlong, member.takesAlong, 'deleted together with'],
   ] as const) {
     if (now === undefined || then === null) continue
     const added = now.find((id) => !then.includes(id))
-    if (added !== undefined) return `${named(member)} is now ${word} ${added}`
+    if (added !== undefined) return `${named(member)} is now ${relation} ${added}`
     const lost = then.find((id) => !now.includes(id) && !isGone(id))
-    if (lost !== undefined && word === 'attached to') return `${named(member)} is no longer ${word} ${lost}`
+    if (lost !== undefined && relation === 'attached to') return `${named(member)} is no longer ${relation} ${lost}`
   }
   return null
 }
@@ -177,14 +184,14 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
     member,
     read: facts.reads.get(nameOf(member)) ?? ({ kind: 'unknown', error: 'it was not read' } as const),
   }))
-  const back = seen.filter(({ member, read }) => read.kind === 'present' && facts.acknowledged.has(nameOf(member)))
-  if (back.length > 0) return { kind: 'lapsed', members: back.map(({ member }) => member) }
+  const reappeared = seen.filter(({ member, read }) => read.kind === 'present' && facts.acknowledged.has(nameOf(member)))
+  if (reappeared.length > 0) return { kind: 'lapsed', members: reappeared.map(({ member }) => member) }
   const missing: BoundMember[] = []
   for (const { member, read } of seen) {
     if (read.kind !== 'absent') continue
     const proof = explained(facts, member, read.proof)
     if (proof !== null) return { kind: 'append', member, proof }
-    if (!awaitsTaker(facts, member)) missing.push(member)
+    if (!awaitsParent(facts, member)) missing.push(member)
   }
   for (const { member, read } of seen) {
     if (read.kind === 'contradiction') return { kind: 'failed', member, error: `${named(member)}: ${read.why}`, contradiction: true }
@@ -206,19 +213,3 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
   }
   return { kind: 'next', member: first }
 }
-
-/** What a person confirms: this removal, with exactly these members, this progress, and these that are missing (leases R91). */
-export const removalFingerprintText = (removal: {
-  id: string
-  version: number
-  identity: string | null
-  progress: string
-  missing: readonly string[]
-}): string =>
-  JSON.stringify([
-    removal.id,
-    removal.version,
-    removal.identity,
-    progressIn(removal.progress) ?? removal.progress,
-    removal.missing.toSorted(),
-  ])

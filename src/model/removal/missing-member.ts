@@ -1,5 +1,5 @@
 /** How a removal treats a member that is gone without a confirmed delete call, and what is known about the cause. */
-import { asksWhy, type Stopped } from './stopped.ts'
+import { awaitsAcknowledgement, type Stopped } from './stopped.ts'
 
 /** Values of the backend setting `onMissingMember`. The first is the default. */
 export const missingMemberPolicies = ['continue', 'stop'] as const
@@ -10,14 +10,14 @@ export const backendPolicy = (config: Readonly<Record<string, unknown>>): Missin
 
 /** A version 1 record has no reliable history, and a removal that already waits for an acknowledgement keeps waiting. */
 export const removalPolicy = (config: Readonly<Record<string, unknown>>, version: number, stopped: Stopped | null): MissingMemberPolicy =>
-  version === 1 || asksWhy(stopped) ? 'stop' : backendPolicy(config)
+  version === 1 || awaitsAcknowledgement(stopped) ? 'stop' : backendPolicy(config)
 
 export interface AbsenceFacts {
   /** The provider's own reason for terminating the resource, if it gave one. */
   providerReason: string | null
   /** A delete call was sent and its result is not known. */
   unanswered: boolean
-  /** When the machine's own TTL fired, in ms; null if it has not, or the machine has none. */
+  /** When the machine's backstop fired, in ms; null if it has not, or the machine has none. */
   ttlFiredAt: number | null
 }
 

@@ -1,48 +1,36 @@
-/** Why a removal waits for a person, as it is kept with it, what stood of it then, and what a person answered for (leases R80, R91). */
-import type { ScopeId } from '../ids.ts'
+/** The `stopped` and `acknowledged` columns: why a removal needs review, what remained of it then, and what an operator acknowledged. */
+import type { Member } from './identity.ts'
 
 export interface MissingMember {
-  /** Null: it was never bound, and only its kind is known. */
+  /** Null if it was never bound, so that only its kind is known. */
   immutableId: string | null
   nativeId: string | null
   kind: string
-  /** Missing: it was never bound, or an older version wrote it. */
+  /** Missing if it was never bound, or an older version wrote the record. */
   location?: string
 }
 
-/** Is it this one that is missing? */
 export const isMissing = (one: MissingMember, member: { location: string; kind: string; immutableId: string }): boolean =>
   one.immutableId === member.immutableId && one.kind === member.kind && (one.location === undefined || one.location === member.location)
 
-/** A member as it is known by name. */
-export interface SeenMember {
-  scope: ScopeId
-  location: string
-  kind: string
-  nativeId: string
-  immutableId: string
-  facts: Record<string, string>
-}
-
-/** What a look at the provider showed of it, for people: nothing is proved by it, and nothing is taken back on its word. */
+/** The members that the provider showed, for display only. No deletion is based on it. */
 export interface Seen {
-  /** ms */
   at: number
-  /** In the order in which they can go; what could not be read is among them. */
-  there: readonly SeenMember[]
-  /** Why there may be more, or less; null: it was read to the end. */
+  /** In deletion order, including those that could not be read. */
+  there: readonly Member[]
+  /** Why the list may be wrong; null if it is complete. */
   unknown: string | null
 }
 
 export interface Stopped {
   /**
-   * `incomplete`: companions were missing before anything was bound; `unexplained-absence`: a bound member is gone, and nothing of ours explains it; `looked`:
-   * it waits for no such word, and what stood of it when it was given up or closed, or which account is in the way, is kept.
+   * `incomplete`: companions were missing before the group was bound. `unexplained-absence`: a bound member is gone without a delete call.
+   * `looked`: no acknowledgement is needed, and the record only carries `seen` or `unreached`.
    */
   code: 'incomplete' | 'unexplained-absence' | 'looked'
   missing: readonly MissingMember[]
   seen?: Seen
-  /** The account that its backend reaches instead of its own: nothing is called meanwhile (orphans U16). */
+  /** The account that the backend reaches instead of the removal's. No call is made meanwhile. */
   unreached?: string
 }
 
@@ -51,33 +39,30 @@ export const withUnreached = (stopped: Stopped | null, reached: string): Stopped
   unreached: reached,
 })
 
-/** @returns what else is kept of it; null: nothing */
+/** @returns null if nothing else is recorded */
 export const withoutUnreached = (stopped: Stopped | null): Stopped | null => {
   if (stopped === null) return null
   const { unreached: _unreached, ...rest } = stopped
   return rest.code === 'looked' && rest.seen === undefined && rest.missing.length === 0 ? null : rest
 }
 
-/** @returns what is kept with it once it was looked at: why it waits stays */
 export const withSeen = (stopped: Stopped | null, seen: Seen): Stopped => ({ ...(stopped ?? { code: 'looked', missing: [] }), seen })
 
-/** Does it wait for a person to say why something is gone? */
-export const asksWhy = (stopped: Stopped | null): stopped is Stopped => stopped !== null && stopped.code !== 'looked'
+export const awaitsAcknowledgement = (stopped: Stopped | null): stopped is Stopped => stopped !== null && stopped.code !== 'looked'
 
 export interface Acknowledged extends MissingMember {
   by: string
   reason: string
-  /** ms */
   at: number
 }
 
-/** leases R91: a person's word that something is gone counts no more once it is read again. Of what was never bound only the kind is known. */
+/** An acknowledgement lapses once a read shows the member, or one of its kind if it was never bound. */
 export const isLapsed = (one: Acknowledged, there: readonly { location: string; kind: string; immutableId: string }[]): boolean =>
   there.some((member) => (one.immutableId === null ? one.kind === member.kind : isMissing(one, member)))
 
 export const missingText = ({ kind, nativeId }: MissingMember): string => (nativeId === null ? `a ${kind}` : `${kind} ${nativeId}`)
 
-/** As the fingerprint names them. */
+/** The missing members as the fingerprint names them. */
 export const missingKeys = (stopped: Stopped | null): string[] =>
   stopped === null
     ? []

@@ -1,16 +1,14 @@
-/**
- * Which group may be taken back as a whole, and in what order: data of the provider, judged here. The engine knows kinds and edges, no clouds (leases R64,
- * R66, R77, R78; cases L1, L5).
- */
+/** Which groups may be deleted, and in what order. A provider describes its kinds and attachments; the engine knows no particular cloud. */
+import { named } from './identity.ts'
 
 export interface Topology {
-  /** Kinds in the order in which a group goes, the owner's first. What stands on something goes after it, whatever this says. */
+  /** The kinds in deletion order, the machine's first. A member is always deleted after those that it is attached to. */
   order: readonly string[]
-  /** Of each of these kinds a whole group has exactly one; the owner may have gone before. Empty: whatever an attempt made is whole. */
+  /** A complete group has exactly one of each of these kinds; the machine may be gone already. If empty, any group is complete. */
   companions: readonly string[]
-  /** Which kind may stand on which; missing: any, inside the group. */
+  /** Which kind may be attached to which; if missing, any within the group. */
   edges?: readonly (readonly [member: string, target: string])[]
-  /** Kinds that a provider makes inside an owner and may leave without tags (a system disk). What it says of one is judged by `whyNotInternal` (leases R85). */
+  /** Kinds that the provider creates with a machine and may leave untagged, such as a system disk. `whyNotInternal` checks them. */
   internal?: readonly string[]
   /** Kinds that hold data. They wait one grace period if their machine vanished for an unknown cause, so put them last in `order`. */
   disks?: readonly string[]
@@ -28,23 +26,23 @@ export interface Topology {
   sameLabels?: readonly string[]
 }
 
-/** Of a provider whose removal of a whole group is one idempotent call. */
+/** For a provider that deletes everything with one idempotent call. */
 export const oneMember = (kind: string): Topology => ({ order: [kind], companions: [], edges: [] })
 
 export interface ShapeMember {
   kind: string
   nativeId: string
-  /** Native ids of what it stands on. */
+  /** The native ids of the resources that it is attached to. */
   attachedTo: readonly string[]
-  /** Native ids of what is deleted with it. */
+  /** The native ids of the resources that are deleted with it. */
   takesAlong: readonly string[]
   reportOnly: string | null
 }
 
 export interface ShapeQuestion {
-  /** `found`: a sweep's, for which the provider's own word "report only" counts too; `ended`: what its holder or clock gave up. */
+  /** `found`: an orphan, for which the provider's "report only" also counts. `ended`: any other removal. */
   entrance: 'found' | 'ended'
-  /** What is known to be gone: proved by a removal of the same attempt, or acknowledged by a person. `nativeId` null: only the kind is known. */
+  /** Verified gone by a removal of the same attempt, or acknowledged as missing. `nativeId` is null if only the kind is known. */
   gone: readonly { kind: string; nativeId: string | null }[]
   /** The companions that the attempt recorded. A group may have several of one kind only if all are among them. */
   recorded?: readonly { kind: string; nativeId: string }[] | undefined
@@ -58,18 +56,16 @@ export const requiredKinds = ({ companions, inSteps }: Topology, { entrance, rec
 
 export type Shape<M extends ShapeMember = ShapeMember> =
   | { kind: 'exact'; members: M[] }
-  /** Companions that are not there: `missing` has their kinds. */
+  /** `missing` has the kinds of the absent companions. */
   | { kind: 'incomplete'; why: string; missing: string[] }
   | { kind: 'refused'; why: string }
-  /** They stand on each other: nothing can go first. */
+  /** The members are attached to each other in a cycle. */
   | { kind: 'blocked'; why: string; by: string[] }
-
-const named = (member: ShapeMember): string => `${member.kind} ${member.nativeId}`
 
 const targetsOf = <M extends Pick<ShapeMember, 'nativeId' | 'attachedTo'>>(member: M, members: readonly M[]): M[] =>
   members.filter((other) => other !== member && member.attachedTo.includes(other.nativeId))
 
-/** What stands on nothing that is left goes next; of several the one whose kind comes first. @returns those that stand on each other as `ring` */
+/** Sorts members so that each follows those that it is attached to, and otherwise by kind. `ring` has the members of a cycle. */
 export const inOrder = <M extends Pick<ShapeMember, 'kind' | 'nativeId' | 'attachedTo'>>(
   topology: Topology,
   members: readonly M[],
@@ -83,14 +79,14 @@ export const inOrder = <M extends Pick<ShapeMember, 'kind' | 'nativeId' | 'attac
     sorted.push(next)
     left = left.filter((member) => member !== next)
   }
-  // What only stands on the ring is none of it.
+  // A member that is only attached to the cycle is not part of it.
   const isTarget = (member: M): boolean => left.some((other) => other !== member && other.attachedTo.includes(member.nativeId))
   while (left.some((member) => !isTarget(member))) left = left.filter(isTarget)
   return { sorted, ring: left }
 }
 
-/** Why a member keeps the whole group from going; null: it does not. */
-const against = (topology: Topology, member: ShapeMember, members: readonly ShapeMember[], question: ShapeQuestion): string | null => {
+/** Why this member prevents the deletion of its group; null if it does not. */
+const whyRefused = (topology: Topology, member: ShapeMember, members: readonly ShapeMember[], question: ShapeQuestion): string | null => {
   const owner = topology.order[0]
   const ids = new Set(members.map((one) => one.nativeId))
   const gone = new Set(question.gone.flatMap((one) => one.nativeId ?? []))
@@ -98,7 +94,7 @@ const against = (topology: Topology, member: ShapeMember, members: readonly Shap
   const along = member.takesAlong.find((id) => !ids.has(id) && !gone.has(id))
   if (along !== undefined) return `deleting ${named(member)} also deletes ${along}, which is outside its group (cascade option)`
   if (question.entrance === 'found' && member.reportOnly !== null) return `${named(member)}: ${member.reportOnly}`
-  // What its holder gave up goes from under whatever somebody put it on; its companions are not taken from under somebody else.
+  // An ended lease's machine is deleted whatever it is attached to. A companion that is attached elsewhere is not.
   const outside = member.attachedTo.find((id) => !ids.has(id) && !gone.has(id))
   if (outside !== undefined && (question.entrance === 'found' || member.kind !== owner))
     return `${named(member)} is attached to ${outside}, which is outside its group`
@@ -109,12 +105,12 @@ const against = (topology: Topology, member: ShapeMember, members: readonly Shap
 }
 
 /**
- * Is this exactly what may be taken back, and in what order? Anything else is reported (leases R66, R77).
+ * Whether the group may be deleted, and in what order.
  * @param members all that exist of the group
  */
 export const shapeOf = <M extends ShapeMember>(topology: Topology, members: readonly M[], question: ShapeQuestion): Shape<M> => {
   for (const member of members) {
-    const why = against(topology, member, members, question)
+    const why = whyRefused(topology, member, members, question)
     if (why !== null) return { kind: 'refused', why }
   }
   for (const kind of topology.companions.length === 0 ? [] : topology.order) {

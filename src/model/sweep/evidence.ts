@@ -3,7 +3,7 @@
  * `ObservedResource`. The engine builds the rest from rows that it reads in one statement. Times are in ms.
  */
 import type { OwnIdentity } from './own-identity.ts'
-import type { HoldFacts } from '../removal/holds-index.ts'
+import type { HoldFacts } from '../removal/blocks.ts'
 import type { Topology } from '../removal/topology.ts'
 import type { InstanceState, LeaseState } from '../wire/index.ts'
 import type { ObservedResource } from './observed-resource.ts'

@@ -6,7 +6,7 @@
  * - for an internal resource attached to a verified owner resource: a creation time within that attempt or, if the service reports none,
  * the owner's cascade to it.
  */
-import { isItself } from '../removal/member-key.ts'
+import { isSameMember } from '../removal/identity.ts'
 import { isResourceOf, type AttemptEvidence, type RefEvidence, type SweepPolicy } from './evidence.ts'
 import type { ObservedResource } from './observed-resource.ts'
 import type { Group } from './group.ts'
@@ -54,7 +54,7 @@ export const proveMember = (member: ObservedResource, evidence: RefEvidence, pol
   const forged = macProblem(member, policy)
   if (forged !== null) return unproved(member, forged)
   const recorded = evidence.attempts.find(
-    (attempt) => isResourceOf(attempt, member) || attempt.companions?.some((one) => isItself(one, member.resource)),
+    (attempt) => isResourceOf(attempt, member) || attempt.companions?.some((one) => isSameMember(one, member.resource)),
   )
   if (recorded) return agreed(member, recorded, 'recorded-id', policy.installation)
   const bound = boundBefore(member, evidence)

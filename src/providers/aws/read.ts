@@ -1,5 +1,5 @@
 /** Reads of one resource, of an attempt's group, and of a whole region. */
-import { isUntagged } from '../../model/removal/internal-member.ts'
+import { isUntagged } from '../../model/removal/ownership.ts'
 import { CloudError, listingFailure } from '../cloud/errors.ts'
 import { listCell } from '../cloud/pages.ts'
 import { ownerTag } from '../cloud/tags.ts'

@@ -2,7 +2,7 @@
 import { defaultLimits } from '../../model/sweep/limits.ts'
 import { releaseKey, swarmScope, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import type { Place } from '../../model/prune/places.ts'
-import { heldBy } from '../../model/removal/index.ts'
+import { blockedBy } from '../../model/removal/blocks.ts'
 import { defaultGraceMs } from '../../model/settings/sweep.ts'
 import type { Obstacles } from '../../store/obstacles.ts'
 import type { PrunePlace } from '../../store/prune/removals.ts'
@@ -71,5 +71,5 @@ export const obstacleTo = (
   )
   const target = { resourceKeys, instanceId: '', leaseId: null, project: '', scope: swarmScope(clusterId), madeAt }
   // Holds come first, so that a hold can still restore a release during a freeze.
-  return heldBy(target, obstacles.holds, []) ?? heldBy(target, [], obstacles.frozenScopes)
+  return blockedBy(target, obstacles.holds, []) ?? blockedBy(target, [], obstacles.frozenScopes)
 }

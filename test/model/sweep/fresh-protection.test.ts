@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createHash } from 'node:crypto'
-import { changedSince, protectedNow, seenThen } from '../../../src/model/removal/fresh-protection.ts'
+import { changedSince, protectedNow, snapshotOf } from '../../../src/model/removal/fresh-protection.ts'
 
 describe('the fresh read before an orphan removal', () => {
   it.each([
@@ -22,9 +21,8 @@ describe('the fresh read before an orphan removal', () => {
 })
 
 describe('the fresh read compared with what the sweep found', () => {
-  const hash = (text: string): string => createHash('sha256').update(text).digest('hex')
   const resource = { location: 'a', kind: 'disk', nativeId: 'd-1' }
-  const then = seenThen({ resource, name: 'data', labels: { team: 'x', token: 'canary-secret' }, attachedTo: ['m-1'] }, hash)
+  const then = snapshotOf({ resource, name: 'data', labels: { team: 'x', token: 'canary-secret' }, attachedTo: ['m-1'] })
 
   it.each([
     ['other labels', { labels: { team: 'y', token: 'canary-secret' } }, 'labels'],
@@ -33,7 +31,7 @@ describe('the fresh read compared with what the sweep found', () => {
     ['another name', { name: 'bobs' }, 'name'],
     ['a different attachment', { attachedTo: ['m-1', 'm-9'] }, 'm-9'],
   ])('%s drops it', (_, found, why) => {
-    expect(changedSince(then, found, hash)).toContain(why)
+    expect(changedSince(then, found)).toContain(why)
   })
 
   it.each([
@@ -41,7 +39,7 @@ describe('the fresh read compared with what the sweep found', () => {
     ['its machine gone', { attachedTo: [] }],
     ['a read that shows none of it', {}],
   ])('%s does not', (_, found) => {
-    expect(changedSince(then, found, hash)).toBeNull()
+    expect(changedSince(then, found)).toBeNull()
   })
 
   it('is stored without the text of user labels', () => {

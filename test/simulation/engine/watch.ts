@@ -3,8 +3,8 @@
  * an engine's view.
  */
 import type { CreateRequest, Provider, ReadOutcome, ResourceIdentity } from '../../../src/providers/contract.ts'
-import { heldBy, resourceKey } from '../../../src/model/removal/index.ts'
-import type { HoldFacts } from '../../../src/model/removal/holds-index.ts'
+import { blockedBy, type HoldFacts } from '../../../src/model/removal/blocks.ts'
+import { resourceKey } from '../../../src/model/removal/identity.ts'
 import { keepLabel } from '../../../src/model/keep.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { Violation, WorldDatabase } from './database.ts'
@@ -115,7 +115,7 @@ export const openWatch = (database: WorldDatabase, cloud: LyingCloud, now: () =>
       project: removal.project,
       scope: worldScope,
     }
-    const holder = heldBy(target, holds, frozen)
+    const holder = blockedBy(target, holds, frozen)
     if (holder !== null) says('I10', `${nativeId} is removed, and ${holder} stood before the intent`)
     const [lease] = database.rows<{ id: string }>(
       `select l.id from leases l join instances i on i.id = l.instance_id where i.attempt_id = ? and l.state = 'active' and l.expires_at > ?

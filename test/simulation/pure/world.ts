@@ -6,8 +6,8 @@ import type { AttemptEvidence, InstanceEvidence, LeaseEvidence, RefEvidence, Swe
 import type { ObservedResource } from '../../../src/model/sweep/observed-resource.ts'
 import { identityKey } from '../../../src/model/sweep/group.ts'
 import { sealInventory, type CellState, type Inventory } from '../../../src/model/sweep/inventory.ts'
-import { resourceKey } from '../../../src/model/removal/index.ts'
-import type { HoldFacts } from '../../../src/model/removal/holds-index.ts'
+import type { HoldFacts } from '../../../src/model/removal/blocks.ts'
+import { resourceKey } from '../../../src/model/removal/identity.ts'
 import { location, margin, ours, plausible, policy as plain, ref, scope, T, hour } from '../../model/sweep/build.ts'
 import type { Tape } from './tape.ts'
 

@@ -3,10 +3,9 @@ import { afterEach, expect, it } from 'vitest'
 import { acknowledgeAbsence, getRemoval } from '../../../src/engine/admin/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
-import type { ResourceIdentity } from '../../../src/providers/contract.ts'
 import { loadRemovals } from '../../../src/engine/remove/load.ts'
-import { applyProgress } from '../../../src/engine/remove/members.ts'
-import { identitiesOf } from '../../../src/engine/remove/row.ts'
+import { record } from '../../../src/engine/remove/progress.ts'
+import { identitiesOf } from '../../../src/model/removal/record.ts'
 import { lockDue } from '../../../src/store/due.ts'
 import { removalsByIds, type RemovalRow } from '../../../src/store/removals.ts'
 import { root } from '../../support/engine.ts'
@@ -166,20 +165,18 @@ eachStore('a removal of four members', (open) => {
     if (!work) throw new Error('it is gone already')
     const identities = identitiesOf(late)
     const write = (fence: number, removal: RemovalRow, member: number) =>
-      one.store.write((tx) =>
-        applyProgress(tx, {
-          lock: { id: group.removalId, fence, signal: new AbortController().signal },
-          work: { ...work, removal },
-          identity: identities[member] as ResourceIdentity,
-          proof: 'not found',
-        }),
+      record(
+        { ...work, removal, context: { store: one.store, signals: { wake() {}, changed() {} } }, lock: { id: group.removalId, fence } },
+        { kind: 'record', what: 'progress', identity: identities[member], proof: 'not found' },
       )
     const [locked] = await one.store.write((tx) => lockDue(tx, 'removals', 're_test', 10, 30_000))
     const fence = locked?.fence ?? 0
-    expect(await write(fence - 1, early, 1)).toBeUndefined()
+    await write(fence - 1, late, 2)
     await expect(write(fence, early, 3)).rejects.toThrow(/the stored progress has/)
     expect(progress(await stored())).toEqual(progress(late))
     // Control: with the lock, the same write is merged into the longer progress.
-    expect(await write(fence, { ...early, progress: '[]' }, 0)).toEqual(progress(late))
+    await write(fence, { ...early, progress: '[]' }, 0)
+    const merged = await stored()
+    expect([progress(merged), merged.lock_owner]).toEqual([progress(late), null])
   })
 })

@@ -1,6 +1,7 @@
 /** Work that must scale with the size of an account. The tests run it small, the soak large. */
-import { holdAmong, type HoldTargets, type HoldFacts } from '../../../src/model/removal/holds-index.ts'
-import { judgeGroup, type BoundMember, type MemberRead } from '../../../src/model/removal/group.ts'
+import { holdAmong, type HoldFacts, type HoldTargets } from '../../../src/model/removal/blocks.ts'
+import { judgeGroup, type MemberRead } from '../../../src/model/removal/group.ts'
+import type { BoundMember } from '../../../src/model/removal/record.ts'
 import { mergeProgress } from '../../../src/model/removal/progress.ts'
 
 const heldEvery = 10

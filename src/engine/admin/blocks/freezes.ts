@@ -4,7 +4,7 @@ import { LeaseholdError } from '../../../model/errors.ts'
 import type { FreezeView } from '../../../model/wire/status.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { everyScope, freeze, listFreezes as list, unfreeze, type FreezeRow } from '../../../store/holds.ts'
-import { wakeHeldRemovals } from '../../../store/removals.ts'
+import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireFull, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
@@ -82,7 +82,7 @@ export const removeFreeze = async (context: EngineContext, actor: Actor, scope: 
       event(tx, 'freeze.removed', { scope }, { project: actor.project, actor: actor.name, targets: [target(scope)] }),
     ])
     await auditOperator(tx, actor, { project: actor.project, scope }, { action: 'unfreeze', scope, reason: reason ?? null })
-    await wakeHeldRemovals(tx)
+    await wakeBlockedRemovals(tx)
     return frozen
   })
   context.signals.wake('remove')

@@ -8,7 +8,7 @@ import { appendEvents } from '../../../store/events.ts'
 import { holdById, insertHold, listHolds as list, removeHold as remove, type HoldRow } from '../../../store/holds.ts'
 import { findInstance } from '../../../store/instances.ts'
 import { findProject } from '../../../store/projects.ts'
-import { wakeHeldRemovals } from '../../../store/removals.ts'
+import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Tx } from '../../../store/store.ts'
 import { requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import { postponeForHold } from '../../backstop.ts'
@@ -167,7 +167,7 @@ export const removeHold = async (context: EngineContext, actor: Actor, id: strin
       { action: 'hold.remove', hold: id, targetType: hold.target_type, targetID: hold.target_id, ...(reason ? { reason } : {}) },
     )
     await wakeCleanupsOfHold(tx, id)
-    await wakeHeldRemovals(tx)
+    await wakeBlockedRemovals(tx)
     return (await holdById(tx, id)) as HoldRow
   })
   context.signals.wake('remove')

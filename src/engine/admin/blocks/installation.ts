@@ -11,7 +11,7 @@ import { lockInstallation, readInstallation, updateInstallation, type Installati
 import { addKey, listKeys } from '../../../store/keys.ts'
 import { readMark } from '../../../store/restore-marker.ts'
 import { readLocation } from '../../../store/location.ts'
-import { wakeHeldRemovals } from '../../../store/removals.ts'
+import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import { endStops, everywhere, listStops, type StopRow } from '../../../store/stops.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireGlobalAdmin, requireOperator, type Actor } from '../../actor.ts'
@@ -125,7 +125,7 @@ export const adoptInstallation = async (
       { project: null, scope: null },
       { ...body, from: row.place === null ? null : (JSON.parse(row.place) as Place), to: place },
     )
-    await wakeHeldRemovals(tx)
+    await wakeBlockedRemovals(tx)
   })
   context.signals.wake('remove')
   context.signals.wake('provision')

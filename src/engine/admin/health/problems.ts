@@ -2,7 +2,7 @@
 import { sql } from 'kysely'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { findingCodes, needsManualReview, type FindingCode } from '../../../model/codes.ts'
-import { longFailingMs, stuckAfter } from '../../../model/removal/index.ts'
+import { longFailingMs, stuckAfter } from '../../../model/removal/retry.ts'
 import { circuitOpenUntil } from '../../../model/sweep/index.ts'
 import type { CircuitView, SweepModeView, TroubleView } from '../../../model/wire/index.ts'
 import { listBackends } from '../../../store/backends.ts'

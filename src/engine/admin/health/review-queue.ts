@@ -1,8 +1,9 @@
 /** Reads the review queue for `status` and the metrics. */
 import { iso } from '../../../lib/iso-time.ts'
 import type { FindingCode } from '../../../model/codes.ts'
-import { isOverRemoval } from '../../../model/removal/index.ts'
-import { asksWhy } from '../../../model/removal/stopped.ts'
+import { fingerprintOf, stoppedOf } from '../../../model/removal/record.ts'
+import { isOverRemoval } from '../../../model/removal/state.ts'
+import { awaitsAcknowledgement } from '../../../model/removal/stopped.ts'
 import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../../model/review.ts'
 import type { ReviewQueueView } from '../../../model/wire/status.ts'
 import { listFindings, type FindingRow } from '../../../store/findings.ts'
@@ -10,7 +11,6 @@ import { removalsByIds } from '../../../store/removals.ts'
 import type { Session } from '../../../store/store.ts'
 import type { EngineContext } from '../../context.ts'
 import { providerOfTarget } from '../../explain/verdicts.ts'
-import { fingerprintOf, stoppedOf } from '../../remove/row.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
 const mostItems = 20
@@ -69,7 +69,7 @@ export const readReviewQueue = async (
   )
   const items = oldest.map(({ row, removalId, resources, ...facts }) => {
     const open = removals.find(({ id, state }) => id === removalId && !isOverRemoval(state))
-    const removal = open ? { id: open.id, fingerprint: asksWhy(stoppedOf(open)) ? fingerprintOf(open) : null } : null
+    const removal = open ? { id: open.id, fingerprint: awaitsAcknowledgement(stoppedOf(open)) ? fingerprintOf(open) : null } : null
     return {
       findingID: row.id,
       code: row.code,

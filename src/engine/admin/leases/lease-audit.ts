@@ -2,7 +2,11 @@
 import { counted } from '../../../lib/counted.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { systemActor } from '../../../model/removal/evidence.ts'
-import { failsOn, isOpenRemoval, isOverRemoval } from '../../../model/removal/index.ts'
+import { inspectRemaining } from '../../remove/remaining.ts'
+import { memberText } from '../../../model/removal/identity.ts'
+import { failingOf, isInOtherAccount } from '../../../model/removal/record.ts'
+import { keepsFailing } from '../../../model/removal/retry.ts'
+import { isOpenRemoval, isOverRemoval } from '../../../model/removal/state.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { leaseStates, type AuditRow, type LeaseState } from '../../../model/wire/index.ts'
 import { attemptsOf, identityOf, type AttemptRow } from '../../../store/attempts.ts'
@@ -14,8 +18,6 @@ import type { Session } from '../../../store/store.ts'
 import { requireAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../validate-filters.ts'
-import { lookAtLeft } from '../../remove/left.ts'
-import { failingOf, isUnreached, leftText } from '../../remove/row.ts'
 import { ownSince } from '../health/problems.ts'
 import { eachBounded } from '../bounded.ts'
 import { checkResource, type ResourceCheck, type Subject } from './resource-check.ts'
@@ -28,7 +30,7 @@ export interface AuditInput {
   limit: number
 }
 
-type Closed = Parameters<typeof lookAtLeft>[1]
+type Closed = Parameters<typeof inspectRemaining>[1]
 
 /** The number of concurrent provider reads, and the time limit for all of them. */
 const width = 8
@@ -122,22 +124,22 @@ const debtOf = ({ lease, removal, closed }: AuditedLease, now: number): string[]
 
 const stuckReason = (removal: RemovalRow | undefined): string | null => {
   if (removal?.state === 'gave-up') return 'retries exhausted: deletion is no longer attempted'
-  if (removal !== undefined && isUnreached(removal)) return `stuck: ${removal.error ?? 'its account is unreachable'}`
-  return removal !== undefined && failsOn(failingOf(removal)) ? `stuck after ${counted(removal.failures, 'failure')} in a row` : null
+  if (removal !== undefined && isInOtherAccount(removal)) return `stuck: ${removal.error ?? 'its account is unreachable'}`
+  return removal !== undefined && keepsFailing(failingOf(removal)) ? `stuck after ${counted(removal.failures, 'failure')} in a row` : null
 }
 
 /** For a closed removal, checks the whole group: a companion may remain although the lease's own machine is gone. */
 const checkGroup = async (context: EngineContext, { subject, closed }: AuditedLease, end: AbortSignal): Promise<ResourceCheck> => {
   const first = await checkResource(context, subject, end)
   if (closed === undefined) return first
-  const group = await lookAtLeft(context, closed, end)
-  const exists = group.stands === true || first.cloudStatus === 'found'
-  const isUnknown = group.stands === null || first.cloudStatus === 'error'
+  const group = await inspectRemaining(context, closed, end)
+  const exists = group.exists === true || first.cloudStatus === 'found'
+  const isUnknown = group.exists === null || first.cloudStatus === 'error'
   // A resource that is being deleted counts as missing.
   if (!exists && !isUnknown) return first.cloudStatus === 'missing' ? first : { cloudStatus: 'missing', cloudState: null, message: null }
   const { closed_by: by, closed_reason: reason } = closed.removal
-  const own = first.cloudStatus === 'found' && subject.identity !== null ? [leftText(subject.identity)] : []
-  const names = [...new Set([...group.there.map(leftText), ...own])].join(', ')
+  const own = first.cloudStatus === 'found' && subject.identity !== null ? [memberText(subject.identity)] : []
+  const names = [...new Set([...group.there.map(memberText), ...own])].join(', ')
   const what = exists ? `still exists, delete it manually: ${names}` : `may still exist: ${names}`
   const unknown = group.unknown ?? (exists ? null : first.message)
   return {

@@ -1,30 +1,28 @@
 /** Manual review of a stopped removal: acknowledge its missing resources, or close it. */
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isLive } from '../../../model/lease.ts'
-import { isContradicted } from '../../../model/removal/next.ts'
-import { canWithdraw, isFound, isOverRemoval } from '../../../model/removal/index.ts'
+import { contradictedRemovals, resolveReviews } from '../../remove/findings.ts'
+import { readRemaining } from '../../remove/remaining.ts'
+import { isContradicted } from '../../../model/removal/advice.ts'
+import { fingerprintOf, isInOtherAccount, remainingOf, remainingTexts, resourcesOf, stoppedOf } from '../../../model/removal/record.ts'
+import { canWithdraw, isOrphanCause, isOverRemoval } from '../../../model/removal/state.ts'
+import { awaitsAcknowledgement, missingText, type Acknowledged, type Seen } from '../../../model/removal/stopped.ts'
 import { isLeftByFork } from '../../../model/stop.ts'
-import { asksWhy, missingText, type Acknowledged, type Seen } from '../../../model/removal/stopped.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
-import { attemptById, type AttemptRow } from '../../../store/attempts.ts'
-import { unlocked } from '../../../store/due.ts'
+import { attemptById, recordedMachine, type AttemptRow } from '../../../store/attempts.ts'
 import { appendEvents } from '../../../store/events.ts'
-import { contradictedRemovals } from '../../remove/contradicted.ts'
 import { restartQuarantine } from '../../../store/findings.ts'
 import { leftByFork, readInstallation } from '../../../store/installation.ts'
 import { lockInstances } from '../../../store/instances.ts'
 import { closeOwners } from '../../../store/ledger.ts'
 import { lockLeases, type LeaseRow } from '../../../store/leases.ts'
+import { markAcknowledged, markClosed } from '../../../store/removal-writes.ts'
 import { lockRemoval, removalsByIds, type RemovalRow } from '../../../store/removals.ts'
 import type { Tx } from '../../../store/store.ts'
 import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, instanceTarget, leaseTarget, resourceTargets } from '../../record.ts'
-import { seenOf } from '../../remove/giveup.ts'
 import { loadRemovals } from '../../remove/load.ts'
-import { seeLeft } from '../../remove/left.ts'
-import { resolveWaiting } from '../../remove/resolve-waiting.ts'
-import { acknowledgedOf, fingerprintOf, isUnreached, leftOf, leftTexts, resourcesOf, stoppedOf } from '../../remove/row.ts'
 import { auditOperator } from '../audit/operator-audit.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 
@@ -96,7 +94,7 @@ const applyReview = async (
     )
     const about = { project: removal.project, scope: removal.scope, ref: removal.ref, removalId: removal.id }
     await auditOperator(tx, actor, about, { removal: removal.id, fingerprint: fingerprintOf(removal), ...details, reason: why })
-    await resolveWaiting(tx, [removal])
+    await resolveReviews(tx, [removal])
     return removal
   })
   context.signals.wake('remove')
@@ -117,27 +115,14 @@ export const acknowledgeAbsence = (
 ): Promise<RemovalView> =>
   applyReview(context, actor, { id, ...input }, async (tx, { row: removal, targets, requireSame: same }, reason) => {
     const stopped = stoppedOf(removal)
-    if (!asksWhy(stopped) || isOverRemoval(removal.state))
+    if (!awaitsAcknowledgement(stopped) || isOverRemoval(removal.state))
       throw new LeaseholdError(
         'removal_not_stopped',
         `removal ${id} has no missing resource to acknowledge; "leasehold admin removals show ${id}" shows its next step`,
       )
     same()
-    const details = stopped.missing.map((one): Acknowledged => ({ ...one, by: actor.name, reason, at: tx.now }))
-    await tx.db
-      .updateTable('removals')
-      .set((set) => ({
-        ...unlocked(tx.now),
-        lock_fence: set('lock_fence', '+', 1),
-        acknowledged: JSON.stringify([...acknowledgedOf(removal), ...details]),
-        stopped: null,
-        error: null,
-        failures: 0,
-        failed_at: null,
-        retry_at: null,
-      }))
-      .where('id', '=', removal.id)
-      .execute()
+    const added = stopped.missing.map((one): Acknowledged => ({ ...one, by: actor.name, reason, at: tx.now }))
+    await markAcknowledged(tx, removal, added)
     const missing = stopped.missing.map(missingText).join(', ')
     await appendEvents(tx, [
       event(tx, 'removal.absence-acknowledged', { missing, reason }, { project: removal.project, actor: actor.name, targets }),
@@ -155,7 +140,7 @@ const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
   const contradicted = (await contradictedRemovals(tx, [row])).has(row.id)
   if (!isOverRemoval(row.state) && isContradicted({ failures: row.failures, contradicted })) return
   if (canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: row.held_by })) return
-  if (row.state === 'gave-up' || isUnreached(row) || (!isOverRemoval(row.state) && (row.due_at === null || left))) return
+  if (row.state === 'gave-up' || isInOtherAccount(row) || (!isOverRemoval(row.state) && (row.due_at === null || left))) return
   const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still being retried'
   throw new LeaseholdError(
     'removal_not_stopped',
@@ -188,43 +173,28 @@ const endInstance = async (tx: Tx, removal: RemovalRow): Promise<void> => {
 }
 
 /** Reads what the operator must delete manually. Runs before the write, with a short time limit. */
-const readRemaining = async (context: EngineContext, actor: Actor, id: string): Promise<Seen | null> => {
+const readBeforeClosing = async (context: EngineContext, actor: Actor, id: string): Promise<Seen | null> => {
   const [work] = await loadRemovals(context.store, [id])
   // The request will be refused whatever the provider says.
   if (!work || !seesProject(actor, work.removal.project) || isOverRemoval(work.removal.state)) return null
   const own = await context.store.read(readInstallation)
   // The resources belong to another installation, which may be using them.
   if (leftByFork(own, work.removal.opened_at) !== null) return null
-  return seeLeft(context, work, new AbortController().signal)
+  return readRemaining(context, work, new AbortController().signal)
 }
 
 const remainingText = (removal: RemovalRow, attempt: AttemptRow | undefined): string => {
-  const left = leftTexts(removal, attempt)
+  const left = remainingTexts(removal, recordedMachine(attempt))
   if (left.length > 0) return left.join(', ')
   return stoppedOf(removal)?.seen === undefined ? 'unknown' : 'nothing that the provider shows'
 }
 
 const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen: Seen | null): Promise<AuditDetails> => {
   const { row: before, lease, targets } = locked
-  const removal = { ...before, ...seenOf(before, seen) }
-  await tx.db
-    .updateTable('removals')
-    .set((set) => ({
-      ...unlocked(null),
-      lock_fence: set('lock_fence', '+', 1),
-      state: 'closed',
-      closed_at: tx.now,
-      closed_by: actor.name,
-      closed_reason: reason,
-      retry_at: null,
-      held_by: null,
-      stopped: removal.stopped,
-    }))
-    .where('id', '=', removal.id)
-    .execute()
+  const removal = await markClosed(tx, before, actor.name, reason, seen)
   await endInstance(tx, removal)
   // If a sweep finds the orphan again, its quarantine starts from zero.
-  if (isFound(removal.cause)) await restartQuarantine(tx, removal.attempt_id, removal.scope)
+  if (isOrphanCause(removal.cause)) await restartQuarantine(tx, removal.attempt_id, removal.scope)
   if (lease && isLive(lease.state)) {
     const failure = { code: 'removal_closed', error: reason }
     await tx.db
@@ -241,7 +211,7 @@ const close = async (tx: Tx, actor: Actor, locked: Locked, reason: string, seen:
     action: 'close-removal',
     was: removal.state,
     error: removal.error,
-    left: leftOf(removal, attempt).map(({ kind, nativeId, immutableId }) => ({ kind, nativeId, immutableId })),
+    left: remainingOf(removal, recordedMachine(attempt)).map(({ kind, nativeId, immutableId }) => ({ kind, nativeId, immutableId })),
   }
 }
 
@@ -259,7 +229,7 @@ export const closeRemoval = async (
 ): Promise<RemovalView> => {
   requireApprover(actor)
   reasonOf(input.reason)
-  const seen = await readRemaining(context, actor, id)
+  const seen = await readBeforeClosing(context, actor, id)
   return applyReview(context, actor, { id, ...input }, async (tx, locked, reason) => {
     await requireIdle(tx, locked.row)
     locked.requireSame()

@@ -1,28 +1,38 @@
 /** Shows removals to operators: progress, whether they are stuck, and the next step. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
-import { isStuck, nextStep, type RemovalStanding } from '../../../model/removal/next.ts'
+import { contradictedRemovals } from '../../remove/findings.ts'
+import { manualSteps } from '../../remove/remaining.ts'
+import { isStuck, operatorAdvice, type RemovalStatus } from '../../../model/removal/advice.ts'
+import { isSameMember, type Member } from '../../../model/removal/identity.ts'
+import {
+  failingOf,
+  fingerprintOf,
+  goneOf,
+  identitiesOf,
+  plannedOf,
+  remainingOf,
+  remainingTexts,
+  stoppedOf,
+  unlistedOf,
+} from '../../../model/removal/record.ts'
+import { isOverRemoval } from '../../../model/removal/state.ts'
+import { awaitsAcknowledgement, isMissing, missingText } from '../../../model/removal/stopped.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { isLeftByFork } from '../../../model/stop.ts'
-import { isItself } from '../../../model/removal/member-key.ts'
-import { asksWhy, isMissing, missingText, type SeenMember } from '../../../model/removal/stopped.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
-import { isOverRemoval } from '../../../model/removal/index.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../../store/installation.ts'
-import type { AttemptRow } from '../../../store/attempts.ts'
+import { recordedMachine, type AttemptRow } from '../../../store/attempts.ts'
 import type { LeaseRow } from '../../../store/leases.ts'
 import type { Session } from '../../../store/store.ts'
 import { waitsUntil } from '../../../store/due.ts'
-import { contradictedRemovals } from '../../remove/contradicted.ts'
 import { removalsByIds, unfinishedRemovals, type RemovalRow } from '../../../store/removals.ts'
 import { requireFull, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../validate-filters.ts'
-import { failingOf, fingerprintOf, goneOf, identitiesOf, leftOf, leftTexts, plannedOf, stoppedOf, unlistedOf } from '../../remove/row.ts'
-import { byHand } from '../../remove/left.ts'
 
-const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted, attempt, config }: Related): RemovalStanding => ({
+const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted, attempt, config }: Related): RemovalStatus => ({
   id: row.id,
   state: row.state,
   cause: row.cause,
@@ -33,13 +43,15 @@ const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted
   heldBy: row.held_by,
   dueAt: row.due_at,
   waitsUntil: waitsUntil(row),
-  missing: asksWhy(stoppedOf(row)),
+  missing: awaitsAcknowledgement(stoppedOf(row)),
   unlisted: unlistedOf(row).length > 0,
   unreached: stoppedOf(row)?.unreached === undefined ? null : row.scope,
   contradicted,
   leftTo: leftByFork(own, row.opened_at) ?? (isLeftByFork(row.held_by ?? '') ? leftByFork(own, 0) : null),
   fingerprint: fingerprintOf(row),
-  byHand: isOverRemoval(row.state) ? '' : byHand(leftOf(row, attempt), context.providers.get(row.provider), config),
+  byHand: isOverRemoval(row.state)
+    ? ''
+    : manualSteps(remainingOf(row, recordedMachine(attempt)), context.providers.get(row.provider), config),
 })
 
 const membersOf = (row: RemovalRow): RemovalView['members'] => {
@@ -47,8 +59,8 @@ const membersOf = (row: RemovalRow): RemovalView['members'] => {
   const missing = stoppedOf(row)?.missing ?? []
   const unbound = plannedOf(row)
   const members = row.identity !== null ? identitiesOf(row) : unbound.length > 0 ? unbound : (stoppedOf(row)?.seen?.there ?? [])
-  const stateOf = (member: SeenMember): RemovalView['members'][number]['state'] => {
-    if (row.state === 'gone' || gone.some((one) => isItself(one, member))) return 'gone'
+  const stateOf = (member: Member): RemovalView['members'][number]['state'] => {
+    if (row.state === 'gone' || gone.some((one) => isSameMember(one, member))) return 'gone'
     return missing.some((one) => isMissing(one, member)) ? 'missing' : 'left'
   }
   return members.map((member) => ({
@@ -122,10 +134,10 @@ const view = (context: EngineContext, row: RemovalRow, related: Related, now: nu
     heldBy: row.held_by,
     waitsUntil: isoOrNull(waitsUntil(row)),
     stuck: isStuck(standing, now),
-    nextStep: nextStep(standing, context.sweepSettings(row.provider).mode.value),
+    nextStep: operatorAdvice(standing, context.sweepSettings(row.provider).mode.value),
     members: membersOf(row),
     fingerprint: standing.fingerprint,
-    left: leftTexts(row, attempt),
+    left: remainingTexts(row, recordedMachine(attempt)),
     leftSeenAt: isoOrNull(stoppedOf(row)?.seen?.at ?? null),
     missing: stoppedOf(row)?.missing.map(missingText) ?? [],
     closedAt: isoOrNull(row.closed_at),

@@ -4,7 +4,7 @@ import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { mostApprovable, planId, type PlanEntry } from '../../../model/sweep/limits.ts'
-import { heldBy } from '../../../model/removal/index.ts'
+import { blockedBy } from '../../../model/removal/blocks.ts'
 import type { PlanView } from '../../../model/wire/index.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } from '../../../store/plans.ts'
@@ -135,7 +135,7 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
   const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
   const by = entriesOf(row).flatMap(({ target }) => {
     const about = { resourceKeys: [target], instanceId: '', leaseId: null, project: row.project, scope: row.scope }
-    const stop = heldBy(about, holds, frozenScopes)
+    const stop = blockedBy(about, holds, frozenScopes)
     return stop === null ? [] : [{ target, stop }]
   })
   if (by.length === 0) return null

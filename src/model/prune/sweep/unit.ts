@@ -2,7 +2,7 @@
  * A unit is what prune finds, plans and removes together: a whole release, or the objects that a declared release dropped. Limits count
  * units.
  */
-import { resourceKey } from '../../removal/index.ts'
+import { resourceKey } from '../../removal/identity.ts'
 import type { PlanApproval } from '../../removal/evidence.ts'
 import type { ListedKind } from '../diff/plan.ts'
 import type { Place } from '../places.ts'

@@ -1,39 +1,44 @@
-/** What is left of a removal, asked of its provider now: what a person is told to end by hand. It proves nothing and changes nothing (orphans R91). */
+/** Reads what remains of a removal, to tell an operator what to delete manually. The result proves nothing and changes nothing. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { remainingOf, stoppedOf } from '../../model/removal/record.ts'
 import type { Seen } from '../../model/removal/stopped.ts'
 import { inOrder } from '../../model/removal/topology.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
+import { identityOf } from '../../store/attempts.ts'
 import type { EngineContext } from '../context.ts'
 import type { RemovalWork } from './load.ts'
-import { leftOf, stoppedOf } from './row.ts'
 
-/** ms: a person waits for the answer, or a lock does. */
+/** A user or a row lock waits for the result. */
 const longestMs = 15_000
 
 type Subject = Pick<RemovalWork, 'removal' | 'attempt' | 'config' | 'backendMissing'>
-type Look = Omit<Seen, 'at'> & {
-  /** Something of it is not even on its way out; null: nobody knows. */
-  stands: boolean | null
+type Remaining = Omit<Seen, 'at'> & {
+  /** A member exists and is not being deleted; null if unknown. */
+  exists: boolean | null
 }
 
-/** By its records alone: nobody knows what of it is still there. */
-const unread = (known: readonly ResourceIdentity[], why: string): Look => ({ there: known, unknown: why, stands: null })
+const unread = (known: readonly ResourceIdentity[], why: string): Remaining => ({ there: known, unknown: why, exists: null })
 
-const found = (members: readonly FoundResource[], order: readonly string[]): Look => {
-  const left = members
+const found = (members: readonly FoundResource[], order: readonly string[]): Remaining => {
+  const remaining = members
     .filter((one) => one.existence !== 'gone')
     .map((one) => ({ kind: one.resource.kind, nativeId: one.resource.nativeId, attachedTo: one.attachedTo ?? [], found: one }))
-  const { sorted, ring } = inOrder({ order, companions: [] }, left)
+  const { sorted, ring } = inOrder({ order, companions: [] }, remaining)
   return {
     there: [...sorted, ...ring].map((one) => one.found.resource),
     unknown: null,
-    stands: left.some((one) => one.found.existence === 'exists'),
+    exists: remaining.some((one) => one.found.existence === 'exists'),
   }
 }
 
-/** Where the provider knows no groups: each of what is known, by an exact read; a failed one proves nothing (I5). */
-const readEach = async (provider: Provider, subject: Subject, known: readonly ResourceIdentity[], signal: AbortSignal): Promise<Look> => {
+/** A member whose read fails counts as remaining (I5). */
+const readEach = async (
+  provider: Provider,
+  subject: Subject,
+  known: readonly ResourceIdentity[],
+  signal: AbortSignal,
+): Promise<Remaining> => {
   const reads = await Promise.all(
     known.map(async (identity) => ({ identity, answer: await provider.read(identity, subject.config, { signal }) })),
   )
@@ -41,15 +46,20 @@ const readEach = async (provider: Provider, subject: Subject, known: readonly Re
   const failed = reads.flatMap(({ identity, answer }) =>
     answer.kind === 'unknown' ? [`${identity.nativeId} could not be read: ${errorText(answer.error)}`] : [],
   )
-  const stands = there.some(({ answer }) => answer.kind === 'present' && answer.found.existence === 'exists')
+  const exists = there.some(({ answer }) => answer.kind === 'present' && answer.found.existence === 'exists')
   return {
     there: there.map((one) => one.identity),
     unknown: failed.length === 0 ? null : failed.join('; '),
-    stands: stands || failed.length === 0 ? stands : null,
+    exists: exists || failed.length === 0 ? exists : null,
   }
 }
 
-const ask = async (provider: Provider, subject: Subject, known: readonly ResourceIdentity[], signal: AbortSignal): Promise<Look> => {
+const inspect = async (
+  provider: Provider,
+  subject: Subject,
+  known: readonly ResourceIdentity[],
+  signal: AbortSignal,
+): Promise<Remaining> => {
   const { removal, attempt, config } = subject
   const account = await provider.scope(config, { signal })
   if (account.kind === 'unknown') return unread(known, `could not read the account: ${errorText(account.error)}`)
@@ -62,45 +72,44 @@ const ask = async (provider: Provider, subject: Subject, known: readonly Resourc
     if (inspected.kind === 'complete') return found(inspected.members, order)
     const each = await readEach(provider, subject, known, signal)
     const why = `could not read the resource group: ${errorText(inspected.why)}`
-    return { ...each, unknown: each.unknown === null ? why : `${why}; ${each.unknown}`, stands: each.stands === true ? true : null }
+    return { ...each, unknown: each.unknown === null ? why : `${why}; ${each.unknown}`, exists: each.exists === true ? true : null }
   }
   if (known.length > 0) return readEach(provider, subject, known, signal)
   const answer = await provider.find(removal.ref, config, { signal })
   return answer.kind === 'incomplete' ? unread(known, errorText(answer.why)) : found(answer.found, order)
 }
 
-/** Outside of any transaction, and bounded in time. What can't be read is named and said to be unknown: a failed look is no emptiness (I5). */
-export const lookAtLeft = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<Look> => {
+/** Call it outside any transaction. If the provider cannot be read, it returns the recorded members and the reason (I5). */
+export const inspectRemaining = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<Remaining> => {
   const { removal, attempt, backendMissing } = subject
   const stopped = stoppedOf(removal)
   const bare = { ...removal, stopped: stopped === null ? null : JSON.stringify({ ...stopped, seen: undefined }) }
-  // By every name that is on record: what its removal has, and the box that its attempt recorded.
-  const known = leftOf(bare, attempt)
+  const known = remainingOf(bare, identityOf(attempt))
   const provider = context.providers.get(removal.provider)
   if (!provider) return unread(known, `this coordinator has no provider "${removal.provider}"`)
   if (backendMissing) return unread(known, `backend ${removal.backend} no longer exists`)
   const ms = Math.min(longestMs, provider.callDeadlineSeconds * 1000)
   try {
     return await withDeadline(`reading the remaining resources of ${removal.ref}`, ms, signal, (inner) =>
-      ask(provider, subject, known, inner),
+      inspect(provider, subject, known, inner),
     )
   } catch (error) {
     return unread(known, errorText(error))
   }
 }
 
-/** The same, to be kept with the removal. */
-export const seeLeft = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<Seen> => {
-  const { there, unknown } = await lookAtLeft(context, subject, signal)
+/** The same, in the form that is stored with the removal. */
+export const readRemaining = async (context: EngineContext, subject: Subject, signal: AbortSignal): Promise<Seen> => {
+  const { there, unknown } = await inspectRemaining(context, subject, signal)
   return { at: await context.store.now(), there, unknown }
 }
 
-/** How a person ends each, in the provider's own words or by its name, in the order in which they can go (orphans R97). */
-export const byHand = (
-  left: readonly ResourceIdentity[],
+/** The provider's command or console path for each resource, in deletion order. */
+export const manualSteps = (
+  remaining: readonly ResourceIdentity[],
   provider: Pick<Provider, 'manualRemoval'> | undefined,
   config: Record<string, unknown>,
 ): string =>
-  left
+  remaining
     .map((one) => provider?.manualRemoval?.(one, config) ?? `${one.kind} ${one.nativeId} in ${one.location} of ${one.scope}`)
     .join(', then ')

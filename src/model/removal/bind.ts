@@ -1,0 +1,193 @@
+/** Binding: a whole group is read afresh, verified, and its members are recorded before the first deletion. */
+import { labelsHash, protectedNow } from './fresh-protection.ts'
+import type { Baseline } from './record.ts'
+import { identityKey, memberNames, named, uniqueMembers, type Member } from './identity.ts'
+import { cascadeCause, unknownCause } from './missing-member.ts'
+import { isUntagged, preflight, whyNotInternal, type Found } from './ownership.ts'
+import { goesWithMachine, isMachine, type Removal } from './parse.ts'
+import { absentAmong, causeOf, fail, read, readCauses, waitIfInvisible, waitIfProtected, withCause } from './steps.ts'
+import type { Facts, MemberStates, Proof, ProviderFacts, Step } from './steps.ts'
+import { isLapsed, missingText, type MissingMember } from './stopped.ts'
+import { inOrder, oneMember, requiredKinds, shapeOf, type Shape, type ShapeMember } from './topology.ts'
+
+/** Whether the removal may have more than one member, as far as is known before any read. */
+export const needsBinding = ({ planned, attempt }: Removal, provider: ProviderFacts): boolean =>
+  planned.length > 1 || attempt.companions.length > 0 || (provider.inspects && (provider.topology?.order.length ?? 1) > 1)
+
+const companionsOf = ({ attempt }: Removal): Member[] => attempt.companions.map((one) => one.resource)
+const keysOf = (group: readonly Found[]): Set<string> => new Set(group.map(({ resource }) => identityKey(resource)))
+
+/** A tagged member needs matching tags, and an immutable link: a recorded identity, or the token that created it (I6). */
+const whyUnverified = ({ scope, ref, attempt }: Removal, found: Found, isRecorded: boolean): string | null => {
+  // Another account may have the same ids.
+  if (found.resource.scope !== scope) return `it is in account ${found.resource.scope}, but the removal is for ${scope}`
+  const bound = { resource: found.resource, ref, installation: attempt.installation, attemptToken: attempt.token }
+  const verdict = preflight(bound, found, found.existence === 'exists')
+  if (verdict.kind === 'contradiction') return verdict.why
+  if (found.signatureError !== null && !attempt.isAdopted) return found.signatureError
+  return isRecorded || found.fixedAttemptToken === attempt.token ? null : 'no immutable attribute links it to the create attempt'
+}
+
+const checkOwnership = (facts: Facts, provider: ProviderFacts, known: readonly Member[], group: readonly Found[]): Step | null => {
+  const { removal } = facts
+  const recorded = new Set([...known, ...companionsOf(removal)].map(identityKey))
+  // Machines first, because other members may be verified only through one.
+  const machines: Found[] = []
+  const rank = (one: Found): number => (isUntagged(one) ? 2 : Number(one.resource.kind !== provider.ownerKind))
+  for (const found of group.toSorted((a, b) => rank(a) - rank(b))) {
+    const { resource } = found
+    // A tagged member without a token of its own belongs to the verified machine that it is deleted with.
+    const cascades = found.fixedAttemptToken === null && machines.some((one) => one.takesAlong?.includes(resource.nativeId))
+    const isInternal = provider.topology?.internal?.includes(resource.kind) === true && isUntagged(found)
+    const why = isInternal
+      ? whyNotInternal(found, machines[0], removal.attempt.token)
+      : whyUnverified(removal, found, cascades || recorded.has(identityKey(resource)))
+    if (why !== null) return fail(facts, `group member ${named(resource)}: ${why}`, resource)
+    if (!isInternal && resource.kind === provider.ownerKind) machines.push(found)
+  }
+  return null
+}
+
+/** How the group differs from the one that the sweep planned to delete; null if it does not. */
+const differsFromPlan = (removal: Removal, provider: ProviderFacts, known: readonly Member[], group: readonly Found[]): string | null => {
+  const recorded = new Set(companionsOf(removal).map(identityKey))
+  const cascades = group.find(({ resource }) => resource.kind === provider.ownerKind)?.takesAlong ?? []
+  const mayBeUnlisted = (found: Found): boolean =>
+    provider.topology?.maybeUnlisted?.includes(found.resource.kind) === true &&
+    cascades.includes(found.resource.nativeId) &&
+    protectedNow(found) === null &&
+    recorded.has(identityKey(found.resource))
+  const [planned, present] = [new Set(known.map(identityKey)), keysOf(group)]
+  const added = group.find((found) => !planned.has(identityKey(found.resource)) && !mayBeUnlisted(found))
+  if (added) return `${named(added.resource)} was added to the group`
+  const lost = removal.onMissingMember === 'continue' ? undefined : known.find((one) => !present.has(identityKey(one)))
+  return lost ? `group member ${named(lost)} is gone` : null
+}
+
+/** A failed read, a protected member or a changed orphan stops the whole group. */
+const checkKnown = (facts: Facts, states: MemberStates): Step | null => {
+  for (const { member, state } of states) if (state.kind === 'failed') return fail(facts, state.error, state.contradiction && member)
+  const [changed] = states.flatMap(({ state }) => (state.kind === 'present' && state.changed !== null ? [state.changed] : []))
+  return waitIfInvisible(states) ?? waitIfProtected(states) ?? (changed === undefined ? null : { kind: 'drop', why: changed })
+}
+
+type Absence = Proof & { cause: string | null }
+
+export const decideBinding = (facts: Facts, provider: ProviderFacts, first: Member): Step => {
+  const { removal, reads } = facts
+  const states = reads.members
+  if (states === undefined) return read('members', removal.planned.length > 0 ? removal.planned : [first, ...companionsOf(removal)])
+  const stop = checkKnown(facts, states)
+  if (stop !== null) return stop
+  const known = states.map(({ member }) => member)
+  if (reads.group === undefined) return read('group', known)
+  if (reads.group.error !== undefined) return fail(facts, `could not read the resource group: ${reads.group.error}`)
+  const present = states.flatMap(({ state }) => (state.kind === 'present' ? [state.found] : []))
+  const group = reads.group.members ?? present
+  const shown = keysOf(group)
+  const lost = present.find(({ resource }) => !shown.has(identityKey(resource)))
+  if (lost) return fail(facts, `${named(lost.resource)} exists but is missing from its group`)
+  const unverified = checkOwnership(facts, provider, known, group)
+  if (unverified !== null) return unverified
+
+  const gone = absentAmong(states)
+  const machine = gone.find(({ member }) => isMachine(removal, member))
+  // Companions may be invisible for as long as the machine, unless they were recorded and the machine is known to be terminated.
+  const isNew = reads.group.windowEnd !== null && !(machine?.state.terminated !== undefined && removal.attempt.companions.length > 0)
+  if (group.length === 0 && isNew) return fail(facts, 'no member of the group is visible, but it is too new for that to prove absence')
+  const causes = gone.length > 0 ? readCauses(facts) : null
+  if (causes !== null) return causes
+  const absent = gone
+    .filter(({ member }) => !shown.has(identityKey(member)))
+    .map(({ member, state }): Absence => {
+      const cause = machine && goesWithMachine(removal, member) ? cascadeCause : causeOf(facts, member, state)
+      return { identity: member, proof: withCause(state.proof, cause), cause }
+    })
+  const [one, ...others] = absent
+  if (group.length === 0 && one)
+    return { kind: 'finish', proofs: [one, ...others], contradictions: gone.flatMap(({ state }) => state.contradictions) }
+  const differs = removal.kind === 'orphan' ? differsFromPlan(removal, provider, known, group) : null
+  if (differs !== null) return { kind: 'drop', why: differs }
+  if (reads.goneEarlier === undefined) return read('goneEarlier')
+  const earlier = reads.goneEarlier.filter((member) => !shown.has(identityKey(member)))
+  return checkShape(facts, provider, { group, earlier, absent, isNew })
+}
+
+interface Survey {
+  group: readonly Found[]
+  earlier: Member[]
+  absent: Absence[]
+  isNew: boolean
+}
+
+type Shaped = ShapeMember & { found: Found }
+
+/** The group must fit the provider's topology, and every required member must be present or accounted for. */
+const checkShape = (facts: Facts, { topology, ownerKind }: ProviderFacts, survey: Survey): Step => {
+  const { removal } = facts
+  const { group, earlier, absent, isNew } = survey
+  const members = group.map((found): Shaped => {
+    const { resource, attachedTo = [], takesAlong = [], reportOnly = null } = found
+    return { kind: resource.kind, nativeId: resource.nativeId, attachedTo, takesAlong, reportOnly, found }
+  })
+  const continues = removal.onMissingMember === 'continue'
+  const acknowledged = removal.acknowledged.filter(
+    (one) =>
+      !isLapsed(
+        one,
+        group.map(({ resource }) => resource),
+      ),
+  )
+  const accounted = [...acknowledged, ...earlier, ...(continues ? absent.map(({ identity }) => identity) : [])]
+  const lacks = (kind: string): boolean => ![...members, ...accounted].some((one) => one.kind === kind)
+  const question = { entrance: removal.kind === 'orphan' ? 'found' : 'ended', recorded: companionsOf(removal) } as const
+  // A new group may still gain companions, so it is not bound as incomplete.
+  const absentKinds = continues && !isNew && topology ? requiredKinds(topology, question).filter(lacks) : []
+  const gone = [...accounted, ...absentKinds.map((kind) => ({ kind, nativeId: null }))]
+  const shape: Shape<Shaped> = topology === undefined ? { kind: 'exact', members } : shapeOf(topology, members, { ...question, gone })
+  // A version 1 record has no history of calls, so its machine must exist or be acknowledged as missing.
+  const needsMachine = removal.version === 1 && !members.some((one) => one.kind === ownerKind)
+  const machines = needsMachine ? absent.map(({ identity }) => identity).filter(({ kind }) => kind === ownerKind) : []
+  const missing: MissingMember[] = [
+    ...machines.map(({ kind, immutableId, nativeId, location }) => ({ kind, immutableId, nativeId, location })),
+    ...(shape.kind === 'incomplete' ? shape.missing : []).map((kind) => ({ kind, immutableId: null, nativeId: null })),
+  ].filter((one) => !gone.some((other) => other.kind === one.kind))
+  if (shape.kind === 'exact' && missing.length === 0) return binding(removal, topology?.disks ?? [], shape.members, survey, absentKinds)
+  const why = shape.kind === 'exact' ? `the group is incomplete: ${missing.map(missingText).join(', ')} is gone` : shape.why
+  if (removal.kind === 'orphan') return { kind: 'drop', why }
+  if (shape.kind === 'refused' || shape.kind === 'blocked') return { kind: 'review', why }
+  if (isNew) return fail(facts, why)
+  const { sorted, ring } = inOrder(topology ?? oneMember(ownerKind), members)
+  const seen = { at: facts.now, there: [...sorted, ...ring].map(({ found }) => found.resource), unknown: null }
+  return { kind: 'review', why, stopped: { code: removal.version === 1 ? 'unexplained-absence' : 'incomplete', missing, seen } }
+}
+
+/** Under `continue`, absent members are bound too, so that a lone survivor is still compared with a baseline before it is deleted. */
+const binding = (
+  removal: Removal,
+  diskKinds: readonly string[],
+  sorted: Shaped[],
+  { earlier, absent }: Survey,
+  absentKinds: string[],
+): Step => {
+  const continues = removal.onMissingMember === 'continue'
+  const members = sorted.map(({ found }) => found.resource)
+  const gone = uniqueMembers([...earlier, ...(continues ? absent.map(({ identity }) => identity) : [])])
+  const nameOf = memberNames([...gone, ...members])
+  const untagged = sorted.filter(({ found }) => isUntagged(found)).map(({ found }) => nameOf(found.resource))
+  const baseline: Baseline = {
+    boundAt: 0,
+    ...(earlier.length === 0 ? {} : { before: earlier.map(nameOf) }),
+    ...(untagged.length === 0 ? {} : { untagged }),
+    members: sorted.map(({ found }) => ({
+      immutableId: nameOf(found.resource),
+      labelsHash: found.labels === undefined ? null : labelsHash(found.labels),
+      attachedTo: found.attachedTo ?? null,
+      takesAlong: found.takesAlong ?? null,
+    })),
+    ...(absentKinds.length === 0 ? {} : { absentKinds }),
+  }
+  const vanished = removal.kind === 'leased' && continues ? absent.find(({ identity }) => isMachine(removal, identity)) : undefined
+  const waitingDisks = vanished ? members.filter(({ kind }) => vanished.cause === unknownCause && diskKinds.includes(kind)) : null
+  return { kind: 'record', what: 'binding', members, gone, baseline, absent, waitingDisks }
+}

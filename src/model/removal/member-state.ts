@@ -1,0 +1,127 @@
+/** What a fresh read of one member means for its removal. */
+import { absenceCountsFrom } from '../absence.ts'
+import { decideDirect } from '../direct/table.ts'
+import { changedSince, protectedNow } from './fresh-protection.ts'
+import { identityKey, memberNames, type Member } from './identity.ts'
+import { isUntagged, preflight, type Found } from './ownership.ts'
+import { goesWithMachine, isMachine, type Removal } from './parse.ts'
+import { withBaseline } from './record.ts'
+
+/** Another resource that the read showed, and that disagrees with the records. */
+export interface Contradiction {
+  nativeId: string
+  location: string
+  why: string
+}
+
+export interface Absent {
+  kind: 'absent'
+  proof: string
+  contradictions: Contradiction[]
+  /** The provider still lists the resource as terminated. */
+  terminated?: { reason: string | null }
+}
+
+export type ReadResult =
+  | Absent
+  | { kind: 'present'; found: Found; contradictions: Contradiction[] }
+  | { kind: 'replaced'; why: string }
+  | { kind: 'unknown'; error: string }
+
+/** Identity and ownership agree with the records. */
+export interface Present {
+  kind: 'present'
+  found: Found
+  contradictions: Contradiction[]
+  /** The label or option that forbids the deletion now. */
+  protectedBy: string | null
+  /** How an orphan differs from what the sweep saw. */
+  changed: string | null
+}
+
+export type MemberState =
+  | Absent
+  | Present
+  /** Not found, but too new for that to count before `until`. */
+  | { kind: 'invisible'; until: number }
+  | { kind: 'failed'; error: string; contradiction: boolean; replaced?: true }
+
+/** An ended lease's box is deleted whatever its labels say, unless a direct `cleanup` ordered the removal because of those labels. */
+const protectionOf = ({ kind, cause, evidence, attempt }: Removal, found: Found): string | null => {
+  if (kind === 'orphan') return protectedNow(found)
+  if (cause !== 'expired' || !evidence?.direct || found.existence !== 'exists' || found.resource.kind !== attempt.machine?.kind) return null
+  const { action, why } = decideDirect(found.labels ?? null, evidence.direct.at)
+  return action === 'skip' ? `its labels (${why})` : null
+}
+
+const changeOf = ({ kind, evidence }: Removal, member: Member, found: Found): string | null => {
+  const snapshots = kind === 'orphan' ? evidence?.found?.members : undefined
+  const then = snapshots?.find((one) => one.nativeId === member.nativeId && one.kind === member.kind && one.location === member.location)
+  return then ? changedSince(then, found) : null
+}
+
+const replaced = (why: string): MemberState => ({
+  kind: 'failed',
+  error: `a different resource now has this name: ${why}`,
+  contradiction: true,
+  replaced: true,
+})
+
+/** Checks identity, ownership tags and signature (I6). An absence still needs `confirmAbsence`. */
+export const classifyRead = (removal: Removal, member: Member, read: ReadResult): MemberState => {
+  if (read.kind === 'absent') return read
+  if (read.kind === 'unknown') return { kind: 'failed', error: `the fresh read failed: ${read.error}`, contradiction: false }
+  if (read.kind === 'replaced') return replaced(read.why)
+  const { found } = read
+  const { attempt, ref } = removal
+  // A member that was bound without tags may stay so. Tags that it has gained are checked like any others.
+  const wasUntagged = removal.baseline?.untagged?.includes(memberNames(removal.members)(member)) === true
+  const isStillUntagged = wasUntagged && (found.existence !== 'exists' || isUntagged(found))
+  const gained = wasUntagged && !isStillUntagged ? 'it had no tags when the removal began, and has some now: ' : ''
+  if (found.signatureError !== null && !isStillUntagged && !attempt.isAdopted) return replaced(gained + found.signatureError)
+  if (removal.machineVanished && isMachine(removal, member))
+    return { kind: 'failed', error: 'the machine was reported gone and has reappeared, so nothing is deleted', contradiction: true }
+  const bound = { resource: member, ref, installation: attempt.installation, attemptToken: attempt.token }
+  const verdict = preflight(bound, found, found.existence === 'exists' && !isStillUntagged)
+  if (verdict.kind === 'contradiction') return { kind: 'failed', error: gained + verdict.why, contradiction: true }
+  return { ...read, protectedBy: protectionOf(removal, found), changed: changeOf(removal, member, found) }
+}
+
+/** When the provider's consistency window ends, in ms. An earlier not-found proves nothing (I5). */
+export const absenceProvableAt = ({ attempt, members, evidence, openedAt }: Removal, visibilitySeconds: number): number => {
+  const created = absenceCountsFrom({ deadlineAt: attempt.deadlineAt, knownAt: attempt.machine && openedAt }, visibilitySeconds)
+  // A direct cleanup orders the removal after one not-found. The second must come a visibility window later.
+  return members.length === 0 && evidence?.direct !== undefined ? Math.max(created, openedAt + visibilitySeconds * 1000) : created
+}
+
+export interface AbsenceChecks {
+  /** The end of the consistency window, if it had not passed before the read. */
+  windowEnd: number | null
+  /** Why the account was not confirmed after the read. A not-found in another account proves nothing. */
+  accountError: string | null
+  /** The `identityKey` of each member whose delete call the provider accepted. */
+  answered?: ReadonlySet<string>
+  machine?: ReadResult
+}
+
+/** Whether a not-found counts. Inside the consistency window it needs a cause, for which the caller may first be asked to read more. */
+export const confirmAbsence = (
+  removal: Removal,
+  member: Member,
+  absent: Absent,
+  checks: AbsenceChecks,
+): MemberState | 'answered' | { kind: 'read'; machine: Member } => {
+  const { windowEnd, accountError, answered, machine } = checks
+  if (accountError !== null) return { kind: 'failed', error: accountError, contradiction: false }
+  const cascades = goesWithMachine(removal, member)
+  if (windowEnd === null || absent.terminated !== undefined) return absent
+  if (removal.machineVanished && (cascades || isMachine(removal, member))) return absent
+  if (answered === undefined) return 'answered'
+  const bound = withBaseline(removal.members, removal.baseline)
+  // Accepted calls also delete their cascades, directly or through another member.
+  const deleted = new Set(bound.filter((one) => answered.has(identityKey(one))).flatMap((one) => one.takesAlong ?? []))
+  for (const id of deleted) for (const next of bound.find((one) => one.nativeId === id)?.takesAlong ?? []) deleted.add(next)
+  if (answered.has(identityKey(member)) || deleted.has(member.nativeId)) return absent
+  if (cascades && removal.attempt.machine !== null && machine === undefined) return { kind: 'read', machine: removal.attempt.machine }
+  return machine?.kind === 'absent' && machine.terminated !== undefined ? absent : { kind: 'invisible', until: windowEnd }
+}

@@ -1,0 +1,117 @@
+/** A removal's row as the state machine sees it. */
+import type { RemovalEvidence } from './evidence.ts'
+import type { Baseline } from './record.ts'
+import { isSameMember, type Member, type MemberId } from './identity.ts'
+import { removalPolicy, type MissingMemberPolicy } from './missing-member.ts'
+import type { RemovalKey } from './ownership.ts'
+import {
+  acknowledgedOf,
+  baselineOf,
+  identitiesOf,
+  objectIn,
+  plannedOf,
+  progressOf,
+  stoppedOf,
+  whyUnreadable,
+  type RemovalRecord,
+} from './record.ts'
+import { budgetSince, removalKind, type RemovalKind } from './retry.ts'
+import { isOverRemoval } from './state.ts'
+import type { Acknowledged } from './stopped.ts'
+
+/** The create attempt whose resources are deleted. */
+export interface Attempt extends RemovalKey {
+  token: string
+  deadlineAt: number
+  /** The installation that the tags must name. For an adopted box it is the one that created it, whose signature cannot be checked. */
+  installation: string
+  isAdopted: boolean
+  /** Null if the create's result was never recorded. */
+  machine: Member | null
+  /** `cascade`: the provider deletes it with the machine. */
+  companions: readonly { resource: Member; cascade: boolean }[]
+}
+
+export type Phase =
+  /** Verified gone, or closed by an operator. */
+  | { phase: 'finished' }
+  | { phase: 'unreadable'; why: string }
+  /** Not tried again until an operator acts. */
+  | { phase: 'review'; why: string }
+  /** Out of retries, or dropped because the orphan changed. Only reads are made. */
+  | { phase: 'exhausted' }
+  | { phase: 'preparing' | 'removing' }
+  | { phase: 'verifying'; acceptedAt: number; operation: string | null }
+
+export type Removal = Phase &
+  RemovalKey &
+  Pick<RemovalRecord, 'version' | 'cause' | 'provider' | 'backend' | 'polls' | 'tries'> & {
+    kind: RemovalKind
+    attempt: Attempt
+    openedAt: number
+    /** In deletion order; empty until the removal is bound. */
+    members: readonly Member[]
+    planned: readonly Member[]
+    progress: readonly string[]
+    baseline: Baseline | null
+    acknowledged: readonly Acknowledged[]
+    evidence: RemovalEvidence | null
+    onMissingMember: MissingMemberPolicy
+    /** The removal continues on the premise that its machine is gone. */
+    machineVanished: boolean
+    /** The last pass found the backend's credentials in another account. */
+    wasInOtherAccount: boolean
+    /** When the retry budget started; null if it has not, or there is no limit. */
+    budgetSince: number | null
+  }
+
+const phaseOf = (row: RemovalRecord): Phase => {
+  if (isOverRemoval(row.state)) return { phase: 'finished' }
+  const unreadable = whyUnreadable(row)
+  if (unreadable !== null) return { phase: 'unreadable', why: unreadable }
+  if (row.state === 'gave-up') return { phase: 'exhausted' }
+  if (row.due_at === null) return { phase: 'review', why: row.error ?? 'no reason recorded' }
+  if (row.state === 'verifying' && row.accepted_at !== null)
+    return { phase: 'verifying', acceptedAt: row.accepted_at, operation: row.operation }
+  return { phase: row.state === 'preparing' ? 'preparing' : 'removing' }
+}
+
+/** @param config the backend's settings */
+export const parseRemoval = (row: RemovalRecord, config: Readonly<Record<string, unknown>>, attempt: Attempt): Removal => {
+  const [kind, baseline, stopped] = [removalKind({ cause: row.cause, leaseId: row.lease_id }), baselineOf(row), stoppedOf(row)]
+  // A partial create never was a complete group, so its missing members stop nothing.
+  const isPartial = attempt.machine === null && attempt.companions.length > 0
+  return {
+    scope: row.scope,
+    ref: row.ref,
+    attemptId: row.attempt_id,
+    instanceId: row.instance_id,
+    version: row.version,
+    cause: row.cause,
+    provider: row.provider,
+    backend: row.backend,
+    polls: row.polls,
+    tries: row.tries,
+    kind,
+    attempt,
+    openedAt: row.opened_at,
+    members: identitiesOf(row),
+    planned: plannedOf(row),
+    progress: progressOf(row),
+    baseline,
+    acknowledged: acknowledgedOf(row),
+    evidence: objectIn<RemovalEvidence>(row.evidence),
+    onMissingMember: removalPolicy(isPartial ? {} : config, row.version, stopped),
+    machineVanished: row.cause === 'vanished' || baseline?.vanished !== undefined,
+    wasInOtherAccount: stopped?.unreached !== undefined,
+    budgetSince: kind === 'unleased' ? budgetSince({ firstFailedAt: row.first_failed_at, acceptedAt: row.accepted_at }) : null,
+    ...phaseOf(row),
+  }
+}
+
+export const isMachine = ({ attempt: { machine } }: Removal, member: MemberId): boolean =>
+  machine !== null && isSameMember(machine, { ...member, scope: machine.scope })
+
+/** Whether the provider was known at creation to delete this member with the machine. */
+export const goesWithMachine = ({ attempt }: Removal, member: MemberId): boolean =>
+  attempt.companions.some(({ resource, cascade }) => cascade && isSameMember(resource, member))
