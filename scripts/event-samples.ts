@@ -11,6 +11,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'lease.expired': [{ clock: 'idle' }, { clock: 'ttl' }],
   'lease.idle': [{ idleSeconds: 1800, leftSeconds: 360, endsAt: '2026-01-31T12:30:00.000Z' }],
   'lease.failed': [{ code: 'create_interrupted', error: 'the create was interrupted and made no resource' }],
+  'lease.extended': [{ bySeconds: 3600, ttlSeconds: 9000, endsAt: '2026-01-01T14:30:00.000Z' }],
   'lease.unretained': [{}],
   'lease.cancelled': [{}],
   'attempt.uncertain': [{ number: 1, error: 'creating calm-otter timed out after 60000 ms' }],
@@ -107,6 +108,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'token.created': [{ role: 'user' }],
   'token.revoked': [{}],
   'project.created': [{}],
+  'project.limited': [{ maxTtlSeconds: 14_400, allowRetain: false }],
   'project.updated': [{ monthlyCap: '500 USD' }],
   'project.deleted': [{}],
   'backend.created': [

@@ -29,6 +29,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'list', summary: 'List leases', direct: true, load: () => import('./list.ts') },
     { name: 'status', summary: 'Show a lease, or the state of the coordinator', direct: true, load: () => import('./status.ts') },
     { name: 'heartbeat', alias: 'touch', summary: 'Renew a lease', direct: true, load: () => import('./heartbeat.ts') },
+    { name: 'extend', summary: "Add time to a lease's TTL", direct: true, load: () => import('./extend.ts') },
     { name: 'stop', alias: 'release', summary: 'Release a lease and delete its box', direct: true, load: () => import('./stop.ts') },
   ],
   'Inspect:': [
@@ -64,6 +65,13 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     },
   ],
   'Other:': [
+    { name: 'login', summary: 'Sign in to a coordinator', load: async () => ({ define: (await import('./login.ts')).login }) },
+    { name: 'logout', summary: 'Sign out of the coordinator', load: async () => ({ define: (await import('./login.ts')).logout }) },
+    {
+      name: 'whoami',
+      summary: 'Show the coordinator and identity in use',
+      load: async () => ({ define: (await import('./login.ts')).whoami }),
+    },
     { name: 'completion', summary: 'Print a completion script for bash, zsh or fish', load: () => import('./completion.ts') },
     { name: 'version', summary: 'Print the version', load: () => import('./version.ts') },
   ],

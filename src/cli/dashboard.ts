@@ -1,22 +1,10 @@
 /** `leasehold dashboard`. */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import type { Command } from 'commander'
+import { sessionPrefix } from '../model/oidc/login.ts'
+import { openInBrowser } from './support/browser.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-
-/** @returns whether a program to open it was started */
-const openInBrowser = async (url: string, environment: Cli['io']['environment']): Promise<boolean> => {
-  const hasDesktop = environment['DISPLAY'] ?? environment['WAYLAND_DISPLAY']
-  const program = environment['BROWSER'] || (process.platform === 'darwin' ? 'open' : hasDesktop ? 'xdg-open' : null)
-  if (program === null) return false
-  const child = spawn(program, [url], { env: environment, stdio: 'ignore', detached: true })
-  child.unref()
-  return once(child, 'spawn').then(
-    () => true,
-    () => false,
-  )
-}
+import { findToken } from './support/session.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -25,7 +13,13 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--read-only', 'sign in as a reader, who can change nothing')
   examples(withJson(withConnection(command)), 'dashboard', 'dashboard --no-open --read-only')
   act(command, async (flags) => {
-    const { client } = await cli.session(flags)
+    const { client, settings } = await cli.session(flags)
+    // A session cannot create a link, but its browser can use single sign-on.
+    if (!flags['readOnly'] && findToken(settings, { url: client.url, origin: '' }).token?.startsWith(sessionPrefix)) {
+      cli.show(flags, { url: `${client.url}/`, expiresAt: null }, ({ url }) => `${url}\n`)
+      if (!flags.json && flags['open'] !== false) await openInBrowser(`${client.url}/`, cli.io.environment)
+      return
+    }
     const { body } = await client.call<{ fragment: string; publicUrl: string | null; expiresAt: string }>('POST', '/v1/sign-in-links', {
       body: { readOnly: flags['readOnly'] === true },
     })

@@ -1,14 +1,18 @@
 /** `leasehold admin project create|list|update|delete`. */
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
+import { formatDuration } from '../lib/duration.ts'
 import type { ProjectView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
-import { examples, withConnection, withJson } from './support/options.ts'
+import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
 import { relative } from './output/text.ts'
 
 const capText = ({ monthlyCap: cap }: ProjectView): string | null =>
   cap ? `${cap.amount} ${cap.currency} (${cap.spent.toFixed(2)} spent)` : null
+
+const maxTtlText = ({ maxTtlSeconds: max }: ProjectView): string | null => (max ? formatDuration(max * 1000) : null)
+const retainText = ({ allowRetain }: ProjectView): string => (allowRetain === false ? 'off' : 'on')
 
 export const define = (command: Command, cli: Cli): void => {
   const create = command.command('create').summary('Create a project').description('Create a project.').argument('<name>')
@@ -34,6 +38,8 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'NAME', cell: (one) => one.name },
         { title: 'DEFAULT BACKEND', cell: (one) => one.defaultBackend },
         { title: 'MONTHLY CAP', cell: capText },
+        { title: 'MAX TTL', cell: maxTtlText },
+        { title: 'RETAIN', cell: retainText },
         { title: 'CREATED', cell: (one) => relative(one.createdAt, now) },
         { title: 'DELETED', cell: (one) => relative(one.deletedAt, now) },
       ],
@@ -43,21 +49,42 @@ export const define = (command: Command, cli: Cli): void => {
 
   const update = command
     .command('update')
-    .summary("Set or remove a project's monthly cap")
-    .description('Set or remove the monthly cap. At its cap a project cannot create leases; existing leases keep running.')
+    .summary("Change a project's monthly cap or its limits on leases")
+    .description('Change a project. At its monthly cap it cannot create leases. Live leases keep their TTL, and retained boxes stay.')
     .argument('<name>')
     .option('--monthly-cap <amount>', 'the most to spend in a UTC month, or "none"')
     .option('--currency <code>', 'currency of the cap, such as USD; costs in other currencies are not counted')
+    .option('--max-ttl <duration>', 'the longest TTL, including extensions, or "none"', (text) =>
+      text === 'none' ? text : wholeSeconds(text),
+    )
+    .addOption(new Option('--allow-retain <on|off>', 'whether --keep and "stop --retain" are allowed').choices(['on', 'off']))
   withJson(withConnection(update))
-  examples(update, 'admin project update web --monthly-cap 500 --currency USD', 'admin project update web --monthly-cap none')
+  examples(
+    update,
+    'admin project update web --monthly-cap 500 --currency USD',
+    'admin project update web --monthly-cap none',
+    'admin project update web --max-ttl 4h --allow-retain off',
+  )
   act(update, async (flags, name = '') => {
-    const { monthlyCap: amount = '', currency } = flags as { monthlyCap?: string; currency?: string }
-    if (amount !== 'none' && (!/^\d+(?:\.\d+)?$/.test(amount) || currency === undefined))
-      throw usageError('specify an amount and its currency, such as --monthly-cap 500 --currency USD, or --monthly-cap none')
-    const body = { monthlyCap: amount === 'none' ? null : { amount: Number(amount), currency: currency?.toUpperCase() } }
+    const { monthlyCap: amount, currency, maxTtl, allowRetain } = flags as Partial<Record<string, string>>
+    const setsCap = amount !== undefined || currency !== undefined || (maxTtl === undefined && allowRetain === undefined)
+    if (setsCap && amount !== 'none' && (!/^\d+(?:\.\d+)?$/.test(amount ?? '') || currency === undefined))
+      throw usageError(
+        'specify an amount and its currency, such as --monthly-cap 500 --currency USD, or --monthly-cap none, --max-ttl or --allow-retain',
+      )
+    const body = {
+      ...(setsCap ? { monthlyCap: amount === 'none' ? null : { amount: Number(amount), currency: currency?.toUpperCase() } } : {}),
+      ...(maxTtl === undefined ? {} : { maxTtlSeconds: maxTtl === 'none' ? null : maxTtl }),
+      ...(allowRetain === undefined ? {} : { allowRetain: allowRetain === 'on' }),
+    }
     const { client } = await cli.session(flags)
     const { project } = (await client.call<{ project: ProjectView }>('PATCH', `/v1/projects/${segment(name)}`, { body })).body
-    cli.show(flags, project, () => `Updated project ${name}. Monthly cap: ${capText(project) ?? 'none'}.\n`)
+    cli.show(
+      flags,
+      project,
+      () =>
+        `Updated project ${name}. Monthly cap: ${capText(project) ?? 'none'}. Maximum TTL: ${maxTtlText(project) ?? '1d'}. Retain: ${retainText(project)}.\n`,
+    )
   })
 
   const remove = command

@@ -76,7 +76,12 @@ export const run = async (cli: Cli, flags: Flags, words: string[]): Promise<numb
   // Bad input must not cost a box. With an existing one, the work tree is read only once, while connecting.
   if (flags['id'] === undefined) await transfer.readTree?.(null)
   const session = await cli.session(flags).catch(ownFailure)
-  if (session.direct) say(cli, flags, 'running in direct mode (no coordinator)')
+  const { token, url } = session.settings
+  if (session.direct && token.value !== null && !flags['direct'] && url.value !== 'none')
+    cli.warn(
+      `running from this machine in direct mode: a token is set (${token.origin}), but no coordinator is; set LEASEHOLD_URL, or pass --direct`,
+    )
+  else if (session.direct) say(cli, flags, 'running in direct mode (no coordinator)')
   const interrupts = catchInterrupts()
   const context = { cli, session, keeper: keepClaims(cli, session), interrupts, flags, words, transfer }
   try {

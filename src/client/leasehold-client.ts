@@ -134,6 +134,11 @@ export class LeaseholdClient {
     return beat(this.#client, id, options, patiently)
   }
 
+  /** Adds time to the lease's TTL. It is not retried, because a repeated request would add the time twice. */
+  async extend(id: string, bySeconds: number): Promise<LeaseView> {
+    return (await this.#client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/extend`, { body: { bySeconds } })).body.lease
+  }
+
   /** The box is deleted in the background. */
   async release(id: string, options: ReleaseOptions = {}): Promise<LeaseView> {
     // A slug stops resolving once its lease has ended, so a retry needs the id.

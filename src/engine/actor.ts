@@ -1,6 +1,7 @@
 /** The caller of a request, and the permissions of each role. */
 import { LeaseholdError } from '../model/errors.ts'
 import type { LeaseId } from '../model/ids.ts'
+import { jobMayManage, type Job } from '../model/oidc/job.ts'
 import type { Role } from '../model/wire/index.ts'
 
 export interface Actor {
@@ -8,6 +9,8 @@ export interface Actor {
   name: string
   /** Set for an OIDC identity, whose name can change from one token to the next. */
   owner?: string
+  /** Set for the OIDC identity of a CI job. */
+  job?: Job
   role: Role
   /** null: every project. */
   project: string | null
@@ -58,10 +61,18 @@ export const projectFor = (actor: Actor, named: string | undefined): string => {
 export const listedProject = (actor: Actor, named: string | undefined): string | null =>
   named === undefined ? actor.project : projectFor(actor, named)
 
-export const mayManageLease = (actor: Actor, lease: { id: string; owner: string; project: string }): boolean =>
+export const mayManageLease = (actor: Actor, lease: { id: string; owner: string; project: string; job: string | null }): boolean =>
   actor.onlyLease === null
-    ? seesProject(actor, lease.project) && ((lease.owner === ownerOf(actor) && actor.role !== 'reader') || isOperator(actor))
+    ? seesProject(actor, lease.project) &&
+      ((lease.owner === ownerOf(actor) && actor.role !== 'reader' && jobMayManage(actor.job, lease.job)) || isOperator(actor))
     : actor.onlyLease === lease.id
+
+/** Why `mayManageLease` is false. */
+export const notManageable = (actor: Actor, lease: { id: string; owner: string }, verb: string): LeaseholdError => {
+  const isOtherRun = actor.job !== undefined && actor.role !== 'reader' && lease.owner === ownerOf(actor)
+  const owner = isOtherRun ? `another run of ${lease.owner}, under a rule with "isolate: run"` : lease.owner
+  return new LeaseholdError('forbidden', `${lease.id} belongs to ${owner}: only its owner, an operator or an admin can ${verb} it`)
+}
 
 export const maySeeLease = (actor: Actor, lease: { id: string; project: string }): boolean =>
   actor.onlyLease === null ? seesProject(actor, lease.project) : actor.onlyLease === lease.id

@@ -26,6 +26,8 @@ export interface Backstop {
   /** The lock on the row that requires the update. */
   lock: RowLock
   table: QueueTable
+  /** Receives the provider's reason if the call fails. */
+  onError?: (why: string) => void
 }
 
 /**
@@ -81,6 +83,7 @@ export const rearm = async (context: EngineContext, backstop: Backstop, lifetime
     return 'moved'
   } catch (error) {
     if (!answered) void moving?.catch(() => {}).then(() => afterLate(context, backstop))
+    backstop.onError?.(errorText(error))
     context.log.warn({ box: identity.nativeId, error: errorText(error) }, 'could not extend the backstop TTL of a box')
     return 'failed'
   }

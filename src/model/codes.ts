@@ -39,6 +39,10 @@ export const eventCodes = {
         ? 'Lease released, box retained'
         : 'Lease released, box to be deleted',
   ),
+  'lease.extended': entry<{ bySeconds: number; ttlSeconds: number; endsAt: string }>(
+    'info',
+    (p) => `TTL extended by ${p.bySeconds} s, to ${p.endsAt}`,
+  ),
   'lease.unretained': entry<Record<never, never>>('info', () => 'Retained box released, to be deleted'),
   'lease.expired': entry<{ clock: 'idle' | 'ttl' }>('info', (p) =>
     p.clock === 'ttl' ? 'Lease expired: TTL reached' : 'Lease expired: idle timeout reached',
@@ -206,6 +210,10 @@ export const eventCodes = {
   'token.revoked': entry<Record<never, never>>('info', () => 'Token revoked'),
   'project.created': entry<Record<never, never>>('info', () => 'Project created'),
   'project.updated': entry<{ monthlyCap: string }>('info', (p) => `Monthly cap set to ${p.monthlyCap}`),
+  'project.limited': entry<{ maxTtlSeconds: number | null; allowRetain: boolean }>(
+    'info',
+    (p) => `Limits set: maxTtl ${p.maxTtlSeconds === null ? 'none' : `${p.maxTtlSeconds} s`}, allowRetain ${p.allowRetain ? 'on' : 'off'}`,
+  ),
   'project.deleted': entry<Record<never, never>>('info', () => 'Project deleted; its backends are draining'),
   'backend.created': entry<{ provider: string; scope: string | null }>(
     'info',

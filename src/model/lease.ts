@@ -1,4 +1,5 @@
 /** Pure decisions on a lease's state changes. Request handlers and pipelines carry them out. */
+import { formatDuration } from '../lib/duration.ts'
 import { capSeconds, expiresAt, hardEnd, isExpired } from './clocks.ts'
 import type { ErrorCode } from './errors.ts'
 import type { LeaseState } from './wire/index.ts'
@@ -49,6 +50,44 @@ export const decideHeartbeat = (
   // A heartbeat never shortens a deadline that was extended after downtime, unless it sets a new idle timeout.
   return { kind: 'accepted', idleSeconds, expiresAt: override ? next : Math.max(next, lease.expiresAt) }
 }
+
+export interface Extension {
+  kind: 'extend'
+  ttlSeconds: number
+  idleSeconds: number
+  expiresAt: number
+}
+
+/**
+ * An extension also renews the lease. An idle timeout that could never end it, such as a detached job's, grows with the TTL.
+ * @param maxTtlSeconds the project's limit, if it has one
+ */
+export const decideExtend = (lease: LeaseFacts, bySeconds: number, maxTtlSeconds: number | null, now: number): Extension | Refused => {
+  if (lease.state === 'provisioning') return refused('lease_not_ready', 'it is still provisioning; wait until it is active')
+  if (!isLive(lease.state)) return refused('lease_ended', `its state is ${lease.state}; create a new lease`)
+  if (isExpired(lease.expiresAt, now)) return refused('lease_expired', 'it has expired; create a new lease')
+  const [ttlSeconds, most] = [lease.ttlSeconds + bySeconds, maxTtlSeconds ?? capSeconds]
+  if (ttlSeconds > most) {
+    const next =
+      most > lease.ttlSeconds
+        ? `extend it by at most ${formatDuration((most - lease.ttlSeconds) * 1000).replaceAll(' ', '')}`
+        : 'create a new lease'
+    return refused(
+      'cannot_extend',
+      `${maxTtlSeconds === null ? 'the maximum TTL' : "its project's maxTtl"} is ${formatDuration(most * 1000)}; ${next}`,
+    )
+  }
+  const idleSeconds = lease.idleSeconds >= lease.ttlSeconds ? Math.max(lease.idleSeconds, ttlSeconds) : lease.idleSeconds
+  return {
+    kind: 'extend',
+    ttlSeconds,
+    idleSeconds,
+    expiresAt: Math.max(lease.expiresAt, expiresAt({ ...lease, ttlSeconds, idleSeconds, lastTouchedAt: now })),
+  }
+}
+
+export const retainRefusal = (project: string, next: string): string =>
+  `project "${project}" does not allow keeping a box after its lease ends (allowRetain is off); ${next}`
 
 export type ReleaseDecision =
   | Refused

@@ -164,3 +164,37 @@ describe('the OIDC token of a CI job', () => {
     expect(await whoIs(await issuer.jwt(githubJob))).toMatchObject({ status: 401, body: { message: expect.stringContaining('"oidc"') } })
   })
 })
+
+describe('the lease of a CI job', () => {
+  const create = { createAttemptID: `cat_${'1'.repeat(32)}` }
+  /** The statuses of access, a replayed create, a heartbeat and a release by another job of the repository. */
+  const statuses = async (more, claims, isOlder = false) => {
+    const { issuer, bench } = await open({ rules: [rule({ repository_id: 101 }, more)] })
+    const job = { ...githubJob, environment: 'prod' }
+    const { lease } = await bench.lease(create, { token: await issuer.jwt(job) })
+    if (isOlder) await bench.store.write(({ db }) => db.updateTable('leases').set({ job: null }).execute())
+    const token = await issuer.jwt({ ...job, ...claims })
+    const call = async (method, path, body) => (await bench.call(method, `/v1/leases${path}`, body, { token })).status
+    return [
+      await call('GET', `/${lease.id}/access`),
+      await call('POST', '', create),
+      await call('POST', `/${lease.id}/heartbeat`, {}),
+      await call('POST', `/${lease.id}/release`, {}),
+    ]
+  }
+
+  it.each([
+    ['a later run on the same ref', {}, { run_id: '9002' }, [200, 200, 200, 200]],
+    ['another branch', {}, { ref: 'refs/heads/feature' }, [403, 409, 200, 200]],
+    ['another branch with the role admin', { role: 'admin' }, { ref: 'refs/heads/feature' }, [403, 409, 200, 200]],
+    ['a job outside its environment', {}, { environment: undefined }, [403, 409, 200, 200]],
+    ['another run under isolate: run', { isolate: 'run' }, { run_id: '9002' }, [403, 409, 403, 403]],
+    ['its own run under isolate: run', { isolate: 'run' }, {}, [200, 200, 200, 200]],
+  ])('answers %s', async (_, more, claims, expected) => {
+    expect(await statuses(more, claims)).toEqual(expected)
+  })
+
+  it('stays open to the whole repository if an older version created it', async () => {
+    expect(await statuses({ isolate: 'run' }, { ref: 'refs/heads/feature', run_id: '9002' }, true)).toEqual([200, 200, 200, 200])
+  })
+})

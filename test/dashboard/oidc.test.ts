@@ -1,10 +1,13 @@
 /** Sign-in with OIDC in Chromium, on a real coordinator and a real local provider. */
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
 import { freePort, killCoordinators, startCoordinator } from '../support/coordinator.ts'
 import { clientSecret, startIssuer } from '../support/oidc.ts'
+import { runCli } from '../../src/cli/main.ts'
+import { runHere } from '../support/run-here.ts'
+import { until } from '../support/until.ts'
 import { browserSuite, checkLooks, useBrowser } from './browser.ts'
 
 browserSuite('sign-in with OIDC', () => {
@@ -51,6 +54,26 @@ browserSuite('sign-in with OIDC', () => {
     expect(await checkLooks(page, 'oidc-signed-in')).toEqual([])
     await page.getByRole('button', { name: 'Sign out' }).click()
     await button.waitFor()
+  })
+
+  it('signs a terminal in once a person approves its code, until logout', async () => {
+    const { url, page, signIn } = await start()
+    const data = mkdtempSync(join(tmpdir(), 'login-'))
+    let printed = ''
+    const print = (text) => void (printed += text)
+    const io = { out: print, err: print, environment: { LEASEHOLD_DATA: data }, folder: data, home: data, colours: false, now: Date.now }
+    const login = runCli(['login', url], io)
+    await until(() => printed.includes('the code'), 'the link is printed')
+    await page.goto(/http\S+#\S+/.exec(printed)[0])
+    await page.reload()
+    await signIn('ann')
+    await page.getByText(/the code (\S+)/.exec(printed)[1]).waitFor()
+    expect([await checkLooks(page, 'login'), printed.includes('Signed in')]).toEqual([[], false])
+    await page.getByRole('button', { name: 'Approve' }).click()
+    expect([await login, printed]).toEqual([0, expect.stringContaining('as sso:ann@example.com (operator, all projects)')])
+    const { token } = JSON.parse(readFileSync(join(data, 'login.json'), 'utf8'))
+    const status = async () => (await fetch(`${url}/v1/session`, { headers: { authorization: `Bearer ${token}` } })).status
+    expect([await status(), (await runHere(data, data, ['logout'])).status, await status()]).toEqual([200, 0, 401])
   })
 
   it('tells an unmatched person why, and accepts the callback in no other browser', async () => {

@@ -1,5 +1,5 @@
 /** The real executable against moto, with a real guest behind the instance. */
-import { existsSync, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -64,7 +64,10 @@ withAws('aws', () => {
         const { cloudID } = JSON.parse((await ok('warmup', '--provider', 'aws', '--id', lost, '--json')).out)
         await awsCli(aws.proxy, 'ec2', 'terminate-instances', '--instance-ids', cloudID)
         const { status, err } = await box.cli(['run', '--id', lost, '--', 'true'])
-        expect([status, err]).toEqual([125, expect.stringMatching(/is terminated|no longer exists/)])
+        expect([status, err]).toEqual([
+          125,
+          expect.stringMatching(/is terminated|no longer exists|is gone, and Leasehold did not delete it/),
+        ])
         expect(err).not.toContain('waiting for SSH')
 
         aws.proxy.onLaunch = boot
@@ -74,6 +77,30 @@ withAws('aws', () => {
         await ok('stop', kept)
       },
     )
+
+    it('outlives its first backstop once it is extended', { timeout: 300_000 }, async () => {
+      await setUp('brokered')
+      const id = 'lh_00000000000e'
+      await ok('warmup', '--provider', 'aws', '--id', id, '--ttl', '10m')
+      await ok('extend', id, '--by', '1h')
+      const tags = (verb, ...words) => awsCli(aws.proxy, 'ec2', verb, '--resources', aws.instance().id, '--tags', ...words)
+      const keys = await awsCli(aws.proxy, 'ec2', 'describe-tags', '--query', "Tags[?starts_with(Key, 'leasehold_backstop_')].[Key, Value]")
+      expect(keys).toEqual([[expect.stringMatching(/_[1-9]\d*$/), expect.stringMatching(/^4[345]\d\d-/)]])
+      // The first backstop, as if its time had run out.
+      await tags('create-tags', 'Key=leasehold_backstop_0,Value=0-0')
+      const age = aws.guest().inGuest('var/lib/leasehold/age')
+      const reads = new Set()
+      await until(
+        () => existsSync(age) && reads.add(readFileSync(age, 'utf8')).size > 3,
+        'the guest has read its tags three more times',
+        150_000,
+      )
+      expect([...reads].at(-1)).toContain(keys[0][1])
+      expect((await ok('ssh', id, '--', 'id', '-un')).out).toBe('ubuntu\n')
+      // Control: without the extension, the first backstop ends the machine.
+      await tags('delete-tags', `Key=${keys[0][0]}`)
+      await until(() => !aws.guest().running(), 'the guest has powered off', 80_000)
+    })
 
     it("enters a fleet's box with the key of its holder", { timeout: 240_000 }, async () => {
       await setUp('brokered')

@@ -12,6 +12,7 @@ import { Finding, Removal, Resource } from './pages/finding.tsx'
 import { Fleet, Fleets } from './pages/fleets.tsx'
 import { Lease } from './pages/lease.tsx'
 import { Leases } from './pages/leases.tsx'
+import { Login } from './pages/login.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Plan } from './pages/plan.tsx'
 import { Hold, Review } from './pages/review.tsx'
@@ -36,6 +37,7 @@ const pages: Record<string, (first: string, second: string) => JSX.Element> = {
   '/0': () => <Overview />,
   'leases/0': () => <Leases />,
   'leases/1': (id) => <Lease id={id} />,
+  'login/1': (request) => <Login request={request} />,
   'review/0': () => <Review />,
   'findings/1': (id) => <Finding id={id} />,
   'plans/1': (id) => <Plan id={id} />,

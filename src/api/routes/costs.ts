@@ -1,11 +1,12 @@
 /** Hourly totals, usage and monthly caps. */
 import { Type } from 'typebox'
-import { setMonthlyCap } from '../../engine/admin/access/projects.ts'
+import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
 import { readCosts, readUsage } from '../../engine/cost/index.ts'
+import { capSeconds } from '../../model/clocks.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byName } from '../schemas/admin.ts'
 import { money } from '../schemas/cost.ts'
-import { answer, closed, may, nothing, orNull, ref, text, textOrNull, time, whole } from '../schemas/kinds.ts'
+import { answer, closed, flag, may, nothing, orNull, ref, text, textOrNull, time, whole } from '../schemas/kinds.ts'
 import { Project } from '../schemas/views.ts'
 
 const tags = ['projects']
@@ -52,15 +53,23 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'updateProject',
-        summary: "Set or remove a project's monthly cap",
-        description: 'At its cap, a project gets 429 `cap_reached` for new leases. No lease is ended. Null removes the cap.',
+        summary: "Change a project's monthly cap or its limits on leases",
+        description:
+          'At its cap, a project gets 429 `cap_reached` for new leases. No lease is ended. Null removes a limit, and a missing field is left unchanged.',
         tags,
         params: byName,
         querystring: nothing,
-        body: closed({ monthlyCap: orNull(closed({ ...money, amount: Type.Number({ minimum: 0, maximum: 1e9 }) })) }),
+        body: closed({
+          monthlyCap: may(orNull(closed({ ...money, amount: Type.Number({ minimum: 0, maximum: 1e9 }) }))),
+          maxTtlSeconds: may(orNull(Type.Integer({ minimum: 1, maximum: capSeconds }))),
+          allowRetain: may(flag({ description: 'False refuses `keep`, and a release that would retain its box.' })),
+        }),
         response: answers({ 200: answer('The project.', { project: ref(Project) }) }),
       },
     },
-    async ({ actor, params, body }) => ({ project: await setMonthlyCap(context, actor, params.name, body.monthlyCap) }),
+    async ({ actor, params, body: { monthlyCap, ...limits } }) => {
+      if (monthlyCap !== undefined) await setMonthlyCap(context, actor, params.name, monthlyCap)
+      return { project: await setLeaseLimits(context, actor, params.name, limits) }
+    },
   )
 }

@@ -7,6 +7,7 @@ import {
   cancelCreate,
   createHeartbeat,
   createLease,
+  extendLease,
   getLease,
   listLeaseFields,
   listLeases,
@@ -210,6 +211,23 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       },
     },
     async (request) => ({ lease: await inHaste(() => beat(request.actor, request.params.id, withoutNulls(request.body))) }),
+  )
+
+  app.post(
+    '/v1/leases/:id/extend',
+    {
+      schema: {
+        operationId: 'extendLease',
+        summary: "Extend a lease's TTL",
+        description: "Moves the box's backstop first, and also renews the lease. Not idempotent. A lease token cannot use it.",
+        tags,
+        params: leaseKey,
+        querystring: nothing,
+        body: closed({ bySeconds: Type.Integer({ minimum: 1, maximum: 1e9 }) }),
+        response: answers({ 200: oneLease('The extended lease.') }),
+      },
+    },
+    async ({ actor, params, body }) => ({ lease: await extendLease(context, actor, params.id, body.bySeconds) }),
   )
 
   app.post(

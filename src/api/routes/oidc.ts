@@ -1,15 +1,20 @@
 /** Dashboard sign-in with OIDC. The provider redirects to the dashboard's own page, which posts the result here. */
 import { Type } from 'typebox'
+import { approveLogin, oidcSession } from '../../engine/admin/access/sessions.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
+import { tokenIn } from '../authenticate.ts'
 import type { SignInFlow } from '../oidc/people.ts'
-import { answer, closed, nothing, text, time } from '../schemas/kinds.ts'
+import { answer, closed, flag, nothing, text, textOrNull, time } from '../schemas/kinds.ts'
 
 const config = { access: 'sign-in' as const }
 const common = { tags: ['sessions'], querystring: nothing, security: [] }
 const issuer = text({ minLength: 1, maxLength: 30, description: 'The name of an issuer.' })
+const login = closed({
+  hash: text({ pattern: '^[0-9a-f]{64}$', description: 'The SHA-256 of the secret that `leasehold login` has made.' }),
+})
 
-export const oidcRoutes = (app: Api, { oidc, refuseSignIn }: Wiring): void => {
+export const oidcRoutes = (app: Api, { context, oidc, publicUrl, refuseSignIn }: Wiring): void => {
   const flowOf = (name: string): SignInFlow => {
     const flow = oidc?.flows.get(name)
     if (!flow) throw new LeaseholdError('not_found', `no OIDC issuer "${name}" is configured for the dashboard; reload the page`)
@@ -77,6 +82,44 @@ export const oidcRoutes = (app: Api, { oidc, refuseSignIn }: Wiring): void => {
         })
       reply.code(201)
       return issued
+    },
+  )
+
+  app.get(
+    '/v1/logins/:hash',
+    {
+      config,
+      schema: {
+        ...common,
+        operationId: 'getLogin',
+        summary: 'Poll the sign-in of a terminal',
+        params: login,
+        response: answers({ 200: answer('Once approved, the secret is a bearer token.', { approved: flag(), publicUrl: textOrNull() }) }),
+      },
+    },
+    async ({ params }) => ({
+      approved: (await context.store.read((session) => oidcSession(session, params.hash))) !== undefined,
+      publicUrl,
+    }),
+  )
+
+  app.post(
+    '/v1/logins/:hash',
+    {
+      config: { access: 'reader' },
+      schema: {
+        tags: common.tags,
+        querystring: nothing,
+        operationId: 'approveLogin',
+        summary: "Approve the sign-in of a terminal with the caller's OIDC session",
+        params: login,
+        body: nothing,
+        response: answers({ 200: answer('The terminal is signed in until this session ends.', {}) }),
+      },
+    },
+    async ({ headers, params }) => {
+      await approveLogin(context, tokenIn(headers.authorization), params.hash)
+      return {}
     },
   )
 }

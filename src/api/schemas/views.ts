@@ -5,7 +5,23 @@ import { leaseStates, roles, type ErrorAnswer as ErrorView, type FindingView, ty
 import { errorCodes } from '../../model/errors.ts'
 import { money, price } from './cost.ts'
 import { Stop } from './installation.ts'
-import { anything, component, flag, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, unknowns, whole, texts } from './kinds.ts'
+import {
+  anything,
+  component,
+  flag,
+  may,
+  numbers,
+  oneOf,
+  orNull,
+  ref,
+  text,
+  textOrNull,
+  texts,
+  time,
+  timeOrNull,
+  unknowns,
+  whole,
+} from './kinds.ts'
 
 export const instanceStates = ['pending', 'provisioning', 'idle', 'busy', 'terminating', 'terminated'] as const
 const levels = ['info', 'warning', 'error'] as const
@@ -149,6 +165,8 @@ export const Project = component(
     deletedAt: timeOrNull(),
     defaultBackend: textOrNull(),
     monthlyCap: may(Type.Object({ ...money, spent: Type.Number() })),
+    maxTtlSeconds: orNull(Type.Integer()),
+    allowRetain: flag(),
   },
   'A project, which owns backends and leases.',
 )

@@ -128,6 +128,8 @@ export const defineHeartbeat = (command: Command, cli: Cli): void => {
       patiently,
     )
     if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
+    if (idle !== undefined && Date.parse(lease.expiresAt) < Date.parse(lease.lastTouchedAt) + idle * 1000)
+      cli.warn(`the TTL ends the lease before this idle timeout does; add time with "leasehold extend ${identifier} --by DURATION"`)
     cli.show(flags, lease, () => `Renewed lease ${lease.id} (${lease.slug}). Expires at ${lease.expiresAt}.\n`)
   })
 }

@@ -65,7 +65,7 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
         ...(await accessTo(runtime.context, runtime.actor, id, query?.['refresh'] === 'true', query?.['renew'] === 'true')),
         holder: undefined,
       }
-    if (action === 'heartbeat') return { lease: await heartbeatDirect(runtime, id, body as object) }
+    if (action === 'heartbeat' || action === 'extend') return { lease: await heartbeatDirect(runtime, id, body as object) }
     if (action === 'release') {
       const lease = await releaseDirect(runtime, id, body as object)
       released.add(id)
@@ -78,7 +78,7 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
 
   const route = async (method: Method, path: string, options: CallOptions): Promise<Answer<unknown>> => {
     if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(runtime, options) } }
-    const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release))?$/.exec(path) ?? []
+    const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|extend|heartbeat|release))?$/.exec(path) ?? []
     if (key !== undefined)
       return { status: 200, body: await ofLease(await resolveDirect(runtime, decodeURIComponent(key)), action, options) }
     if (method !== 'GET' && !switches.test(path)) throw usageError('this command needs a coordinator: start one with "leasehold serve"')

@@ -9,6 +9,7 @@ import type { Direct } from './direct.ts'
 import { CliError, exitCodes, messageOf, usageError } from './errors.ts'
 import { createClient, type Client } from './http.ts'
 import type { Io } from './io.ts'
+import { loginFile, readLogin } from './login-file.ts'
 
 /** The flags that every command takes, and those that are settings besides. */
 export interface SettingFlags extends Partial<Record<SettingName, string | undefined>> {
@@ -92,11 +93,13 @@ const servedUrl = (data: string): Coordinator | null => {
   }
 }
 
-/** `--url`, LEASEHOLD_URL, `url:`, else an `admin.token` in the data folder. Null: none is configured. */
+/** `--url`, LEASEHOLD_URL, `url:`, the last `login`, else an `admin.token` in the data folder. Null: none is configured. */
 export const findCoordinator = (settings: Settings): Coordinator | null => {
   const { value, origin } = settings.url
   if (value === 'none') return null
   if (value !== null) return { url: value, origin }
+  const login = readLogin(settings.data.value)
+  if (login !== null) return { url: login.url, origin: `file ${loginFile(settings.data.value)}` }
   const admin = readAdminToken(settings.data.value)
   if (admin.kind === 'none') return null
   const served = settings.port.origin === 'default' ? servedUrl(settings.data.value) : null
@@ -109,25 +112,32 @@ const isThisMachine = (url: string): boolean => {
   return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host))
 }
 
-/** LEASEHOLD_TOKEN, the key `token`, else `admin.token`, which is this machine's and so is sent to no other machine. */
+/** LEASEHOLD_TOKEN, the key `token`, the credential of a `login` to this URL, else `admin.token`, which is sent to no other machine. */
 export const findToken = (settings: Settings, coordinator: Coordinator): { token: string | null; origin: string; hint: string } => {
   if (settings.token.value !== null) {
     return { token: settings.token.value, origin: settings.token.origin, hint: `the token is from ${settings.token.origin}` }
   }
+  const [login, file] = [readLogin(settings.data.value), loginFile(settings.data.value)]
+  const normal = (url: string): string => new URL(url).href.replace(/\/+$/, '')
+  if (login !== null && normal(login.url) === normal(coordinator.url))
+    return { token: login.token, origin: `file ${file}`, hint: `the credential is from ${file}; run "leasehold login"` }
   const admin = readAdminToken(settings.data.value)
-  if (!isThisMachine(coordinator.url)) return { token: null, origin: 'default', hint: 'no token is set; set LEASEHOLD_TOKEN' }
+  if (!isThisMachine(coordinator.url))
+    return { token: null, origin: 'default', hint: 'no token is set; set LEASEHOLD_TOKEN or run "leasehold login"' }
   if (admin.kind === 'token') return { token: admin.token, origin: `file ${admin.file}`, hint: `the token is from ${admin.file}` }
   const why = admin.kind === 'none' ? `${admin.file} does not exist` : admin.why
   return { token: null, origin: 'default', hint: `no token is set (LEASEHOLD_TOKEN), and ${why}` }
 }
 
 /** A coordinator on this machine is reached directly, so that `admin.token` never passes a proxy. */
-export const clientFor = (settings: Settings, coordinator: Coordinator, environment: Io['environment']): Client => {
-  const { token, hint } = findToken(settings, coordinator)
-  return withLeaseTokens(
-    createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment }),
-  )
-}
+export const clientWith = (
+  coordinator: Coordinator,
+  { token, hint }: { token: string | null; hint: string },
+  environment: Io['environment'],
+): Client => createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment })
+
+export const clientFor = (settings: Settings, coordinator: Coordinator, environment: Io['environment']): Client =>
+  withLeaseTokens(clientWith(coordinator, findToken(settings, coordinator), environment))
 
 /** @throws CliError if no coordinator is configured */
 export const connect = (settings: Settings, environment: Io['environment']): Session => {

@@ -15,7 +15,7 @@ import { adoptedFact, identityColumns, updateAttempt } from '../../store/attempt
 import { slugIsLive } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
-import { auditOperator } from '../admin/audit/operator-audit.ts'
+import { auditOperator } from '../operator-audit.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
 import { normalise, reserve } from '../leases/create.ts'
 import type { Place } from '../provision/placeholder.ts'

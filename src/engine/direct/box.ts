@@ -102,7 +102,13 @@ export const updateLabels = async (
   )
   if (outcome.kind === 'ended') throw boxEnded(lease.id, outcome.why)
   if (outcome.kind !== 'moved') throw labelsNotUpdated(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
-  const values = { last_touched_at: to.lastTouchedAt, expires_at: expiresAt(to), idle_seconds: to.idleSeconds, keep: Number(to.keep) }
+  const values = {
+    last_touched_at: to.lastTouchedAt,
+    expires_at: expiresAt(to),
+    ttl_seconds: to.ttlSeconds,
+    idle_seconds: to.idleSeconds,
+    keep: Number(to.keep),
+  }
   await context.store.write((tx) =>
     tx.db
       .updateTable('leases')

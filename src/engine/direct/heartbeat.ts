@@ -1,11 +1,15 @@
 /** Renews a direct lease: updates the box's labels, and writes a new revision of the claim. */
+import { expiresAt, hardEnd } from '../../model/clocks.ts'
 import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
+import type { MovingFacts } from '../../model/direct/labels.ts'
 import { decideTouch, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { isLive } from '../../model/lease.ts'
+import { decideExtend, isLive } from '../../model/lease.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
+import { identityOf } from '../../store/attempts.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
+import { cannotExtend, recordExtension } from '../leases/extend.ts'
 import { isRemote } from '../remote-access.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
 import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
@@ -14,6 +18,8 @@ import { deletionBlock, loadRecord, requireClaim, viewDirect, type LeaseRecord }
 
 export interface DirectHeartbeat extends Touch {
   expectedProvider?: string
+  /** Also extends the TTL. */
+  bySeconds?: number
   /** The lease is about to be used from this repository. Missing: a plain heartbeat, which may come from anywhere. */
   intent?: 'use' | 'reclaim'
 }
@@ -24,6 +30,18 @@ const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = leas
   if (!isLive(lease.state)) throw new LeaseholdError('lease_ended', `${lease.id} is ${lease.state}; create a new lease`)
   if (instance.state === 'terminating')
     throw new LeaseholdError('cleanup_in_progress', `the box of ${lease.id} is being deleted; create a new lease`)
+}
+
+/** A direct box stays usable past its idle timeout until its guard ends it, so the extension is decided for the renewed lease. */
+const extended = ({ lease, attempt }: LeaseRecord, renewed: MovingFacts, bySeconds: number): MovingFacts => {
+  const facts = { ...leaseFacts(lease), ...renewed, state: lease.state, expiresAt: expiresAt(renewed) }
+  const extension = decideExtend(facts, bySeconds, null, renewed.lastTouchedAt)
+  if (extension.kind === 'refused') throw new LeaseholdError(extension.code, `${lease.id} was not extended: ${extension.message}`)
+  const to = { ...renewed, ttlSeconds: extension.ttlSeconds, idleSeconds: extension.idleSeconds }
+  const limit = identityOf(attempt)?.facts['destroyedAt']
+  if (limit !== undefined && hardEnd(to) > Date.parse(limit))
+    throw cannotExtend(lease, `the cloud destroys its machine at ${limit}, and that limit cannot be moved`)
+  return to
 }
 
 /**
@@ -59,9 +77,12 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
       await finish(runtime, file, claim, 0)
     }
     if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease`)
-    await updateLabels(runtime, record, decision.to, decision.to.lastTouchedAt)
+    const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
+    await updateLabels(runtime, record, to, to.lastTouchedAt)
+    if (input.bySeconds !== undefined)
+      await runtime.context.store.write((tx) => recordExtension(tx, runtime.actor, record.lease, to.ttlSeconds))
     const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
-    file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: decision.to.idleSeconds })
+    file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: to.idleSeconds })
     // Other boxes have no address to refresh, and the label update has just shown that they run.
     if (isRemote(providerOf(runtime.context, record.lease.provider)) || record.lease.access_warning !== null)
       await runtime.refreshAccess(record.lease, record.attempt)

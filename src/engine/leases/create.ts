@@ -3,18 +3,20 @@ import { createHash } from 'node:crypto'
 import { hex } from '../../lib/ids.ts'
 import { admit, anyCap } from '../../model/admission.ts'
 import { defaultIdleSeconds, defaultTtlSeconds, expiresAt, normaliseSeconds } from '../../model/clocks.ts'
-import { capRefusal, type CapColumns } from '../../model/cost.ts'
+import { capRefusal } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
 import { checkUserLabels } from '../../model/labels.ts'
-import { idleWarningAt, isLive } from '../../model/lease.ts'
+import { idleWarningAt, isLive, retainRefusal } from '../../model/lease.ts'
 import { normaliseMachine, parsePublicKey, publicKeyFormat, sshKeyMissing, type MachineSpec } from '../../model/machine.ts'
+import { jobMayEnter } from '../../model/oidc/job.ts'
 import { machineOf } from '../../store/instances.ts'
 import { slugify, withSuffix } from '../../model/slug.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
 import { createRequest, leaseById, claimCreateRequest, liveLeases, slugIsLive, type LeaseRow } from '../../store/leases.ts'
+import type { ProjectRow } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireFleet, takeFromFleet } from '../fleet/assign.ts'
@@ -166,6 +168,7 @@ export const reserve = async (
     idle_warned_for: null,
     fleet: request.fleet,
     returned_at: null,
+    job: actor.job ? JSON.stringify(actor.job) : null,
     ssh_key: request.sshKey,
     progress: null,
     due_at: idleWarningAt({ ...clocks, expiresAt: end, idleWarnedFor: null }) ?? end,
@@ -195,6 +198,8 @@ const replayOf = async (
   requestKey: string | null,
   fixed: boolean,
 ): Promise<LeaseRow | null> => {
+  // The lease is read before its key. Otherwise a duplicate that commits between the two reads would look like another request's lease.
+  const taken = leaseId === null ? undefined : await leaseById(tx, leaseId)
   if (requestKey !== null) {
     const known = await createRequest(tx, requestKey)
     if (known?.state === 'canceled')
@@ -208,7 +213,6 @@ const replayOf = async (
     }
   }
   if (leaseId === null) return null
-  const taken = await leaseById(tx, leaseId)
   const before = taken ? undefined : await compactedByLease(tx, leaseId)
   if (before) conflict(`${leaseId} has ended (${before.lease_state ?? 'no longer on record'}), and lease ids cannot be reused`)
   if (!taken) return null
@@ -222,7 +226,7 @@ const replayOf = async (
  * Locks the project against deletion for this transaction, because a draining project accepts no leases.
  * @param alone also exclude other creates, so that two cannot both take the last slot under a cap
  */
-const lockLivingProject = async (tx: Tx, actor: Actor, project: string, alone: boolean): Promise<CapColumns | undefined> => {
+const lockLivingProject = async (tx: Tx, actor: Actor, project: string, alone: boolean): Promise<ProjectRow | undefined> => {
   const query = tx.db.selectFrom('projects').selectAll().where('name', '=', project)
   const row = await (tx.dialect === 'sqlite' ? query : alone ? query.forUpdate() : query.forShare()).executeTakeFirst()
   if (!row || row.deleted_at !== null) await requireActiveProject(tx, actor, project)
@@ -300,17 +304,26 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
     // A replay returns the lease token, so it needs the right to manage the lease.
     if (before !== null && !mayManageLease(actor, before))
       conflict(`${before.id} belongs to ${before.owner}; choose another lease id or createAttemptID`)
+    if (before !== null && !jobMayEnter(actor.job, before.job))
+      conflict(`${before.id} was created by a job on another ref or in another environment; choose another lease id or createAttemptID`)
+    if (before === null && request.keep && project?.allow_retain === 0)
+      throw new LeaseholdError('forbidden', retainRefusal(request.project, 'omit --keep'))
+    const ttlSeconds = Math.min(request.ttlSeconds, project?.max_ttl_seconds ?? Infinity)
     const overCap = project && before === null ? capRefusal(request.project, project, tx.now) : null
     if (overCap) throw overCap
     if (capped && before === null) await requireRoom(tx, context, actor, request.project)
     const made =
-      before === null ? await reserve(context, tx, { actor, request, place, leaseId, requestKey, fixed }) : { row: before, warning: null }
+      before === null
+        ? await reserve(context, tx, { actor, request: { ...request, ttlSeconds }, place, leaseId, requestKey, fixed })
+        : { row: before, warning: null }
     const [shown] = await leaseViews(tx, [made.row])
     return { lease: made.row, replayed: before !== null, view: shown as LeaseView, warning: made.warning }
   })
   if (!replayed) context.signals.wake('provision')
   if (!replayed && request.fleet !== null) await wakeFleet(context, request.project, request.fleet)
-  const warnings = [...request.warnings, ...(warning === null ? [] : [warning])]
+  const isShortened = !replayed && lease.ttl_seconds < request.ttlSeconds && (input.ttlSeconds ?? 0) > 0
+  const shortened = isShortened ? [`the TTL was set to ${lease.ttl_seconds} s, the maxTtl of project "${lease.project}"`] : []
+  const warnings = [...request.warnings, ...shortened, ...(warning === null ? [] : [warning])]
   return { lease: view, leaseToken: leaseToken(context.installation.secret, lease.id), warnings, replayed }
 }
 

@@ -2,6 +2,7 @@
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
+import { jobMayEnter } from '../../model/oidc/job.ts'
 import { shownBy, type ReportFilter } from '../../model/report-filter.ts'
 import { setupFolder } from '../../model/setup.ts'
 import { leaseStates, type AccessAnswer, type LeaseState, type LeaseView } from '../../model/wire/index.ts'
@@ -10,7 +11,7 @@ import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
 import { leaseById, listLeaseColumns, listLeases as list, liveLeasesBySlug, type LeaseFilter, type LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
-import { mayManageLease, maySeeLease, requireFull, type Actor } from '../actor.ts'
+import { mayManageLease, maySeeLease, notManageable, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../validate-filters.ts'
 import { isRemote } from '../remote-access.ts'
@@ -53,8 +54,7 @@ export const resolveLease = async (session: Session, actor: Actor, key: string, 
 
 /** @throws LeaseholdError forbidden */
 export const requireManage = (actor: Actor, lease: LeaseRow): void => {
-  if (!mayManageLease(actor, lease))
-    throw new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin can manage it`)
+  if (!mayManageLease(actor, lease)) throw notManageable(actor, lease, 'manage')
 }
 
 const mostReads = 3
@@ -190,6 +190,11 @@ export const accessTo = async (
     }
   })
   requireManage(actor, lease)
+  if (!jobMayEnter(actor.job, lease.job))
+    throw new LeaseholdError(
+      'forbidden',
+      `${lease.id} was created by a job on another ref or in another environment; create a lease of your own`,
+    )
   const identity = attempt ? identityOf(attempt) : null
   const retained = lease.state === 'released' && lease.release_deletes === 0
   if (!attempt || !identity || !(isLive(lease.state) || retained))

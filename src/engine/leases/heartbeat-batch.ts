@@ -10,7 +10,7 @@ import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { removalsOfLeases } from '../../store/removals.ts'
 import { timeNow } from '../../store/time.ts'
 import type { Tx } from '../../store/store.ts'
-import { mayManageLease, maySeeLease, type Actor } from '../actor.ts'
+import { mayManageLease, maySeeLease, notManageable, type Actor } from '../actor.ts'
 import { leaseFacts } from '../facts.ts'
 import { leaseNotFound } from './find.ts'
 
@@ -47,8 +47,7 @@ const checkHeartbeat = (
   now: number,
 ): LeaseholdError | { idleSeconds: number; expiresAt: number } => {
   if (!lease || !maySeeLease(heartbeat.actor, lease)) return leaseNotFound(heartbeat.id)
-  if (!mayManageLease(heartbeat.actor, lease))
-    return new LeaseholdError('forbidden', `${lease.id} belongs to ${lease.owner}: only its owner, an operator or an admin can renew it`)
+  if (!mayManageLease(heartbeat.actor, lease)) return notManageable(heartbeat.actor, lease, 'renew')
   if (heartbeat.expectedProvider !== undefined && heartbeat.expectedProvider !== lease.provider)
     return new LeaseholdError(
       'provider_mismatch',

@@ -2,7 +2,7 @@
 import { retainSeconds } from '../../model/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId } from '../../model/ids.ts'
-import { decideRelease, isLive } from '../../model/lease.ts'
+import { decideRelease, isLive, retainRefusal } from '../../model/lease.ts'
 import type { RemovalCause } from '../remove/request.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
@@ -15,6 +15,7 @@ import { recheckBox } from '../../store/fleets.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { lockInstances } from '../../store/instances.ts'
 import { cancelCreateRequest, createRequest, leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
+import { findProject } from '../../store/projects.ts'
 import type { LeasesTable } from '../../store/schema/index.ts'
 import type { Tx } from '../../store/store.ts'
 import { maySeeLease, projectFor, requireFull, type Actor } from '../actor.ts'
@@ -113,6 +114,8 @@ const release = async (
       await beginReturn(tx, lease)
       return appendEvents(tx, [event(tx, 'lease.released', { retained: false, returned: true }, about)])
     case 'retain':
+      if ((await findProject(tx, lease.project))?.allow_retain === 0)
+        throw new LeaseholdError('forbidden', retainRefusal(lease.project, `"leasehold stop ${lease.id}" deletes the box`))
       await change(tx, lease, {
         state: 'released',
         released_at: tx.now,

@@ -1,6 +1,7 @@
 /** Maps the claims of a verified token to an identity. The first matching rule applies. */
 import type { Role } from '../wire/index.ts'
 import type { CiIssuer, DashboardIssuer, Issuer } from './issuers.ts'
+import type { Job } from './job.ts'
 import { platforms } from './platforms.ts'
 import type { Rule } from './rules.ts'
 
@@ -11,6 +12,7 @@ export interface Identity {
   name: string
   /** Built from immutable ids, so it is the same for every token of a job or person. */
   owner: string
+  job?: Job
   role: Role
   project: string | null
 }
@@ -45,9 +47,18 @@ const claimMismatch = (rule: Rule, claims: Claims): string | null => {
   return null
 }
 
-const firstMatch = (rules: readonly Rule[], mismatch: (rule: Rule) => string | null, names: Pick<Identity, 'name' | 'owner'>): Match => {
+const firstMatch = (
+  rules: readonly Rule[],
+  mismatch: (rule: Rule) => string | null,
+  names: Pick<Identity, 'name' | 'owner'>,
+  job?: Omit<Job, 'isolated'>,
+): Match => {
   const rule = rules.find((one) => mismatch(one) === null)
-  if (rule) return { kind: 'matched', identity: { ...names, role: rule.role, project: rule.project } }
+  if (rule)
+    return {
+      kind: 'matched',
+      identity: { ...names, ...(job ? { job: { ...job, isolated: rule.isolatesRuns } } : {}), role: rule.role, project: rule.project },
+    }
   return { kind: 'unmatched', reasons: rules.map((one, index) => `rule ${index + 1}: ${mismatch(one)}`) }
 }
 
@@ -71,10 +82,18 @@ export const matchJob = (issuer: CiIssuer, claims: Claims): Match => {
   const eventMismatch = (rule: Rule): string | null =>
     needsOptIn && !rule.claims[platform.event]?.includes(event) ? `${platform.event} ${event} matches only if the rule names it` : null
   const run = printable(claims[platform.run.claim])
-  const match = firstMatch(issuer.rules, (rule) => audienceMismatch(rule) ?? claimMismatch(rule, claims) ?? eventMismatch(rule), {
-    name: `${issuer.name}:${printable(claims[platform.repository]) ?? id}${run === null ? '' : `/${platform.run.segment}/${run}`}`,
-    owner: `${issuer.name}:${id}${needsOptIn ? `:${event}` : ''}`,
-  })
+  const match = firstMatch(
+    issuer.rules,
+    (rule) => audienceMismatch(rule) ?? claimMismatch(rule, claims) ?? eventMismatch(rule),
+    {
+      name: `${issuer.name}:${printable(claims[platform.repository]) ?? id}${run === null ? '' : `/${platform.run.segment}/${run}`}`,
+      owner: `${issuer.name}:${id}${needsOptIn ? `:${event}` : ''}`,
+    },
+    {
+      context: JSON.stringify([issuer.name, id, ...['ref_type', 'ref', 'environment'].map((claim) => claims[claim] ?? null)]),
+      run: printable(claims[platform.pipeline]),
+    },
+  )
   const isForOthers = issuer.rules.length > 0 && issuer.rules.every((rule) => audienceMismatch(rule) !== null)
   return match.kind === 'unmatched' && isForOthers ? { ...match, kind: 'wrong-audience' } : match
 }

@@ -8,6 +8,8 @@ export interface Platform {
   howToFindId: string
   repository: string
   run: { claim: string; segment: string }
+  /** The claim that all jobs of a workflow run or pipeline share. */
+  pipeline: string
   event: string
   /** Events that may run the code of a pull request. They match only a rule that names them. */
   optInEvents: RegExp
@@ -21,6 +23,7 @@ export const platforms = {
     howToFindId: `"gh api repos/OWNER/REPO --jq '.id, .owner.id'" prints both`,
     repository: 'repository',
     run: { claim: 'run_id', segment: 'runs' },
+    pipeline: 'run_id',
     event: 'event_name',
     optInEvents: /^pull_request/,
   },
@@ -31,6 +34,7 @@ export const platforms = {
     howToFindId: 'a job has them in CI_PROJECT_ID and CI_PROJECT_NAMESPACE_ID, and Settings > General shows the id of a project or group',
     repository: 'project_path',
     run: { claim: 'job_id', segment: 'jobs' },
+    pipeline: 'pipeline_id',
     event: 'pipeline_source',
     // A merge request can start a child pipeline, whose source is parent_pipeline.
     optInEvents: /^(?:merge_request_event|external_pull_request_event|parent_pipeline)$/,

@@ -14,6 +14,7 @@ export interface Rule {
   /** Null: all projects. */
   project: string | null
   role: Role
+  isolatesRuns: boolean
 }
 
 export type Refuse = (problem: string) => never
@@ -61,17 +62,19 @@ const checkPin = (type: IssuerType, claims: Rule['claims'], refuse: Refuse): voi
 export const parseRule = (type: IssuerType, given: unknown, refuse: Refuse): Rule => {
   if (!isMapping(given)) return refuse('it must be a mapping with claims and project')
   const { properties } = oidcSchema.additionalProperties.properties.rules.items
-  const keys = Object.keys(properties).filter((key) => key !== 'audience' || type !== 'dashboard')
+  const keys = Object.keys(properties).filter((key) => !['audience', 'isolate'].includes(key) || type !== 'dashboard')
   checkKeys(given, keys, refuse)
   const named = given['claims'] ?? {}
   if (!isMapping(named)) return refuse('claims must be a mapping of claim names to values')
   const claims = Object.fromEntries(Object.entries(named).map(([claim, value]) => [claim, patternsOf(claim, value, refuse)]))
   checkPin(type, claims, refuse)
-  const { project, role = 'user' } = given
+  const { project, role = 'user', isolate = 'repository' } = given
+  if (isolate !== 'repository' && isolate !== 'run') refuse('isolate must be repository or run')
   if (typeof project !== 'string' || !new RegExp(properties.project.pattern).test(project))
     return refuse('project must be the name of a project, such as default, or "*" for all projects')
   return {
     claims,
+    isolatesRuns: isolate === 'run',
     audience: optionalText(given, 'audience', refuse),
     project: project === '*' ? null : project,
     role: roles.find((one) => one === role) ?? refuse(`role must be one of ${roles.join(', ')}`),

@@ -18,6 +18,11 @@ const rule = {
     },
     project: { ...text('The project that the rule grants, or "*" for all projects.'), pattern: '^(\\*|[a-z0-9][a-z0-9_-]*)$' },
     role: { enum: [...roles], default: 'user', description: 'The role that the rule grants.' },
+    isolate: {
+      enum: ['repository', 'run'],
+      default: 'repository',
+      description: "CI only: which jobs may renew, extend and release a job's leases.",
+    },
     audience: text("CI only: the token's required aud claim. Default: the audience of the issuer."),
   },
 }

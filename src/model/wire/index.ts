@@ -206,6 +206,9 @@ export interface ProjectView {
   defaultBackend: string | null
   /** Present if one is set. `spent` is this month's total in its currency. */
   monthlyCap?: Money & { spent: number }
+  /** Null: only the general maximum of 24 hours applies. */
+  maxTtlSeconds: number | null
+  allowRetain: boolean
 }
 export interface BackendView {
   name: string

@@ -1,6 +1,6 @@
 /** Moves the releases of another controller id to this one, after that id was renamed or retired. */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { keysOf } from '../../model/prune/controller.ts'
 import { currentOf, newestOf } from '../../model/prune/history.ts'

@@ -1,6 +1,6 @@
 /** Lets an admin claim a declared release whose revisions lost their stamps. */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
 import { unclaimedFingerprint, whyNoClaim } from '../../model/prune/unclaimed.ts'

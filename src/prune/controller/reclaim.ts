@@ -1,6 +1,6 @@
 /** Reassigns a controller id to this installation when the key that registered it is lost. */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { keysOf, ownerOf, rivalOf, rivalText } from '../../model/prune/controller.ts'
 import { reclaimText } from '../../model/prune/records.ts'

@@ -1,5 +1,5 @@
 /** Checks at startup that every Swarm with releases of this controller is either configured or explicitly abandoned. */
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { resolveAbout, systemActor } from '../../engine/record.ts'
 import { classifySwarm, strandedText, type OwnedSwarm } from '../../model/prune/dropped-swarms.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'

@@ -1,5 +1,5 @@
 /** Implements `service.ts` on any replica: from the database, and for plans and history from its own snapshot of the Swarm. */
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { event } from '../../engine/record.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'

@@ -2,7 +2,7 @@
  * One reconciliation of one application: fetch and pin the commit, render all releases, plan against a snapshot of the Swarm, and report.
  * If its policy or a request asks for a sync and nothing is unknown, it is then applied wave by wave and planned again.
  */
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { event, systemActor } from '../../engine/record.ts'
 import { errorText } from '../../lib/redact.ts'
 import { adopts } from '../../model/prune/adoption.ts'

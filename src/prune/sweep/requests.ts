@@ -1,6 +1,6 @@
 /** Operator requests to prune: explain and override. Any replica answers them from the database. */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { approvalMs } from '../../model/sweep/plans.ts'

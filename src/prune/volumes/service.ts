@@ -1,6 +1,6 @@
 /** Operator requests about the volumes of pruned releases. Any replica answers them from the database. */
 import type { Actor } from '../../engine/actor.ts'
-import { auditOperator } from '../../engine/admin/audit/operator-audit.ts'
+import { auditOperator } from '../../engine/operator-audit.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { acknowledge, isComplete, isCovered } from '../../model/prune/sweep/coverage.ts'
 import { nodeText } from '../../model/prune/sweep/facts.ts'

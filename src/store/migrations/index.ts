@@ -33,6 +33,7 @@ import { prices } from './0028-prices.ts'
 import { oidc } from './0029-oidc.ts'
 import { removalShare } from './0030-removal-share.ts'
 import { setup } from './0031-setup.ts'
+import { limits } from './0032-limits.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -67,4 +68,5 @@ export const migrations: readonly Migration[] = [
   oidc,
   removalShare,
   setup,
+  limits,
 ]

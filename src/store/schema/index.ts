@@ -74,6 +74,9 @@ export interface ProjectsTable {
   cap_currency: Generated<string | null>
   spent_micros: Generated<number | null>
   spent_at: Generated<number | null>
+  /** Null: only the general maximum applies. */
+  max_ttl_seconds: Generated<number | null>
+  allow_retain: Generated<number>
   name: string
   created_at: number
   deleted_at: number | null
@@ -211,6 +214,8 @@ export interface LeasesTable extends Due {
   fleet: Generated<string | null>
   /** When the box returned to its fleet after a verified wipe. */
   returned_at: Generated<number | null>
+  /** JSON of the `Job` that created it; null if no CI job did. */
+  job: Generated<string | null>
   /** The holder's SSH public key. */
   ssh_key: Generated<string | null>
   /** What it waits for while it is provisioning. */

@@ -38,6 +38,8 @@ const views = async (session: Session, rows: readonly ProjectRow[], now: number)
       deletedAt: isoOrNull(row.deleted_at),
       defaultBackend: defaults.get(row.name) ?? null,
       ...(monthlyCap ? { monthlyCap } : {}),
+      maxTtlSeconds: row.max_ttl_seconds,
+      allowRetain: row.allow_retain === 1,
     }
   })
 }
@@ -70,6 +72,31 @@ export const setMonthlyCap = async (context: EngineContext, actor: Actor, name: 
     await tx.db.updateTable('projects').set(columns).where('name', '=', name).execute()
     const payload = { monthlyCap: cap ? `${cap.amount} ${cap.currency}` : 'none' }
     await appendEvents(tx, [event(tx, 'project.updated', payload, { project: name, actor: actor.name, targets: [target(name)] })])
+    return viewOf(tx, name)
+  })
+}
+
+/** Live leases keep their TTL, and retained boxes stay. A missing value is left as it is. @throws LeaseholdError forbidden, not_found */
+export const setLeaseLimits = async (
+  context: EngineContext,
+  actor: Actor,
+  name: string,
+  limits: Partial<Pick<ProjectView, 'maxTtlSeconds' | 'allowRetain'>>,
+): Promise<ProjectView> => {
+  requireGlobalAdmin(actor)
+  return context.store.write(async (tx) => {
+    await requireActiveProject(tx, actor, name)
+    const before = await viewOf(tx, name)
+    const { maxTtlSeconds = before.maxTtlSeconds, allowRetain = before.allowRetain } = limits
+    if (maxTtlSeconds === before.maxTtlSeconds && allowRetain === before.allowRetain) return before
+    await tx.db
+      .updateTable('projects')
+      .set({ max_ttl_seconds: maxTtlSeconds, allow_retain: Number(allowRetain) })
+      .where('name', '=', name)
+      .execute()
+    await appendEvents(tx, [
+      event(tx, 'project.limited', { maxTtlSeconds, allowRetain }, { project: name, actor: actor.name, targets: [target(name)] }),
+    ])
     return viewOf(tx, name)
   })
 }

@@ -2,6 +2,7 @@
 import { secret as newSecret } from '../../../lib/ids.ts'
 import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
+import { sessionPrefix } from '../../../model/oidc/login.ts'
 import type { Claims } from '../../../model/oidc/match.ts'
 import type { Role } from '../../../model/wire/index.ts'
 import type { SessionsTable } from '../../../store/schema/index.ts'
@@ -10,7 +11,7 @@ import { tokenByHash, tokenById, type TokenRow } from '../../../store/tokens.ts'
 import type { EngineContext } from '../../context.ts'
 import { hashOfToken } from './tokens.ts'
 
-export const sessionPrefix = 'lhs_'
+export { sessionPrefix }
 
 const kinds = { link: { prefix: 'lhl_', lastsMs: 60_000 }, session: { prefix: sessionPrefix, lastsMs: 12 * 3_600_000 } }
 
@@ -84,6 +85,26 @@ export const oidcSession = async (
   const row = await db.selectFrom('oidc_sessions').selectAll().where('hash', '=', hash).executeTakeFirst()
   return row && { issuer: row.issuer, claims: JSON.parse(row.claims) as Claims, expiresAt: row.expires_at }
 }
+
+/**
+ * Gives a waiting `leasehold login` a copy of the approver's OIDC session. It ends at the same time, so a session cannot extend itself.
+ * @param hash of the secret that the command has made
+ * @throws LeaseholdError forbidden
+ */
+export const approveLogin = (context: EngineContext, bearer: string, hash: string): Promise<void> =>
+  context.store.write(async ({ db }) => {
+    const row = await db.selectFrom('oidc_sessions').selectAll().where('hash', '=', hashOfToken(bearer)).executeTakeFirst()
+    if (!row)
+      throw new LeaseholdError(
+        'forbidden',
+        'only a single sign-on session can approve this; sign out, and sign in with your identity provider',
+      )
+    await db
+      .insertInto('oidc_sessions')
+      .values({ ...row, hash })
+      .onConflict((conflict) => conflict.doNothing())
+      .execute()
+  })
 
 export const endSession = (context: EngineContext, bearer: string): Promise<void> =>
   context.store.write(async ({ db }) => {

@@ -9,7 +9,7 @@ import type { Session } from '../../../store/store.ts'
 import { requireFull, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
-import { auditOperator } from '../audit/operator-audit.ts'
+import { auditOperator } from '../../operator-audit.ts'
 import { requireScope, scopesOfProject } from '../access/scopes.ts'
 
 export const freezeView = (row: FreezeRow): FreezeView => ({

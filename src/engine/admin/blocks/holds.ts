@@ -17,7 +17,7 @@ import { resolveLease } from '../../leases/index.ts'
 import { event, type Target } from '../../record.ts'
 import { ownersOf } from './hold-owner.ts'
 import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
-import { auditOperator } from '../audit/operator-audit.ts'
+import { auditOperator } from '../../operator-audit.ts'
 import { requireScope } from '../access/scopes.ts'
 
 export interface HoldInput {

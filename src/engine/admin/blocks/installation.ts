@@ -22,7 +22,7 @@ import { moveLocalBackends } from '../../installation/local-backends.ts'
 import { freshKey } from '../../keyring.ts'
 import { event, resolveAbout } from '../../record.ts'
 import { installationTarget } from '../../installation/location-check.ts'
-import { auditOperator } from '../audit/operator-audit.ts'
+import { auditOperator } from '../../operator-audit.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
 const stopView = (row: StopRow): StopView => ({ scope: row.scope, code: row.code, why: row.why, since: iso(row.since_at) })

@@ -23,7 +23,7 @@ import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, instanceTarget, leaseTarget, resourceTargets } from '../../record.ts'
 import { loadRemovals } from '../../remove/load.ts'
-import { auditOperator } from '../audit/operator-audit.ts'
+import { auditOperator } from '../../operator-audit.ts'
 import { getRemoval, removalNotFound } from './removals.ts'
 
 const reasonOf = (reason: string): string => {

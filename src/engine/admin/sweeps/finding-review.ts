@@ -7,7 +7,7 @@ import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { findingView } from './findings.ts'
-import { auditOperator } from '../audit/operator-audit.ts'
+import { auditOperator } from '../../operator-audit.ts'
 
 /**
  * A resolved finding opens again if its condition is seen again. A dismissed one stays hidden until its evidence changes.

@@ -8,7 +8,7 @@ import { projectFor, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { refuseBackend } from '../../validate-filters.ts'
 import { event } from '../../record.ts'
-import { auditOperator } from '../audit/operator-audit.ts'
+import { auditOperator } from '../../operator-audit.ts'
 
 export interface OverrideInput {
   project?: string

@@ -17,7 +17,7 @@ import { readObstacles } from '../../../store/obstacles.ts'
 import { droppedOf, entriesOf, planTargets, writePlan } from '../../sweep/approved.ts'
 import { dryRun } from '../../sweep/dry-run.ts'
 import { eachBounded } from '../bounded.ts'
-import { auditOperator } from '../audit/operator-audit.ts'
+import { auditOperator } from '../../operator-audit.ts'
 import { requestSweepOf, backendsFor, workFor, type SweepInput } from './sweeps.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
 

@@ -1,9 +1,9 @@
 /** Records operator actions on safety controls in the audit log, next to the deletions (I7). */
-import { uuidv7Hex } from '../../../lib/ids.ts'
-import type { Ref, RemovalId, ScopeId } from '../../../model/ids.ts'
-import { appendAudit } from '../../../store/audit.ts'
-import type { Tx } from '../../../store/store.ts'
-import type { Actor } from '../../actor.ts'
+import { uuidv7Hex } from '../lib/ids.ts'
+import type { Ref, RemovalId, ScopeId } from '../model/ids.ts'
+import { appendAudit } from '../store/audit.ts'
+import type { Tx } from '../store/store.ts'
+import type { Actor } from './actor.ts'
 
 /** @param body without secrets: it is never deleted */
 export const auditOperator = (
