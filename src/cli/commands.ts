@@ -26,11 +26,11 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'run', summary: 'Run a command in a new box, then delete the box', direct: true, load: () => import('./run.ts') },
     { name: 'warmup', summary: 'Create a lease for later use', direct: true, load: () => import('./warmup.ts') },
     { name: 'ssh', summary: "Open a shell in a lease's box", direct: true, load: () => import('./ssh.ts') },
-    { name: 'list', summary: 'List leases', direct: true, load: () => import('./list.ts') },
+    { name: 'list', aliases: ['ls'], summary: 'List leases', direct: true, load: () => import('./list.ts') },
     { name: 'status', summary: 'Show a lease, or the state of the coordinator', direct: true, load: () => import('./status.ts') },
-    { name: 'heartbeat', alias: 'touch', summary: 'Renew a lease', direct: true, load: () => import('./heartbeat.ts') },
+    { name: 'heartbeat', aliases: ['touch'], summary: 'Renew a lease', direct: true, load: () => import('./heartbeat.ts') },
     { name: 'extend', summary: "Add time to a lease's TTL", direct: true, load: () => import('./extend.ts') },
-    { name: 'stop', alias: 'release', summary: 'Release a lease and delete its box', direct: true, load: () => import('./stop.ts') },
+    { name: 'stop', aliases: ['release', 'rm'], summary: 'Release a lease and delete its box', direct: true, load: () => import('./stop.ts') },
   ],
   'Inspect:': [
     { name: 'dashboard', summary: 'Open the dashboard in a browser', load: () => import('./dashboard.ts') },
@@ -72,7 +72,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
       summary: 'Show the coordinator and identity in use',
       load: async () => ({ define: (await import('./login.ts')).whoami }),
     },
-    { name: 'completion', summary: 'Print a completion script for bash, zsh or fish', load: () => import('./completion.ts') },
+    { name: 'completion', summary: 'Print a completion script for bash, zsh or fish', direct: true, load: () => import('./completion.ts') },
     { name: 'version', summary: 'Print the version', load: () => import('./version.ts') },
   ],
 }

@@ -8,19 +8,18 @@ import { keepClaims, type ClaimKeeper } from './leasing/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
-import { identifierOf } from './leasing/lease-actions.ts'
+import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
 import { blockedText, describeLease, directRetry } from './output/lease-text.ts'
 import { getLease, hasFailed, waitForRemoval } from './leasing/get-lease.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs, releaseOptions } from './leasing/release-after-run.ts'
 
 export const define = (command: Command, cli: Cli): void => {
-  command
+  withSeveralLeases(command)
     .description(
       'Release a lease, delete its box and wait until the deletion is verified. ' +
         'Also deletes a kept box (created with --keep, or retained by --retain).',
     )
-    .argument('[id|slug]')
     .option('--id <id|slug>', 'the lease (alternative to the argument)')
     .addOption(new Option('--retain', 'release the lease but keep its box until a later "leasehold stop"').conflicts('delete'))
     .option('--delete', 'delete the box (default)')
@@ -28,12 +27,12 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--no-wait', 'do not wait for the deletion to be verified')
     .option('--wait-timeout <duration>', 'how long to wait (default 30s, or 10m on a cloud)', positiveDuration)
   withJson(withConnection(command))
-  examples(command, 'stop brave-otter', 'stop lh_0123456789ab --wait-timeout 5m', 'stop brave-otter --retain')
+  examples(command, 'stop brave-otter', 'stop lh_0123456789ab --wait-timeout 5m', 'stop brave-otter --retain', 'stop --mine')
   command.addHelpText(
     'after',
     '\nExit codes:\n  1  the removal was closed, or the lease belongs to another installation\n  4  lease not found\n  5  the deletion was not verified in time\n  7  the deletion failed or is blocked',
   )
-  act(command, (flags, argument) => stop(cli, flags, identifierOf(argument, flags['id'])))
+  act(command, (flags, ...named) => stopLeases(cli, flags, named, stop))
 }
 
 const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> => {

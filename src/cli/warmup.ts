@@ -2,9 +2,10 @@
 import type { Command } from 'commander'
 import type { Cli } from './support/cli.ts'
 import { defineCreate } from './leasing/lease-actions.ts'
+import { summarizeLease } from './output/lease-text.ts'
 import { examples } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
-  defineCreate(command, cli)
+  defineCreate(command, cli, summarizeLease)
   examples(command, 'warmup --slug nightly --ttl 4h', 'run --id nightly -- make test', 'warmup --fleet ci --json')
 }

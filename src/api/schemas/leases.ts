@@ -231,6 +231,7 @@ const common = { state: states, provider: may(text({ minLength: 1 })), project: 
 export const leaseQuery = closed({
   ...common,
   ...reportFilters,
+  mine: may(flag({ description: 'Only the leases that the caller owns.' })),
   search: may(text({ minLength: 1, maxLength: 100, description: 'Text that the id, slug or owner contains, in any case.' })),
   fields: may(
     Type.Array(oneOf(Object.keys(Lease.properties) as (keyof Static<typeof Lease>)[]), {

@@ -18,7 +18,7 @@ import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } 
 import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
 
 /** `lease create`, `warmup`: prints the lease, and the token that can renew and release it. */
-export const defineCreate = (command: Command, cli: Cli): void => {
+export const defineCreate = (command: Command, cli: Cli, describe = describeLease): void => {
   command
     .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')
     .option('--keep', 'keep the box when the lease is released through the API; "leasehold stop" still deletes it')
@@ -39,7 +39,7 @@ export const defineCreate = (command: Command, cli: Cli): void => {
         fixedID,
         signal: interrupts.abortOnNext(),
       })
-      cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describeLease(cli, lease))
+      cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describe(cli, lease))
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
       if (!flags.json) cli.say(`${use}release it with "leasehold stop ${named(flags, lease)}"`)

@@ -61,6 +61,16 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
 
 const time = (value: string | null, nowMs: number): string | null => (value === null ? null : `${value} (${relative(value, nowMs)})`)
 
+/** What `warmup` prints. `status` shows the rest. */
+export const summarizeLease = (cli: Cli, lease: LeaseView): string =>
+  cli.fields([
+    ['id', lease.id],
+    ['slug', lease.slug],
+    ['provider', `${lease.provider} (backend ${lease.backend})`],
+    ['expires', `${time(lease.expiresAt, cli.io.now())}, TTL ${formatDuration(lease.ttlSeconds * 1000)}${lease.keep ? ', keep' : ''}`],
+    ['access warning', lease.accessWarning],
+  ])
+
 export const describeLease = (cli: Cli, lease: LeaseView): string => {
   const now = cli.io.now()
   const { cleanup } = lease

@@ -9,12 +9,17 @@ export interface Grammar {
   valueOptions: string[]
   /** Words and their descriptions, by command or value option. */
   candidates: Map<string, Map<string, string>>
+  /** The kind of name that the program is asked for, by command or value option. */
+  names: Map<string, string>
 }
 
 const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
 
 const cases = ({ candidates }: Grammar, line: (position: string, words: [string, string][]) => string): string =>
   [...candidates].map(([position, words]) => `    ${line(quoted(position), [...words])}`).join('\n')
+
+const nameCases = ({ names }: Grammar, shell: string, line: (position: string, command: string) => string): string =>
+  [...names].map(([position, kind]) => `    ${line(quoted(position), `leasehold completion ${shell} --names ${kind} 2> /dev/null`)}`).join('\n')
 
 /** The same in bash and zsh. */
 const walk = ({ commands, valueOptions }: Grammar, typed: string): string => `  local at=leasehold option= word
@@ -33,6 +38,9 @@ ${walk(grammar, '"${COMP_WORDS[@]:1:COMP_CWORD-1}"')}
   case "$at$option" in
 ${cases(grammar, (position, words) => `${position}) offers=${quoted(words.map(([word]) => word).join(' '))} ;;`)}
   esac
+  [[ \${COMP_WORDS[COMP_CWORD]} == -* ]] || case "$at$option" in
+${nameCases(grammar, 'bash', (position, command) => `${position}) offers="$offers $(${command})" ;;`)}
+  esac
   COMPREPLY=($(compgen -W "$offers" -- "\${COMP_WORDS[COMP_CWORD]}"))
 }
 complete -o default -F _leasehold leasehold
@@ -44,6 +52,9 @@ ${walk(grammar, '"${(@)words[2,CURRENT-1]}"')}
   local -a offers
   case "$at$option" in
 ${cases(grammar, (position, words) => `${position}) offers=(${words.map(([word, text]) => quoted(text === '' ? word : `${word}:${text}`)).join(' ')}) ;;`)}
+  esac
+  [[ $words[CURRENT] == -* ]] || case "$at$option" in
+${nameCases(grammar, 'zsh', (position, command) => `${position}) offers+=($(${command})) ;;`)}
   esac
   _describe leasehold offers || _files
 }
@@ -64,6 +75,9 @@ const fish = (grammar: Grammar): string => `function __leasehold
     else if contains -- "$at $word" ${grammar.valueOptions.map(quoted).join(' ')}
       set option " $word"
     end
+  end
+  switch "$at$option"
+${nameCases(grammar, 'fish', (position, command) => `case ${position}; command -q leasehold; and ${command}; and test -n "$option"; and return`)}
   end
   switch "$at$option"
 ${cases(grammar, (position, words) => `case ${position}; printf '%s\\t%s\\n' ${words.flat().map(quoted).join(' ')}`)}

@@ -4,7 +4,7 @@ import type { Cli, CommandModule } from './cli.ts'
 
 export interface Entry {
   name: string
-  alias?: string
+  aliases?: string[]
   summary: string
   /** Also works in direct mode, without a coordinator. */
   direct?: true
@@ -17,7 +17,7 @@ const unloaded = new WeakMap<Command, Entry>()
 export const mount = (parent: Command, entries: readonly Entry[], options: { hidden?: true } = {}): void => {
   for (const entry of entries) {
     const command = parent.command(entry.name, options).summary(entry.summary).description(`${entry.summary}.`).helpCommand(false)
-    if (entry.alias) command.alias(entry.alias)
+    command.aliases(entry.aliases ?? [])
     unloaded.set(command, entry)
   }
 }

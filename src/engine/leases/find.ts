@@ -11,7 +11,7 @@ import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
 import { leaseById, listLeaseColumns, listLeases as list, liveLeasesBySlug, type LeaseFilter, type LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
-import { mayManageLease, maySeeLease, notManageable, requireFull, type Actor } from '../actor.ts'
+import { mayManageLease, maySeeLease, notManageable, ownerOf, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../validate-filters.ts'
 import { isRemote } from '../remote-access.ts'
@@ -76,6 +76,8 @@ export interface ListInput extends ReportFilter {
   provider?: string
   project?: string
   search?: string
+  /** Only the caller's own leases. */
+  mine?: boolean
   before?: string
   limit: number
 }
@@ -87,7 +89,7 @@ const filterOf = async (context: EngineContext, session: Session, actor: Actor, 
   return {
     states: input.state && input.state.length > 0 ? (input.state as LeaseState[]) : null,
     provider: input.provider ?? null,
-    owner: null,
+    owner: input.mine ? ownerOf(actor) : null,
     report: conditionsOf(context.providers, input, now),
     limit: input.limit,
     project: await requireKnown(context, session, actor, input),

@@ -1,0 +1,72 @@
+/** `stop` with several leases or `--mine`. */
+import type { Command } from 'commander'
+import { counted } from '../../lib/counted.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
+import { leaseColumns } from '../output/lease-text.ts'
+import type { Cli, Flags } from '../support/cli.ts'
+import { confirm } from '../support/confirm.ts'
+import { asCliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
+import type { Client } from '../support/http.ts'
+import { identifierOf } from './lease-actions.ts'
+
+type StopOne = (cli: Cli, flags: Flags, identifier: string) => Promise<void>
+
+const pageSize = 500
+const atOnce = 16
+
+export const withSeveralLeases = (command: Command): Command =>
+  command
+    .argument('[id|slug...]', 'with several leases or --mine, --json prints an array, and the first failure sets the exit code')
+    .option('--mine', 'stop all your live leases, after listing them and asking')
+    .option('-y, --yes', 'with --mine, do not ask')
+
+/** A retained box belongs to an ended lease, so it is never among these. */
+const myLiveLeases = async (client: Client): Promise<LeaseView[]> => {
+  const found = new Map<string, LeaseView>()
+  // In this order, a lease that becomes active meanwhile is not missed.
+  for (const state of ['provisioning', 'active'])
+    for (let before: string | undefined, isFull = true; isFull;) {
+      const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { mine: true, state, before, limit: pageSize } })
+      for (const lease of leases) found.set(lease.id, lease)
+      before = leases.at(-1)?.id
+      isFull = leases.length === pageSize
+    }
+  return [...found.values()]
+}
+
+const confirmedLeases = async (cli: Cli, flags: Flags, client: Client): Promise<string[]> => {
+  const leases = await myLiveLeases(client)
+  if (leases.length === 0) return (cli.say('you have no live leases'), [])
+  cli.io.err(cli.table(leaseColumns(cli.io.now()), leases))
+  const boxes = flags['retain'] ? 'retains' : 'deletes'
+  await confirm(cli, flags, `--mine releases ${counted(leases.length, 'lease')} and ${boxes} each box`, 'released')
+  return leases.map(({ id }) => id)
+}
+
+/** One failure does not keep the other leases from being stopped. */
+export const stopLeases = async (cli: Cli, flags: Flags, named: string[], stopOne: StopOne): Promise<void> => {
+  if (!flags['mine'] && named.length <= 1) return stopOne(cli, flags, identifierOf(named[0], flags['id']))
+  if (flags['mine'] && (named.length > 0 || flags['id'] !== undefined)) throw usageError('--mine takes no lease: use one or the other')
+  for (const name of named) identifierOf(name, flags['id'])
+  const session = await cli.session(flags)
+  const identifiers = flags['mine'] ? await confirmedLeases(cli, flags, session.client) : [...new Set(named)]
+  const [results, failures] = [[] as unknown[], [] as number[]]
+  const queue = identifiers.entries()
+  const work = async (): Promise<void> => {
+    for (const [at, identifier] of queue) {
+      const one: Cli = {
+        ...cli,
+        session: () => Promise.resolve(session),
+        waiting: (_flags, _text, promise) => promise,
+        show: (_flags, value, forPeople) => void (results[at] = flags.json ? value : forPeople(value)),
+      }
+      await stopOne(one, flags, identifier).catch((error: unknown) => {
+        failures[at] = asCliError(error)?.exitCode ?? exitCodes.failure
+        cli.say(`${identifier}: ${messageOf(error)}`)
+      })
+    }
+  }
+  await cli.waiting(flags, `Stopping ${counted(identifiers.length, 'lease')}`, Promise.all(Array.from({ length: atOnce }, work)))
+  cli.show(flags, results.filter(Boolean), (texts) => texts.join(''))
+  cli.exitCode = failures.find(Boolean) ?? exitCodes.ok
+}
