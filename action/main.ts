@@ -77,7 +77,11 @@ const startHeartbeats = async (url: string, lease: Lease, folder: string): Promi
 const runScript = async (folder: string, bin: string, options: string[]): Promise<number> => {
   const script = join(folder, 'run.sh')
   writeFileSync(script, input('run'))
-  const child = spawn(join(bin, 'leasehold-shell'), [script, ...options], { env: childEnvironment(), stdio: ['ignore', 1, 2] })
+  // The inputs say everything about this script, and none of them can approve .leasehold.yml.
+  const child = spawn(join(bin, 'leasehold-shell'), [script, '--no-defaults', ...options], {
+    env: childEnvironment(),
+    stdio: ['ignore', 1, 2],
+  })
   for (const signal of stopSignals) process.on(signal, () => child.kill(signal))
   const [status, signal] = (await once(child, 'exit')) as [number, NodeJS.Signals | null]
   return signal === null ? status : 128 + constants.signals[signal]

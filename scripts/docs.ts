@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { repoSchema } from '../src/cli/repo/keys.ts'
 import { eventCodes, eventText, findingCodes, type EventCode, type EventPayload } from '../src/model/codes.ts'
 import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName, type Settings } from '../src/model/settings/config.ts'
 import { errorCodes } from '../src/model/errors.ts'
@@ -285,6 +286,7 @@ export const pages = (): Record<string, string> => ({
   'docs/reference/errors.md': errorsPage(),
   'docs/reference/events.md': eventsPage(),
   'docs/reference/configuration.md': configurationPage(),
+  'docs/reference/leasehold-repo.schema.json': `${JSON.stringify(repoSchema(), null, 2)}\n`,
   'docs/reference/leasehold.schema.json': `${JSON.stringify(
     configSchema(defaults(), (name) => settings[name].text),
     null,

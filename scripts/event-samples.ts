@@ -14,6 +14,11 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'lease.extended': [{ bySeconds: 3600, ttlSeconds: 9000, endsAt: '2026-01-01T14:30:00.000Z' }],
   'lease.unretained': [{}],
   'lease.cancelled': [{}],
+  'run.detached': [{ program: 'sh', job: 'serve' }],
+  'run.ended': [
+    { program: 'make', job: null, durationMs: 61_200, exitStatus: 2 },
+    { program: 'make', job: null, durationMs: 61_200, exitStatus: null },
+  ],
   'attempt.uncertain': [{ number: 1, error: 'creating calm-otter timed out after 60000 ms' }],
   'attempt.found': [
     { number: 1, cloudId: 'qk3v8xw2m1tz-1', verdict: 'adopt' },

@@ -23,6 +23,7 @@ import { installationRoutes } from './routes/installation.ts'
 import { leaseRoutes } from './routes/leases.ts'
 import { backendRoutes, projectRoutes } from './routes/projects.ts'
 import { readRoutes } from './routes/reads.ts'
+import { runRoutes } from './routes/runs.ts'
 import { serviceRoutes } from './routes/service.ts'
 import { costRoutes } from './routes/costs.ts'
 import { notificationRoutes } from './routes/notifications.ts'
@@ -251,6 +252,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
   }
   for (const add of [
     leaseRoutes,
+    runRoutes,
     readRoutes,
     adminLeaseRoutes,
     tokenRoutes,

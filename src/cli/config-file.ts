@@ -2,6 +2,7 @@
 import { createReadStream } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { decodeText } from '../lib/text.ts'
+import type { Document } from '../model/prune/document.ts'
 import type { Fault } from '../model/prune/fault.ts'
 import type { ConfigSources } from '../model/settings/config.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
@@ -31,7 +32,8 @@ const readBytes = async (path: string): Promise<Buffer | null> => {
   }
 }
 
-const read = async (path: string): Promise<ConfigFile | null> => {
+/** A file that holds a mapping or nothing, with its scalars as strings. Null if there is no file. */
+export const readYamlFile = async (path: string): Promise<Document | null> => {
   const bytes = await readBytes(path)
   if (bytes === null) return null
   if (bytes.length > mostBytes) return refuse(`${path}: the file is larger than ${mostBytes / 1024} KiB. Check that it is the right one`)
@@ -48,5 +50,12 @@ const read = async (path: string): Promise<ConfigFile | null> => {
   const { document } = parsed
   const settings = document.value ?? {}
   if (typeof settings !== 'object' || Array.isArray(settings)) return refuse(`${path}:1: expected a mapping of "key: value" lines`)
-  return { path, entries: Object.entries(settings).map(([key, value]) => ({ key, value, line: document.spotOf([key], 'key').line })) }
+  return document
+}
+
+const read = async (path: string): Promise<ConfigFile | null> => {
+  const document = await readYamlFile(path)
+  if (document === null) return null
+  const entries = Object.entries(document.value ?? {}) as [string, Document['value']][]
+  return { path, entries: entries.map(([key, value]) => ({ key, value, line: document.spotOf([key], 'key').line })) }
 }

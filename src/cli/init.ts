@@ -1,8 +1,9 @@
 /** `leasehold init`. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import type { Command } from 'commander'
-import { act, type Cli } from './support/cli.ts'
+import { Option, type Command } from 'commander'
+import { repositoryRoot } from '../lib/git-root.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { examples, withJson } from './support/options.ts'
 import { packageFile } from './support/version.ts'
@@ -10,25 +11,60 @@ import { packageFile } from './support/version.ts'
 export const define = (command: Command, cli: Cli): void => {
   command
     .description('Write a commented configuration file, and beside it a JSON Schema for editors. An existing file is never overwritten.')
-    .argument('[file]', 'the configuration file (default: leasehold.yml)')
-    .option('--schema-only', 'write only the schema, for example after an upgrade')
-  examples(withJson(command), 'init', 'init /etc/leasehold/leasehold.yml', 'init --schema-only')
-  act(command, (flags, name = 'leasehold.yml') => {
-    const file = resolve(cli.io.folder, name)
-    const config = flags['schemaOnly'] ? null : file
-    const schema = join(dirname(file), 'leasehold.schema.json')
-    if (config !== null && existsSync(config))
-      throw usageError(`${config} already exists and was not changed: name another file, or refresh its schema with --schema-only`)
-    try {
-      mkdirSync(dirname(file), { recursive: true })
-      writeFileSync(schema, readFileSync(packageFile('docs/reference/leasehold.schema.json')))
-      if (config !== null) writeFileSync(config, readFileSync(packageFile('docs/examples/leasehold.yml')), { flag: 'wx' })
-    } catch (error) {
-      throw new CliError(`could not write to ${dirname(file)}: ${messageOf(error)}. Choose a writable folder`)
-    }
-    const serve = name === 'leasehold.yml' ? 'leasehold serve' : `leasehold serve --config ${name}`
-    cli.show(flags, { config, schema }, () =>
-      config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. Edit it, then run "${serve}".\n`,
+    .argument('[file]', 'the configuration file (default: leasehold.yml); with --skill, a folder of skills')
+    .option('--repo', "write .leasehold.yml, with defaults and jobs for run, at the repository's root")
+    .addOption(
+      new Option('--skill', "install a skill for coding agents in the repository's .agents/skills and .claude/skills").conflicts([
+        'repo',
+        'schemaOnly',
+      ]),
     )
-  })
+    .option('--schema-only', 'write only the schema, for example after an upgrade')
+  examples(withJson(command), 'init', 'init /etc/leasehold/leasehold.yml', 'init --schema-only', 'init --repo', 'init --skill')
+  act(command, (flags, name?: string) => (flags['skill'] ? installSkill : writeConfig)(cli, flags, name))
+}
+
+const exists = (file: string): boolean => lstatSync(file, { throwIfNoEntry: false }) !== undefined
+
+/** Replaces a link instead of writing through it, because the folder may be someone else's repository. */
+const install = (source: string, file: string): void => {
+  try {
+    mkdirSync(dirname(file), { recursive: true })
+    rmSync(file, { force: true })
+    writeFileSync(file, readFileSync(packageFile(source)), { flag: 'wx' })
+  } catch (error) {
+    throw new CliError(`could not write to ${dirname(file)}: ${messageOf(error)}. Choose a writable folder`)
+  }
+}
+
+const writeConfig = (cli: Cli, flags: Flags, name: string | undefined): void => {
+  const isRepo = flags['repo'] === true
+  if (isRepo && name !== undefined) throw usageError("--repo takes no file: it writes .leasehold.yml at the repository's root")
+  const file = isRepo ? join(repositoryRoot(cli.io.folder), '.leasehold.yml') : resolve(cli.io.folder, name ?? 'leasehold.yml')
+  const config = flags['schemaOnly'] ? null : file
+  const schema = join(dirname(file), `${isRepo ? '.' : ''}leasehold.schema.json`)
+  const existing = [file, ...(isRepo ? [file.replace(/yml$/, 'yaml')] : [])].find(exists)
+  if (config !== null && existing !== undefined)
+    throw usageError(
+      `${existing} already exists and was not changed: ${isRepo ? 'edit it' : 'name another file'}, or refresh its schema with --schema-only`,
+    )
+  const template = isRepo ? 'leasehold-repo' : 'leasehold'
+  install(`docs/reference/${template}.schema.json`, schema)
+  if (config !== null) install(`docs/examples/${template}.yml`, config)
+  const next = isRepo ? 'leasehold run --job test' : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
+  cli.show(flags, { config, schema }, () =>
+    config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. Edit it, then run "${next}".\n`,
+  )
+}
+
+const installSkill = (cli: Cli, flags: Flags, folder: string | undefined): void => {
+  const source = 'docs/examples/skill/SKILL.md'
+  const root = repositoryRoot(cli.io.folder)
+  const folders = folder === undefined ? [join(root, '.agents/skills'), join(root, '.claude/skills')] : [resolve(cli.io.folder, folder)]
+  const skills = folders.map((one) => join(one, 'leasehold/SKILL.md'))
+  const edited = skills.find((file) => exists(file) && !readFileSync(file).equals(readFileSync(packageFile(source))))
+  if (edited !== undefined)
+    throw usageError(`${edited} differs from this version's skill and was not changed: delete it to install this one`)
+  for (const file of skills) install(source, file)
+  cli.show(flags, { skills }, () => skills.map((file) => `Wrote ${file}.\n`).join(''))
 }

@@ -3,21 +3,25 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { beat } from '../client/heartbeat.ts'
 import { formatDuration } from '../lib/duration.ts'
+import { capSeconds } from '../model/clocks.ts'
 import type { BackendView, LeaseView } from '../model/wire/index.ts'
 import { isCloud, providerNames } from '../providers/registry.ts'
 import { keepClaims, type ClaimKeeper } from './leasing/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { createLease } from './leasing/create-lease.ts'
+import { NotRunnable } from './leasing/detached.ts'
 import { DeadBox, isGone } from './leasing/enter-box.ts'
 import { asCliError, CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { patiently } from './support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus, type Interrupts } from './support/interrupts.ts'
 import { hasEnded, named } from './output/lease-text.ts'
-import { getLease } from './leasing/get-lease.ts'
-import { examples, positiveDuration, withConnection } from './support/options.ts'
+import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { releaseAfterRun } from './leasing/release-after-run.ts'
 import { idleSeconds, leaseRequest, withLeaseOptions } from './leasing/request.ts'
 import type { Session } from './support/session.ts'
+import type { Approve } from './repo/approval.ts'
+import { applyRepoFile, withRepoOptions } from './repo/defaults.ts'
+import { findLease, markReady } from './leasing/use-box.ts'
 import { visitBox, type Visited } from './leasing/visit.ts'
 import { withTransferOptions } from './transfer/flags.ts'
 import { readTransfer, type Transfer } from './transfer/options.ts'
@@ -27,20 +31,24 @@ export const withConnectTimeout = (command: Command): Command =>
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .usage('[options] -- <command> [arguments...]')
+    .usage('[options] (-- <command> | --job <name> --) [arguments...]')
     .argument('[command...]', 'the command and its arguments, after --')
     .passThroughOptions()
+    .option('--job <name>', "run this job of .leasehold.yml at the repository's root; arguments are appended to its command")
+    .option('-d, --detach', 'start the command, print the lease and return; the lease then lives until its TTL')
     .option('--id <id|slug>', 'run in an existing lease, which is not released afterwards')
     .option('--reclaim', "take over the lease's claim from another repository")
     .option('--keep', 'keep the lease and its box after the command exits; "leasehold stop" deletes it')
     .option('--keep-on-failure', 'if the command fails, leave the lease to expire instead of releasing it')
     .option('--no-wait', 'do not wait for the deletion of the box')
     .option('-q, --quiet', 'print only warnings and errors')
-  withConnection(withLeaseOptions(withTransferOptions(withConnectTimeout(command))))
+  withJson(withConnection(withRepoOptions(withLeaseOptions(withTransferOptions(withConnectTimeout(command))))))
   examples(
     command,
     'run -- make test',
     'run --ttl 2h --idle 10m -- sh -c "make && make check"',
+    'run --job test',
+    'run --detach --ttl 4h --sync -- make soak',
     'run --id brave-otter -- make bench',
     'run --fleet ci -- make test',
     'run --provider docker --image node:24 --sync --env CI=true --download coverage -- npm test',
@@ -48,10 +56,11 @@ export const define = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status, or:\n  2      invalid usage or input, or another repository has claimed the lease\n  125    run itself failed, the connection was lost, or a download failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  125    run itself failed, the connection was lost, or a download failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   act(command, async (flags, ...words) => {
-    cli.exitCode = await run(cli, flags, words)
+    const defaulted = await applyRepoFile(cli, 'run', flags, words).catch(ownFailure)
+    cli.exitCode = await run(cli, defaulted.flags, defaulted.words, defaulted.approve)
   })
 }
 
@@ -63,13 +72,14 @@ interface Run {
   flags: Flags
   words: string[]
   transfer: Transfer
+  approve: Approve | undefined
 }
 
 /** How many dead boxes of a fleet one run replaces. */
 const mostReplacements = 5
 
-export const run = async (cli: Cli, flags: Flags, words: string[]): Promise<number> => {
-  if (words.length === 0) throw usageError('no command: leasehold run [options] -- COMMAND')
+export const run = async (cli: Cli, flags: Flags, words: string[], approve?: Approve): Promise<number> => {
+  if (words.length === 0) throw usageError('no command: leasehold run [options] -- COMMAND, or leasehold run --job NAME')
   if (words[0] === '') throw usageError('the command name is empty: leasehold run [options] -- COMMAND')
   refuseContradictions(flags)
   const transfer = readTransfer(flags, cli.io)
@@ -82,8 +92,9 @@ export const run = async (cli: Cli, flags: Flags, words: string[]): Promise<numb
       `running from this machine in direct mode: a token is set (${token.origin}), but no coordinator is; set LEASEHOLD_URL, or pass --direct`,
     )
   else if (session.direct) say(cli, flags, 'running in direct mode (no coordinator)')
+  await approve?.(session)
   const interrupts = catchInterrupts()
-  const context = { cli, session, keeper: keepClaims(cli, session), interrupts, flags, words, transfer }
+  const context = { cli, session, keeper: keepClaims(cli, session), interrupts, flags, words, transfer, approve }
   try {
     for (let replaced = 0; ; replaced += 1) {
       const status = await runInLease(context, replaced < mostReplacements).catch(ownFailure)
@@ -107,6 +118,7 @@ const runInLease = async (context: Run, mayReplace: boolean): Promise<number | '
   let isInUse = !reused
   let visited: Visited
   try {
+    await context.approve?.(session, lease.provider)
     const unlock = await session.direct?.lockRun(lease.id)
     try {
       if (reused) lease = await renew(context, lease)
@@ -115,6 +127,7 @@ const runInLease = async (context: Run, mayReplace: boolean): Promise<number | '
     } finally {
       unlock?.()
     }
+    if (flags['detach']) return await leaveRunning(context, lease)
   } catch (error) {
     const isDead = error instanceof DeadBox && !reused
     if (isDead && lease.fleet !== null && mayReplace) {
@@ -132,6 +145,22 @@ const runInLease = async (context: Run, mayReplace: boolean): Promise<number | '
   }
   await afterVisit(context, lease, visited)
   return visited.downloadFailed && visited.status === 0 ? exitCodes.runFailed : visited.status
+}
+
+/** No client will send heartbeats, so the idle timeout is raised to its maximum. A direct box is marked ready, so that its TTL ends it. */
+const leaveRunning = async ({ cli, session, flags }: Run, lease: LeaseView): Promise<number> => {
+  const body = { idleTimeoutSeconds: capSeconds }
+  const renewing = session.direct?.touch(lease.id, { ...body, state: 'ready' }) ?? beat(session.client, lease.id, body, patiently)
+  const renewed = await renewing.catch((error: unknown) => {
+    throw new CliError(`the command was started, but the idle timeout of ${lease.id} could not be lifted: ${messageOf(error)}`)
+  })
+  const name = named(flags, lease)
+  cli.show(flags, renewed, () => `${lease.id}\n`)
+  const unguarded = unguardedText(session, renewed, name)
+  if (unguarded !== null) cli.warn(unguarded)
+  else say(cli, flags, `lease ${lease.id} (${lease.slug}) lives until its TTL at ${renewed.expiresAt}, even after the command ends`)
+  say(cli, flags, `read the output with "leasehold logs ${name} --follow", release the lease with "leasehold stop ${name}"`)
+  return exitCodes.ok
 }
 
 /** Releases a lease of this run's own, but only if nothing can be lost with its box. */
@@ -160,25 +189,23 @@ const keptText = ({ direct }: Session, lease: LeaseView, name: string): string =
   `kept ${lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${name}"; ` +
   (direct ? 'it is not deleted automatically' : `without a heartbeat it expires at ${lease.expiresAt}`)
 
-const notReleasedText = ({ session, transfer }: Run, lease: LeaseView, name: string, isReachable: boolean): string => {
-  // Without a coordinator, only the box's own guard can end it.
-  const isUnguarded = session.direct !== undefined && (lease.keep || lease.accessWarning?.includes('is not armed'))
-  const end = isUnguarded
+/** Without a coordinator, only the box's own guard can end it. Null if it will. */
+const unguardedText = ({ direct }: Session, lease: LeaseView, name: string): string | null =>
+  direct !== undefined && (lease.keep || lease.accessWarning?.includes('is not armed'))
     ? `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${name}"`
-    : `It expires after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or at its TTL`
+    : null
+
+const notReleasedText = ({ session, transfer }: Run, lease: LeaseView, name: string, isReachable: boolean): string => {
+  const end =
+    unguardedText(session, lease, name) ?? `It expires after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or at its TTL`
   if (!isReachable) return `lease ${lease.id} was not released. ${end}. Delete it with "leasehold stop ${name}"`
   const again = transfer.downloads.length === 0 ? '' : `download with "leasehold run --id ${name} --download PATH -- true", `
   return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with "leasehold stop ${name}"`
 }
 
-/** A direct box that stays is idle from now on. Never throws, so that the command's status is kept. */
-const markReady = async (cli: Pick<Cli, 'warn'>, { direct }: Session, lease: LeaseView): Promise<LeaseView | void> => {
-  if (!hasEnded(lease)) return direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
-}
-
 /** Maps errors other than bad input to 125, so they cannot be mistaken for the command's own status. */
-const ownFailure = (error: unknown): never => {
-  if (error instanceof Interrupted) throw error
+export const ownFailure = (error: unknown): never => {
+  if (error instanceof Interrupted || error instanceof NotRunnable) throw error
   if (asCliError(error)?.exitCode === exitCodes.usage) throw error
   throw new CliError(messageOf(error), exitCodes.runFailed)
 }
@@ -186,6 +213,12 @@ const ownFailure = (error: unknown): never => {
 const onlyForNew = ['ttl', 'slug', 'provider', 'backend', 'fleet', 'project', 'label', 'type', 'image', 'region', 'disk', 'spot'] as const
 
 const refuseContradictions = (flags: Flags): void => {
+  if (flags.json && !flags['detach']) throw usageError("--json requires --detach, because the output is otherwise the command's own")
+  if (flags['detach']) {
+    if (flags['download']) throw usageError('--detach cannot download: fetch the files later with "leasehold cp"')
+    if (idleSeconds(flags) !== undefined || flags['keepOnFailure'])
+      throw usageError('--detach keeps the lease until its TTL, so --idle and --keep-on-failure do not apply')
+  }
   if (flags['id'] === undefined) {
     if (flags['reclaim']) throw usageError('--reclaim requires --id')
     return
@@ -211,21 +244,6 @@ const create = async ({ cli, session, keeper, flags, interrupts }: Run): Promise
   if (session.direct && process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(session)
   const { lease } = await createLease(flags, { cli, ...session, keeper, request, fixedID: null, signal: interrupts.abortOnNext() })
   say(cli, flags, `lease ${lease.id} (${lease.slug})`)
-  return lease
-}
-
-const findLease = async ({ session, keeper, flags }: Run): Promise<LeaseView> => {
-  const lease = await getLease(session.client, flags['id'] as string, keeper.store)
-  const isRetained = lease.releaseDeletesServer === false && lease.cleanup.state === 'none'
-  if (isRetained && flags['entersRetained']) return lease
-  if (hasEnded(lease)) {
-    await keeper.settle(lease)
-    throw new CliError(
-      `lease ${lease.id} (${lease.slug}) has ended (state ${lease.state})${lease.failureError === null ? '' : `: ${lease.failureError}`}${isRetained ? `; "leasehold ssh ${lease.id}" enters its retained box` : ''}`,
-    )
-  }
-  if (lease.state === 'provisioning')
-    throw new CliError(`lease ${lease.id} is not ready yet; wait with "leasehold status ${lease.id} --wait"`)
   return lease
 }
 

@@ -3,9 +3,16 @@ import type { Command } from 'commander'
 import type { Cli } from './support/cli.ts'
 import { defineCreate } from './leasing/lease-actions.ts'
 import { summarizeLease } from './output/lease-text.ts'
+import { applyRepoFile, withRepoOptions } from './repo/defaults.ts'
 import { examples } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
-  defineCreate(command, cli, summarizeLease)
+  defineCreate(command, cli, summarizeLease, async (given) => {
+    // Here `id` names a new lease.
+    const { id, ...rest } = given
+    const { flags, approve } = await applyRepoFile(cli, 'warmup', rest)
+    return { flags: { ...flags, id }, approve }
+  })
+  withRepoOptions(command)
   examples(command, 'warmup --slug nightly --ttl 4h', 'run --id nightly -- make test', 'warmup --fleet ci --json')
 }

@@ -8,11 +8,12 @@ export const isTokenFailure = (error: unknown): boolean =>
   error instanceof TokenUnavailable || (error instanceof ApiError && [401, 403, 429].includes(error.status))
 
 /** The routes that accept a lease token. */
-const leaseRoute = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release))?$/
+const leaseRoute = /^\/v1\/leases\/([^/]+)(?:\/(access|heartbeat|release|runs))?$/
 
 /**
- * Remembers the lease tokens in responses, and uses them for requests about those leases. A release tries the caller's token first, so
- * that the event names the caller. Other requests try it second, because older coordinators refuse reads with a lease token.
+ * Remembers the lease tokens in responses, and uses them for requests about those leases. A request that writes an event tries the
+ * caller's token first, so that the event names the caller. Other requests try it second, because older coordinators refuse reads with a
+ * lease token.
  * @param tokens lease tokens by lease id
  */
 export const withLeaseTokens = (client: Client, tokens = new Map<string, string>()): Client => {
@@ -20,7 +21,7 @@ export const withLeaseTokens = (client: Client, tokens = new Map<string, string>
     const [, id = '', action] = leaseRoute.exec(path) ?? []
     const token = method === 'PUT' ? undefined : tokens.get(id)
     if (token === undefined) return await client.call<T>(method, path, options)
-    const [first, second] = action === 'release' ? [options, { ...options, token }] : [{ ...options, token }, options]
+    const [first, second] = action === 'release' || action === 'runs' ? [options, { ...options, token }] : [{ ...options, token }, options]
     try {
       return await client.call<T>(method, path, { ...first, isFinal: isTokenFailure })
     } catch (error) {

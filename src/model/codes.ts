@@ -24,6 +24,12 @@ const sentence = (text: string): string => `${`${text}`.trim().replace(/\.+$/, '
 const gaveUp = (p: GaveUp): string =>
   `Gave up terminating instance ${p.name} (${p.id}) on ${p.backend} after ${p.minutes} min: ${sentence(p.error)}`
 
+interface Ran {
+  program: string
+  job: string | null
+}
+const ranText = (p: Ran): string => (p.job === null ? `Command ${p.program}` : `Job ${p.job} (${p.program})`)
+
 export const eventCodes = {
   'lease.created': entry<{ provider: string; ttlSeconds: number; idleSeconds: number }>(
     'info',
@@ -54,6 +60,12 @@ export const eventCodes = {
   ),
   'lease.failed': entry<{ code: string; error: string }>('error', (p) => `Lease failed (${p.code}): ${p.error}`),
   'lease.cancelled': entry<Record<never, never>>('info', () => 'Create cancelled'),
+  'run.detached': entry<Ran>('info', (p) => `${ranText(p)} started detached`),
+  'run.ended': entry<Ran & { durationMs: number; exitStatus: number | null }>('info', (p) =>
+    p.exitStatus === null
+      ? `${ranText(p)} left without an exit status after ${p.durationMs / 1000} s`
+      : `${ranText(p)} exited with status ${p.exitStatus} after ${p.durationMs / 1000} s`,
+  ),
   'attempt.uncertain': entry<{ number: number; error: string }>(
     'warning',
     (p) => `Attempt ${p.number} has an unknown outcome and may have created a resource: ${p.error}`,

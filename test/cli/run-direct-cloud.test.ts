@@ -51,6 +51,7 @@ withAws('aws', () => {
     await run(addBackend('aws', { visibilitySeconds: 0, batchMilliseconds: 0 }))
     const { status, err } = await run('run -q --provider aws -- true')
     expect([status, err]).toEqual([125, expect.stringMatching(/cannot enter .* is gone, and Leasehold did not delete it.*\n$/)])
+    expect(err.match(/is gone/g)).toHaveLength(1)
     expect(JSON.parse((await run('list --all --json')).out)).toMatchObject([{ state: 'failed', cleanup: { state: 'gone' } }])
   })
 })

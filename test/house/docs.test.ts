@@ -26,8 +26,8 @@ describe('the generated pages', () => {
   })
 
   it('would be found stale after any change, and when they are missing', () => {
-    expect(stalePages((path) => `${readPage(path)} `)).toHaveLength(4)
-    expect(stalePages(() => null)).toHaveLength(4)
+    expect(stalePages((path) => `${readPage(path)} `)).toHaveLength(5)
+    expect(stalePages(() => null)).toHaveLength(5)
   })
 
   it('name the flag of each setting, and none for a secret', async () => {

@@ -26,7 +26,7 @@ export interface Visitor {
   session: Session
   claims: ClaimStore
   lease: LeaseView
-  /** `id` is set if the lease existed before this command. */
+  /** `id` is set if the lease existed before this command. `startFolder` replaces the caller's folder. */
   flags: Flags
   /** Prints unless `--quiet` is set. */
   say: (text: string) => void
@@ -64,7 +64,7 @@ const cannotEnterText = ({ lease, flags }: Visitor, why: string, exists = true):
 }
 const failure = (text: string): CliError => new CliError(text, exitCodes.runFailed)
 
-const channelOf = (child: ChildProcess): Channel => ({
+export const channelOf = (child: ChildProcess): Channel => ({
   stdin: child.stdin,
   stdout: child.stdout as Readable,
   stderr: child.stderr,
@@ -110,7 +110,8 @@ const findEntrance = async (visitor: Visitor, signal: AbortSignal, renew: boolea
   const request = { ...patiently, query, deadlineMs: 30_000, signal }
   const { access, holder, setupFolder } = await session.client.get<AccessAnswer>(`${leasePath(lease.id)}/access`, request)
   if (access.kind === 'none') throw failure(`cannot run commands in lease ${lease.id} (${lease.slug}): ${access.why}`)
-  const { folder: cwd, environment } = cli.io
+  const { environment } = cli.io
+  const cwd = (visitor.flags['startFolder'] as string | undefined) ?? cli.io.folder
   if (!existsSync(cwd)) throw failure(`the working directory ${cwd} no longer exists: change to another one`)
   const isRemote = access.kind === 'ssh' || access.kind === 'exec'
   // Without a token of its own, a remote box must not get that of an outer `run`.

@@ -6,7 +6,8 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { leaseStates } from '../../model/wire/index.ts'
 import { keepClaims, settleAll } from './claim-keeper.ts'
-import { act, type Cli } from '../support/cli.ts'
+import type { Defaulted } from '../repo/defaults.ts'
+import { act, type Cli, type Flags } from '../support/cli.ts'
 import { createLease } from './create-lease.ts'
 import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
@@ -18,15 +19,22 @@ import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } 
 import { idleSeconds, leaseRequest, withLeaseOptions } from './request.ts'
 
 /** `lease create`, `warmup`: prints the lease, and the token that can renew and release it. */
-export const defineCreate = (command: Command, cli: Cli, describe = describeLease): void => {
+export const defineCreate = (
+  command: Command,
+  cli: Cli,
+  describe = describeLease,
+  withDefaults = (flags: Flags): Promise<Pick<Defaulted, 'flags' | 'approve'>> => Promise.resolve({ flags }),
+): void => {
   command
     .option('--id <lease id>', 'client-chosen ID (lh_ and 12 hex digits); repeating the command returns the same lease')
     .option('--keep', 'keep the box when the lease is released through the API; "leasehold stop" still deletes it')
   withJson(withConnection(withLeaseOptions(command)))
-  act(command, async (flags) => {
+  act(command, async (given) => {
+    const { flags, approve } = await withDefaults(given)
     const fixedID = typeof flags['id'] === 'string' ? flags['id'] : null
     if (fixedID !== null && !isLeaseId(fixedID)) throw usageError(`--id: ${JSON.stringify(fixedID)} is not lh_ and 12 hex digits`)
     const session = await cli.session(flags)
+    await approve?.(session)
     const keeper = keepClaims(cli, session)
     const interrupts = catchInterrupts()
     try {

@@ -21,7 +21,7 @@ export const withLeaseOptions = (command: Command): Command => {
   return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds))
 }
 
-const gigabytes = (text: string): number => wholeNumber(1, 65_536)(text.replace(/\s*g(i?b)?$/i, ''))
+export const gigabytes = (text: string): number => wholeNumber(1, 65_536)(text.replace(/\s*g(i?b)?$/i, ''))
 
 export const withMachineOptions = (command: Command): Command =>
   command

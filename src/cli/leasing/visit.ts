@@ -13,12 +13,14 @@ import type { Transfer } from '../transfer/options.ts'
 import type { Transferred } from '../transfer/report.ts'
 import { syncTree } from '../transfer/sync.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
+import { startDetached } from './detached.ts'
 import { type Entrance, enterBox, isGone, type Visitor } from './enter-box.ts'
 import { asCliError, CliError, exitCodes, messageOf } from '../support/errors.ts'
 import { Interrupted, type Interrupts } from '../support/interrupts.ts'
 import { explainEnd } from './lease-end.ts'
 import { hasEnded } from '../output/lease-text.ts'
 import { checkAccess } from './get-lease.ts'
+import { programName, recordRun } from './record-run.ts'
 import { type Ended, superviseCommand } from './supervise.ts'
 import { printable } from '../output/text.ts'
 
@@ -68,11 +70,17 @@ const sync = async (visit: Visit, tree: Promise<WorkTree>, entrance: Entrance, b
 /** A pod's volume belongs to root, and git refuses a repository in another user's folder. */
 const trustEveryOwner = { GIT_CONFIG_COUNT: '1', GIT_CONFIG_KEY_0: 'safe.directory', GIT_CONFIG_VALUE_0: '*' }
 
+const variablesOf = ({ flags, transfer }: Visit, { access }: Entrance): Record<string, string> => ({
+  ...(flags['syncGit'] && access.kind === 'exec' ? trustEveryOwner : {}),
+  ...transfer.variables,
+})
+
 /** The command's local process. It can be loaded while the sync waits for the network. */
-const commandOf = ({ words, transfer, interrupts, flags }: Visit) => {
+const commandOf = (visit: Visit) => {
+  const { words, interrupts, flags } = visit
   let held: ChildProcess | undefined
   const spawn = (entrance: Entrance, more = {}): ChildProcess => {
-    const variables = { ...(flags['syncGit'] && entrance.access.kind === 'exec' ? trustEveryOwner : {}), ...transfer.variables }
+    const variables = variablesOf(visit, entrance)
     const given = Object.keys(variables).length > 0 ? { variables } : {}
     return entrance.spawn(ignoring(interrupts.ignored, words), { stdio: 'inherit', ...given, ...more })
   }
@@ -80,7 +88,7 @@ const commandOf = ({ words, transfer, interrupts, flags }: Visit) => {
   return {
     discard,
     load: (entrance: Entrance): void =>
-      void (discard(), entrance.door.connect && (held = spawn(entrance, { held: true }).on('error', () => {}))),
+      void (discard(), entrance.door.connect && !flags['detach'] && (held = spawn(entrance, { held: true }).on('error', () => {}))),
     start: (entrance: Entrance): ChildProcess => {
       const child = held && releaseDoor(held) ? held : spawn(entrance)
       held = undefined
@@ -96,7 +104,7 @@ const fetchDownloads = async (visit: Visit, entrance: Entrance): Promise<boolean
   try {
     const result = await cli.waiting(flags, 'Downloading', download(entrance.box(interrupts.abortOnNext()), transfer.downloads, folder))
     if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) report(visit, result)
-    if (result.missing.length > 0) throw new Error(result.missing.join('; '))
+    if (result.missing.length > 0 && !flags['downloadsAreOptional']) throw new Error(result.missing.join('; '))
     return true
   } catch (error) {
     cli.say(`--download failed: ${error instanceof Interrupted ? 'it was interrupted' : messageOf(error)}`)
@@ -146,13 +154,23 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
         return syncing
       })
     const entrance = await cli.waiting(flags, () => step, enterBox(visit, early, prepare))
+    const names = { program: programName(visit.words), job: flags['job'] as string | undefined }
+    if (flags['detach']) {
+      const detached = { words: visit.words, variables: variablesOf(visit, entrance), job: names.job }
+      await startDetached({ entrance, leaseID: lease.id, signal: early }, detached)
+      await recordRun(cli, session.client, lease.id, names)
+      return { status: 0, unasked: true, fate: 'unknown', downloadFailed: false, latest: lease }
+    }
     // An existing lease was marked when it was renewed.
     if (flags['id'] === undefined) await session.direct?.touch(lease.id, { state: 'running' })
     early.throwIfAborted()
     const child = command.start(entrance)
     running = true
+    const startedAt = performance.now()
     const ended = await superviseCommand(child, entrance.access, entrance.door, interrupts, visit.say)
     const { status, unasked, fate } = ended
+    const result = { durationMs: Math.round(performance.now() - startedAt), exitStatus: fate === 'unknown' ? null : status }
+    await recordRun(cli, session.client, lease.id, { ...names, ended: result })
     let latest = lease
     const askProvider = async (): Promise<string | null> => (latest = await checkAccess(session.client, lease)).accessWarning
     // A command may catch the signal that ends its box and exit with any status, but rarely with 0.

@@ -8,9 +8,11 @@ import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
 import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
 import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
 import { accessTo, listLeases } from '../../engine/leases/find.ts'
+import { recordRun } from '../../engine/leases/runs.ts'
 import { secret } from '../../lib/ids.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
 import type { ErrorAnswer, LeaseView } from '../../model/wire/index.ts'
+import type { RunReport } from '../../model/wire/runs.ts'
 import { usageError } from '../support/errors.ts'
 import { ApiError, type Answer, type CallOptions, type Client, type Method } from '../support/http.ts'
 import { packageVersion } from '../support/version.ts'
@@ -66,6 +68,7 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
         holder: undefined,
       }
     if (action === 'heartbeat' || action === 'extend') return { lease: await heartbeatDirect(runtime, id, body as object) }
+    if (action === 'runs') return (await recordRun(runtime.context, runtime.actor, id, body as RunReport), {})
     if (action === 'release') {
       const lease = await releaseDirect(runtime, id, body as object)
       released.add(id)
@@ -78,7 +81,7 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
 
   const route = async (method: Method, path: string, options: CallOptions): Promise<Answer<unknown>> => {
     if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(runtime, options) } }
-    const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|extend|heartbeat|release))?$/.exec(path) ?? []
+    const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|extend|heartbeat|release|runs))?$/.exec(path) ?? []
     if (key !== undefined)
       return { status: 200, body: await ofLease(await resolveDirect(runtime, decodeURIComponent(key)), action, options) }
     if (method !== 'GET' && !switches.test(path)) throw usageError('this command needs a coordinator: start one with "leasehold serve"')

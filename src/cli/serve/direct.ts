@@ -52,7 +52,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
   const rates = readRateSettings(cli.io.environment)
   const store = await openDatabase(folder, settings.data.origin)
   cli.atEnd.push(() => store.close())
-  // A failed create becomes the command's own error, so its event is not also a warning.
+  // The command itself reports a failed create or a missing machine, so their events are not also warnings.
   let isCreating = false
   const engine = await createEngine({
     store,
@@ -60,7 +60,8 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     log: {
       ...silentLog,
       error(fields: { event?: string }, message) {
-        if (!isCreating || fields.event !== 'lease.failed') cli.warn(message)
+        const isReported = fields.event === 'lease.failed' && (isCreating || message.includes('(resource_missing)'))
+        if (!isReported) cli.warn(message)
       },
     },
     version: packageVersion(),

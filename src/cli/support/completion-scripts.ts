@@ -19,7 +19,9 @@ const cases = ({ candidates }: Grammar, line: (position: string, words: [string,
   [...candidates].map(([position, words]) => `    ${line(quoted(position), [...words])}`).join('\n')
 
 const nameCases = ({ names }: Grammar, shell: string, line: (position: string, command: string) => string): string =>
-  [...names].map(([position, kind]) => `    ${line(quoted(position), `leasehold completion ${shell} --names ${kind} 2> /dev/null`)}`).join('\n')
+  [...names]
+    .map(([position, kind]) => `    ${line(quoted(position), `leasehold completion ${shell} --names ${kind} 2> /dev/null`)}`)
+    .join('\n')
 
 /** The same in bash and zsh. */
 const walk = ({ commands, valueOptions }: Grammar, typed: string): string => `  local at=leasehold option= word

@@ -32,11 +32,13 @@ const header = (name: Buffer, type: string, mode: number, size: number, target: 
 /** With `./`, no name can be read as an option. */
 const nameOf = (path: string): Buffer => Buffer.from(`./${path}`)
 
-export const folderEntry = (path: string): Buffer => header(nameOf(`${path}/`), '5', 0o755, 0)
+export const folderEntry = (path: string, mode = 0o755): Buffer => header(nameOf(`${path}/`), '5', mode, 0)
+
+export const endOfArchive = Buffer.alloc(2 * block)
 
 /** A last file with this content, and the end of the archive. */
 export const lastEntry = (path: string, content: Buffer): Buffer =>
-  Buffer.concat([header(nameOf(path), '0', 0o600, content.length), content, padding(content.length), Buffer.alloc(2 * block)])
+  Buffer.concat([header(nameOf(path), '0', 0o600, content.length), content, padding(content.length), endOfArchive])
 
 const lfsPointer = 'version https://git-lfs.github.com/spec/v1\n'
 

@@ -84,6 +84,7 @@ export const download = async (
   box: Box,
   requests: readonly string[],
   folder: string,
+  caller: '--download' | 'cp' = '--download',
 ): Promise<Transferred & { files: number; missing: string[] }> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
@@ -100,7 +101,7 @@ export const download = async (
       else if (isFirst || requested.some((one) => isWithin(one.path, path))) packed.push((folders.add(path), real))
       else if (packed.some((one) => isWithin(real, one))) saved.skipped.set(path, 'a link to a folder that was saved under its own name')
       else if (isWithin(real, home) && !packed.some((one) => isWithin(one, real))) packed.push((folders.add(path), real))
-      else saved.skipped.set(path, `a link to the folder ${real}; pass it to --download to follow it`)
+      else saved.skipped.set(path, `a link to the folder ${real}; pass it to ${caller} to follow it`)
     }
     // With a final `/.`, tar enters a link to a folder.
     const archives = [
@@ -125,7 +126,7 @@ export const download = async (
   return {
     files: saved.files.size,
     summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}`,
-    warnings: skipped.length === 0 ? [] : [`--download skipped or only partly saved: ${someOf(skipped)}`],
+    warnings: skipped.length === 0 ? [] : [`${caller} skipped or only partly saved: ${someOf(skipped)}`],
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
   }
 }

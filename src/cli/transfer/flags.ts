@@ -3,10 +3,16 @@ import { type Command, InvalidArgumentError } from 'commander'
 
 const collect = (value: string, before: string[] = []): string[] => [...before, value]
 
-const bytes = (text: string): number => {
+export const bytes = (text: string): number => {
   const [, amount, unit = '', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmg])(i)?b?|b)$/i.exec(text.trim()) ?? []
   if (amount === undefined) throw new InvalidArgumentError('Use a number and a unit, such as 200MB or 2GB.')
   return Number(amount) * (binary ? 1024 : 1000) ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase())
+}
+
+/** A negated pattern would override .gitignore, and send files such as .env. */
+export const excludePattern = (text: string): string => {
+  if (/^$|^!|[\n\0]/.test(text)) throw new InvalidArgumentError('Use one .gitignore pattern that does not start with "!".')
+  return text
 }
 
 export const withEnv = (command: Command): Command =>
@@ -16,6 +22,10 @@ export const withTransferOptions = (command: Command): Command =>
   withEnv(command.optionsGroup('Files and variables:'))
     .option('--sync', "copy the git work tree's tracked and unignored files into the box first")
     .option('--sync-git', 'like --sync, and make git status, diff, describe and log work in the box')
+    .option('--no-sync', 'copy nothing, whatever .leasehold.yml says')
+    .option('--exclude <pattern>', 'do not sync these paths, written as in .gitignore; repeatable', (text, before?: string[]) =>
+      collect(excludePattern(text), before),
+    )
     .option('--sync-limit <size>', 'refuse to sync a larger work tree (default 500MB)', bytes)
     .option('--download <path|pattern>', 'copy these files or folders out of the box afterwards; repeatable', collect)
     .option('--download-to <folder>', 'folder for downloads (default: a new one, ./leasehold-SLUG-XXXXXX)')

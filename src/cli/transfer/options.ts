@@ -62,6 +62,7 @@ export const readTransfer = (flags: Readonly<Record<string, unknown>>, io: Pick<
   const [limit, to] = [flags['syncLimit'] as number | undefined, flags['downloadTo'] as string | undefined]
   const syncs = Boolean(flags['sync'] || flags['syncGit'])
   if (limit !== undefined && !syncs) throw usageError('--sync-limit requires --sync')
+  if (list('exclude').length > 0 && !syncs) throw usageError('--exclude requires --sync')
   if (to !== undefined && list('download').length === 0) throw usageError('--download-to requires --download')
   if (to === '') throw usageError('--download-to must not be empty')
   const variables = Object.fromEntries(list('env').map((entry) => variableOf(entry, io.environment)))
@@ -73,7 +74,8 @@ export const readTransfer = (flags: Readonly<Record<string, unknown>>, io: Pick<
   const downloads = list('download').map(downloadOf)
   const destination = downloads.length === 0 ? null : checkWritable(resolve(io.folder, to ?? '.'))
   const readTree: Transfer['readTree'] = async (gitFolder) => {
-    const tree = await readWorkTree(io, limit ?? defaultLimitBytes)
+    const folder = (flags['startFolder'] as string | undefined) ?? io.folder
+    const tree = await readWorkTree({ folder, environment: io.environment }, limit ?? defaultLimitBytes, list('exclude'))
     if (!flags['syncGit'] || gitFolder === null) return tree
     await (await import('./git-folder.ts')).addGitFolder(tree, gitFolder, io.environment)
     checkSize(tree, limit ?? defaultLimitBytes)

@@ -110,7 +110,7 @@ export const syncTree = async (box: Box, reading: Promise<WorkTree>, record: str
     if (send.length > 0 || folders.length > 0) {
       const hashes = new Map<string, string | null>()
       function* entries(): Generator<Buffer> {
-        yield* folders.map(folderEntry)
+        yield* folders.map((path) => folderEntry(path))
         for (const path of send) hashes.set(path, yield* fileEntry(path, sourceOf(tree, path)))
       }
       const signatures = await upload.send(send, entries(), listing, plan.waitsForNextSecond)

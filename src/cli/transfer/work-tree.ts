@@ -35,9 +35,19 @@ export const localFile = ({ size, ino, ctimeMs, mtimeMs }: Stats, nowMs: number)
   version: nowMs - ctimeMs < resolutionMs ? '' : `${ino} ${size} ${millis(ctimeMs)} ${millis(mtimeMs)}`,
 })
 
+/** The patterns as a repository at `below` reads them. One with a slash before its end is relative to the outer root. */
+const excludeOptions = (patterns: readonly string[], below: string): string[] =>
+  patterns.flatMap((pattern) => {
+    if (below === '' || !/\/./.test(pattern) || pattern.startsWith('**/')) return [`--exclude=${pattern}`]
+    const path = pattern.replace(/^\//, '')
+    return path.startsWith(below) ? [`--exclude=/${path.slice(below.length)}`] : []
+  })
+
 /** Includes submodules and nested repositories, each by its own ignore rules. @param below empty, or a folder with a final slash */
-const listFiles = async (tree: WorkTree, below: string, env: Io['environment']): Promise<void> => {
+const listFiles = async (tree: WorkTree, below: string, env: Io['environment'], patterns: readonly string[]): Promise<void> => {
   const git = gitIn(join(tree.root, below), env)
+  const excludes = excludeOptions(patterns, below)
+  const excluded = new Set(excludes.length === 0 ? [] : (await git(['ls-files', '-z', '--cached', '--ignored', ...excludes])).split('\0'))
   const statOf = (path: string): Stats | undefined => lstatSync(`${tree.root}/${path}`, { throwIfNoEntry: false })
   const folders = new Map([['', true]])
   const isFolder = (path: string): boolean => {
@@ -52,6 +62,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Io['environment']):
       // The box is listed meanwhile, and its streams need the event loop.
       if (at % 1000 === 999) await nextTurn()
       const line = lines[at] as string
+      if (excluded.size > 0 && excluded.has(line.slice(2))) continue
       const path = below + line.slice(2, line.endsWith('/') ? -1 : undefined)
       // Git still lists the tracked files of a folder that was replaced by a link.
       if (path.lastIndexOf('/') !== parent.length || !path.startsWith(parent)) parent = parentOf(path)
@@ -64,13 +75,13 @@ const listFiles = async (tree: WorkTree, below: string, env: Io['environment']):
       else notFiles.add(path)
     }
   }
-  await Promise.all([add('--cached'), add('--others', '--exclude-standard')])
+  await Promise.all([add('--cached'), add('--others', '--exclude-standard', ...excludes)])
   if (notFiles.size > 0 && existsSync(join(tree.root, below, '.gitmodules')))
     for (const [, name = ''] of (await git(['ls-files', '-z', '--stage'])).matchAll(/(?<=^|\0)160000 [^\t]+\t([^\0]+)/g))
       if (notFiles.has(below + name)) tree.absent.submodules.push(below + name)
   // In a git hook these variables name the outer repository.
   const { GIT_DIR: _folder, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...rest } = env
-  for (const path of nested) await listFiles(tree, `${path}/`, rest)
+  for (const path of nested) await listFiles(tree, `${path}/`, rest, patterns)
 }
 
 export const byteSize = (bytes: number): string => {
@@ -86,17 +97,21 @@ export const checkSize = ({ files }: WorkTree, limitBytes: number): void => {
   const largest = [...files].toSorted(([, a], [, b]) => b.size - a.size).slice(0, 3)
   throw usageError(
     `--sync would send ${byteSize(total)}, which is above the limit of ${byteSize(limitBytes)}. The largest files are ` +
-      `${largest.map(([path, { size }]) => `${path} (${byteSize(size)})`).join(', ')}. Add files to .gitignore, or raise --sync-limit`,
+      `${largest.map(([path, { size }]) => `${path} (${byteSize(size)})`).join(', ')}. Add files to .gitignore or --exclude, or raise --sync-limit`,
   )
 }
 
 /** @throws a usage error outside a work tree, or if the files exceed `limitBytes` */
-export const readWorkTree = async ({ folder, environment }: Pick<Io, 'folder' | 'environment'>, limitBytes: number): Promise<WorkTree> => {
+export const readWorkTree = async (
+  { folder, environment }: Pick<Io, 'folder' | 'environment'>,
+  limitBytes: number,
+  excludes: readonly string[] = [],
+): Promise<WorkTree> => {
   const root = (await gitIn(folder, environment)(['rev-parse', '--show-toplevel'])).replace(/\n$/, '')
   const prefix = relative(realpathSync.native(root), realpathSync.native(folder))
   const isOutside = prefix === '..' || prefix.startsWith('../')
   const tree: WorkTree = { root, prefix: isOutside ? '' : prefix, files: new Map(), absent: { sparse: [], submodules: [] } }
-  await listFiles(tree, '', environment)
+  await listFiles(tree, '', environment, excludes)
   checkSize(tree, limitBytes)
   return tree
 }

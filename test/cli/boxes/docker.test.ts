@@ -4,6 +4,7 @@ import { afterAll, beforeAll } from 'vitest'
 import { openOperator } from '../../support/operator.ts'
 import { dockerEngine, withDocker } from '../../support/services/docker-suite.ts'
 import { boxAt } from './box.ts'
+import { supportsDailyUse } from './daily.ts'
 import { passesVariablesAndDownloads, syncs } from './transfer.ts'
 import { behavesAsWithoutRun } from './transparency.ts'
 
@@ -31,4 +32,5 @@ withDocker("run in a Docker box (needs Debian's busybox-static)", () => {
   behavesAsWithoutRun(() => box)
   passesVariablesAndDownloads(() => box)
   syncs(() => box)
+  supportsDailyUse(() => box)
 })

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { afterAll, beforeAll, describe } from 'vitest'
 import { openOperator } from '../../support/operator.ts'
 import { boxAt } from './box.ts'
+import { supportsDailyUse } from './daily.ts'
 import { passesVariablesAndDownloads } from './transfer.ts'
 import { behavesAsWithoutRun } from './transparency.ts'
 
@@ -18,4 +19,9 @@ describe.skipIf(!possible)('run in a process box', () => {
 
   behavesAsWithoutRun(() => box)
   passesVariablesAndDownloads(() => box)
+  supportsDailyUse(
+    () => box,
+    (port) =>
+      `${process.execPath} -e 'http.createServer((_, to) => to.end(fs.readFileSync("site/index.html"))).listen(${port}, "127.0.0.1")'`,
+  )
 })

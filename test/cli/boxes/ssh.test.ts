@@ -11,6 +11,7 @@ import { guestSuite, relay, startGuest } from '../../support/guest/index.ts'
 import { until } from '../../support/until.ts'
 import { leaseView, startCoordinator } from '../coordinator.ts'
 import { boxAt } from './box.ts'
+import { supportsDailyUse } from './daily.ts'
 import { passesVariablesAndDownloads, syncs } from './transfer.ts'
 import { behavesAsWithoutRun } from './transparency.ts'
 
@@ -55,6 +56,10 @@ guestSuite('run on an SSH box', () => {
   behavesAsWithoutRun(() => box)
   passesVariablesAndDownloads(() => box)
   syncs(() => box)
+  supportsDailyUse(
+    () => box,
+    (port) => `python3 -m http.server -b 127.0.0.1 -d site ${port} > /dev/null 2>&1`,
+  )
 
   it("starts in the working folder with the lease's token, and nothing of the caller's environment", async () => {
     const { out } = await box.sh('pwd; echo "$LEASEHOLD_LEASE_TOKEN ${LEASEHOLD_TOKEN-none}"')

@@ -1,0 +1,68 @@
+/** `leasehold cp SOURCE... DESTINATION`: copies between this machine and a lease's box. */
+import { existsSync } from 'node:fs'
+import { isAbsolute, resolve } from 'node:path'
+import type { Command } from 'commander'
+import { useBox } from './leasing/use-box.ts'
+import { withConnectTimeout } from './run.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
+import { CliError, messageOf, usageError } from './support/errors.ts'
+import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
+import { copyIn, copyOut } from './transfer/copy.ts'
+
+export const define = (command: Command, cli: Cli): void => {
+  command
+    .description(
+      "Copy files and folders into or out of a lease's box, like cp -R. A path in the box is LEASE:PATH, absolute or relative to its " +
+        'working folder. Files of the same name are overwritten.',
+    )
+    .usage('[options] <source...> <destination>')
+    .argument('<path...>', 'the sources, then the destination; write a local path that contains a colon as ./PATH')
+    .option('-q, --quiet', 'print only warnings and errors')
+  alsoKnownAs(command, '-r, --recursive', () => true)
+  withJson(withConnection(withConnectTimeout(command)))
+  examples(command, 'cp ./data.csv brave-otter:input/', 'cp brave-otter:out .', 'cp "brave-otter:logs/*.log" ./logs')
+  act(command, (flags, ...paths) => copy(cli, flags, paths))
+}
+
+const placeOf = (text: string): { lease: string | undefined; path: string } => {
+  const [, lease, path = text] = /^(\w[\w-]*):(.*)$/s.exec(text) ?? []
+  return { lease, path }
+}
+
+const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
+  if (words.includes('')) throw usageError('a path is empty; write . for the current folder')
+  const sources = words.map(placeOf)
+  const destination = sources.pop()
+  const from = sources[0]?.lease
+  const lease = destination?.lease ?? from
+  if (
+    !destination ||
+    lease === undefined ||
+    sources.length === 0 ||
+    (destination.lease && from) ||
+    sources.some((one) => one.lease !== from)
+  )
+    throw usageError(
+      'either the destination or all sources must be in one box: "leasehold cp PATH LEASE:PATH" or "leasehold cp LEASE:PATH PATH"',
+    )
+  // Not normalized, because a final `/.` has a meaning.
+  const local = (path: string): string => (isAbsolute(path) ? path : `${cli.io.folder}/${path}`)
+  const missing = from === undefined && sources.find(({ path }) => !existsSync(local(path)))
+  if (missing) throw usageError(`${missing.path}: no such file or folder on this machine`)
+  await useBox(cli, flags, lease, 'renew', async ({ enter, signal }) => {
+    const entrance = await cli.waiting(flags, 'Connecting to the box', enter())
+    const sharesFiles = entrance.access.kind === 'namespace' || entrance.access.kind === 'session'
+    const how = { box: entrance.box(signal), sharesFiles, intoFolder: sources.length > 1 || destination.path.endsWith('/') }
+    let files = 0
+    for (const { path } of sources) {
+      const copying = from ? copyOut(how, path, resolve(cli.io.folder, destination.path)) : copyIn(how, local(path), destination.path)
+      const copied = await cli.waiting(flags, 'Copying', copying).catch((error: unknown) => {
+        throw new CliError(`failed to copy ${path || '.'}: ${messageOf(error)}`)
+      })
+      files += copied.files
+      if (!flags['quiet'] && !flags.json) cli.say(copied.summary)
+      for (const warning of copied.warnings) cli.warn(warning)
+    }
+    cli.show(flags, { files }, () => '')
+  })
+}

@@ -1,0 +1,100 @@
+/**
+ * The scripts that run and read a detached command. Its folder holds `about`, `pid`, the output in numbered segments `out.N`, and at the
+ * end `status`. Variables have private names wherever the command would inherit them.
+ */
+import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import { quote } from '../../lib/shell-variables.ts'
+
+/** `$1` and `$2` are the two places for the folder. A process id counts only within the boot that recorded it. */
+const locate = `_lh_job=$1
+[ -d "$1" ] || { [ ! -d "$2" ] && [ -w "\${1%/*}" ]; } || _lh_job=$2
+shift 2
+_lh_boot=
+{ read -r _lh_boot < /proc/sys/kernel/random/boot_id; } 2> /dev/null
+_lh_alive() {
+  { read -r _lh_pid _lh_then < "$_lh_job/pid" && [ "$_lh_then" = "$_lh_boot" ] && kill -0 "$_lh_pid"; } 2> /dev/null
+}`
+
+/**
+ * `dd` writes each read at once, unlike `head`. A segment has 4 to 5 MB, and four are kept. If the disk is full, further output is
+ * discarded, so that the command does not get SIGPIPE.
+ */
+const rotate = `trap '' HUP INT QUIT TERM
+cd "$_lh_job" || exit
+segment=0 size=0
+while dd bs=32000 count=31 >> "out.$segment" && before=$size && size=$(($(wc -c < "out.$segment"))) && [ "$size" -gt "$before" ]; do
+  [ "$size" -ge 4000000 ] || continue
+  segment=$((segment + 1)) size=0
+  rm -f "out.$((segment - 4))"
+done
+cat`
+
+/** It outlives the signals that a command sends to its own process group. */
+const supervisor = `_lh_job=$1
+echo "$$ $2" > "$_lh_job/pid" || exit
+shift 2
+trap : HUP INT QUIT TERM
+echo started
+exec > /dev/null
+{
+  trap : HUP INT QUIT TERM
+  _lh_began=$(date +%s)
+  (exec "$@") 2>&1
+  echo "$? $(($(date +%s) - _lh_began))" > "$_lh_job/status"
+} | (
+${rotate}
+)`
+
+export const busyStatus = 75
+
+/**
+ * Arguments: the two places, the line for `about`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
+ * file. A shell makes background commands ignore SIGINT and SIGQUIT, which GNU env can undo.
+ */
+export const startScript = `${locate}
+_lh_about=$1 _lh_session=$2
+shift 2
+${lookUpCommand}
+_lh_input=$(cat; echo .)
+[ -s "$_lh_job/status" ] || ! _lh_alive || exit ${busyStatus}
+rm -rf "$_lh_job" && mkdir -m 700 "$_lh_job" && : > "$_lh_job/out.0" && echo "$_lh_about" > "$_lh_job/about" || exit 125
+set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$_lh_boot" "$@"
+! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
+[ "$_lh_session" = stay ] || ! command -v setsid > /dev/null || set -- setsid "$@"
+[ "$(
+  exec 2> /dev/null
+  printf %s "\${_lh_input%.}" | "$@" &
+)" = started ]`
+
+/**
+ * Arguments: the two places, a segment, an offset in it or `none`, and how many tenths of a second to wait for news. Prints nothing if there
+ * is no command. Otherwise it prints one line of facts and the rest of that segment, or of the oldest that is left. The state is read
+ * first, so that `ended` comes with all the output. A background process may keep the output open, so that is awaited only briefly.
+ */
+export const readScript = `${locate}
+segment=$1 offset=$2 tenths=$3
+[ -s "$_lh_job/about" ] || exit 0
+cd "$_lh_job" || exit
+while [ "$tenths" -gt 0 ] && [ ! -s status ] && _lh_alive && [ -e "out.$segment" ] && [ ! -e "out.$((segment + 1))" ]; do
+  [ "$offset" = none ] || [ $(($(wc -c < "out.$segment"))) -le "$offset" ] || break
+  sleep 0.2 || sleep 1
+  tenths=$((tenths - 2))
+done
+for _ in 1 2 3 4 5 6 7 8 9 10; do [ -s status ] && _lh_alive && sleep 0.1 || break; done
+if _lh_alive; then state='running 0 0'; else state='lost 0 0'; fi
+[ ! -s status ] || state="ended $(cat status)"
+newest=0
+for file in out.*; do [ "\${file#out.}" -le "$newest" ] || newest=\${file#out.}; done
+while [ "$segment" -lt "$newest" ] && [ ! -e "out.$segment" ]; do
+  segment=$((segment + 1))
+  [ "$offset" = none ] || offset=0
+done
+[ "$segment" -le "$newest" ] || segment=$newest
+{
+  echo "$state $segment $newest $(cat about)"
+  [ "$offset" = none ] || tail -c "+$((offset + 1))"
+} < "out.$segment"`
+
+/** Prints `first` only once for each command. */
+export const onceScript = `${locate}
+! mkdir "$_lh_job/reported" 2> /dev/null || printf first`

@@ -1,0 +1,52 @@
+/** Asks before `.leasehold.yml` forwards variables or runs code on this machine. Approvals are stored outside the repository. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { sha256 } from '../../lib/sha256.ts'
+import { namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo-defaults.ts'
+import type { FleetView } from '../../model/wire/fleets.ts'
+import type { BackendView } from '../../model/wire/index.ts'
+import { openClaims, replaceFile } from '../../store/claims.ts'
+import { getLease } from '../leasing/get-lease.ts'
+import { printable } from '../output/text.ts'
+import type { Cli, Flags } from '../support/cli.ts'
+import { usageError } from '../support/errors.ts'
+import type { Session } from '../support/session.ts'
+
+/**
+ * Call it before a lease is created, and again with the lease's provider before a command runs, because the first call only predicts it.
+ * @throws a usage error without approval
+ */
+export type Approve = (session: Session, provider?: string) => Promise<void>
+
+const expectedProvider = async ({ client, settings, direct }: Session, flags: Flags): Promise<string | undefined> => {
+  if (typeof flags['id'] === 'string') return (await getLease(client, flags['id'], openClaims(settings.data.value))).provider
+  if (typeof flags['provider'] === 'string') return flags['provider']
+  const query = { project: settings.project.value }
+  const { backends } = await client.get<{ backends: BackendView[] }>('/v1/backends', { query })
+  const fleets = flags['fleet'] ? (await client.get<{ fleets: FleetView[] }>('/v1/fleets', { query })).fleets : []
+  const name = flags['backend'] ?? fleets.find((one) => one.name === flags['fleet'])?.backend
+  const matches = backends.filter((one) => (name === undefined ? one.isDefault : one.name === name))
+  const backend = matches.find(({ project }) => project === 'default') ?? matches[0]
+  return backend?.provider ?? (direct && name === undefined ? 'process' : undefined)
+}
+
+/** @param applied the file's entries that are in effect */
+export const approverOf = (cli: Cli, flags: Flags, file: string, applied: RepoOptions): Approve => {
+  // The create reports a failure better.
+  const predict = (session: Session, by: Flags): Promise<string | void> => expectedProvider(session, by).catch(() => {})
+  const runsIn = async (session: Session, provider: string | undefined): Promise<RunsIn> => {
+    if ((provider ?? (await predict(session, { ...applied, ...flags }))) !== 'process') return 'box'
+    return namesPlace(applied) && (await predict(session, {})) !== 'process' ? 'moved-here' : 'local'
+  }
+  return async (session, provider) => {
+    if (flags['trust'] || (!namesPlace(applied) && toApprove(applied, 'local').actions.length === 0)) return
+    const { actions, entries } = toApprove(applied, await runsIn(session, provider))
+    const record = join(session.settings.data.value, 'approvals', sha256(JSON.stringify([file, entries])))
+    if (actions.length === 0 || existsSync(record)) return
+    const request = `${file} ${actions.join(', and ')}`
+    if (!cli.io.ask) throw usageError(`${request}. That needs approval: run this once in a terminal, or pass --trust if you trust the file`)
+    const answer = await cli.io.ask(`${printable(request)}.\nAllow that until these entries change? [y/N] `)
+    if (!/^y(es)?$/i.test(answer.trim())) throw usageError('not approved, so nothing was run; --no-defaults ignores the file')
+    replaceFile(record, `${request}\n`)
+  }
+}

@@ -1,0 +1,86 @@
+/** Fills in the flags of `run` and `warmup` from `.leasehold.yml`. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Command } from 'commander'
+import { repositoryRoot } from '../../lib/git-root.ts'
+import { forwardedBy, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo-defaults.ts'
+import { idleSeconds } from '../leasing/request.ts'
+import type { Cli, Flags } from '../support/cli.ts'
+import { usageError } from '../support/errors.ts'
+import { type Approve, approverOf } from './approval.ts'
+import { readRepoFile, type RepoFile } from './file.ts'
+import { defaultKeys, variablesOf } from './keys.ts'
+
+export const withRepoOptions = (command: Command): Command =>
+  command
+    .optionsGroup("Defaults from the repository's .leasehold.yml (flags win):")
+    .option('--trust', 'approve, for this call, that the file forwards variables or runs code on this machine')
+    .option('--no-spot', 'use on-demand capacity')
+    .option('--no-defaults', 'ignore the file')
+
+export interface Defaulted {
+  flags: Flags
+  words: string[]
+  /** Missing if no file applies. */
+  approve?: Approve | undefined
+}
+
+const givenIn = (flags: Flags): RepoOptions => {
+  const sync = flags['syncGit'] ? 'git' : flags['sync']
+  const all = { ...flags, idle: idleSeconds(flags), sync, env: variablesOf((flags['env'] as string[] | undefined) ?? []) }
+  return Object.fromEntries(Object.entries(all).filter(([key, value]) => key in defaultKeys && value !== undefined))
+}
+
+const jobOf = (file: string, { jobs }: RepoFile, name: string): RepoOptions => {
+  const job = jobs.get(name)
+  if (job) return job
+  const known = [...jobs].map(([one, { description }]) => (description ? `${one} (${description})` : one))
+  throw usageError(`${file} has no job "${name}"; ${known.length === 0 ? 'add it under "jobs:"' : `its jobs are ${known.join(', ')}`}`)
+}
+
+/** Further arguments are appended, as by `npm run`. */
+const commandOf = (run: string | string[], name: string, more: string[]): string[] =>
+  Array.isArray(run) ? [...run, ...more] : ['sh', '-ec', more.length === 0 ? run : `${run.trimEnd()} "$@"`, name, ...more]
+
+const unusedKeys = (flags: Flags, command: 'run' | 'warmup', syncs: boolean): string[] => {
+  if (command === 'warmup') return Object.keys(without(defaultKeys, leaseKeys))
+  return [
+    ...(flags['id'] === undefined ? [] : leaseKeys),
+    ...(flags['detach'] ? ['idle', 'download'] : []),
+    ...(syncs ? [] : ['exclude', 'syncLimit']),
+  ]
+}
+
+/** @throws a usage error if the file is invalid or has no such job */
+export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: Flags, words: string[] = []): Promise<Defaulted> => {
+  const name = flags['job'] as string | undefined
+  if (flags['defaults'] === false && name !== undefined) throw usageError('--job cannot be combined with --no-defaults')
+  if (flags['defaults'] === false) return { flags, words }
+  const root = repositoryRoot(cli.io.folder)
+  const file = ['.leasehold.yml', '.leasehold.yaml'].map((one) => join(root, one)).find((one) => existsSync(one))
+  if (file === undefined && name !== undefined)
+    throw usageError(`--job needs ${root}/.leasehold.yml: write one with "leasehold init --repo"`)
+  if (file === undefined) return { flags, words }
+  const content = await readRepoFile(file)
+  const job = name === undefined ? {} : jobOf(file, content, name)
+  const [wanted, given] = [layered(content.defaults, job), givenIn(flags)]
+  const applied = without(remaining(wanted, given), unusedKeys(flags, command, Boolean(given.sync ?? wanted.sync)))
+  const unset = forwardedBy(applied).find((one) => cli.io.environment[one] === undefined)
+  if (unset !== undefined) throw usageError(`${file} forwards ${unset}, which is not set here: export it, or pass --env ${unset}=VALUE`)
+  const { env = {}, sync, run, exclude, description: _, ...merged } = layered(applied, given)
+  return {
+    flags: {
+      ...flags,
+      ...merged,
+      ...(exclude?.length ? { exclude } : {}),
+      sync: sync === true,
+      syncGit: sync === 'git',
+      env: Object.entries(env).map(([one, value]) => (value === null ? one : `${one}=${value}`)),
+      // A default applies to every command, and most of them do not produce these files.
+      downloadsAreOptional: applied.download !== undefined && job.download === undefined,
+      ...(name === undefined ? {} : { startFolder: root }),
+    },
+    words: run === undefined ? words : commandOf(run, name ?? '', words),
+    approve: approverOf(cli, flags, file, applied),
+  }
+}

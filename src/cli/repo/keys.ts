@@ -1,0 +1,123 @@
+/** The keys of `.leasehold.yml`: how each is read, and its JSON Schema. Any other key is refused. */
+import { isMapping } from '../../lib/mapping.ts'
+import { unsettable } from '../../lib/shell-variables.ts'
+import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
+import type { RepoOptions } from '../../model/repo-defaults.ts'
+import { gigabytes } from '../leasing/request.ts'
+import { wholeSeconds } from '../support/options.ts'
+import { bytes, excludePattern } from '../transfer/flags.ts'
+import { relativePath } from '../transfer/options.ts'
+
+interface Key {
+  /** @param value with every scalar as a string. @throws with the problem */
+  read: (value: unknown) => unknown
+  schema: object
+}
+
+const refuse = (problem: string): never => {
+  throw new Error(problem)
+}
+
+const scalar = (value: unknown): string =>
+  typeof value === 'string' && !value.includes('\0') ? value : refuse('expected a string. Quote a value that contains ": ", "[" or "{"')
+
+const word = (value: unknown): string => {
+  const text = scalar(value).trim()
+  return /^[\x20-\x7e]+$/.test(text) ? text : refuse(`${JSON.stringify(value)} is empty or not ASCII${oddSpaceNote(value)}`)
+}
+
+const list = (value: unknown): string[] => (Array.isArray(value) ? value : [value]).map(scalar)
+
+const boolean = (value: unknown, expected = 'true or false'): boolean => {
+  if (/^(true|yes|on)$/i.test(word(value))) return true
+  return /^(false|no|off)$/i.test(word(value)) ? false : refuse(`expected ${expected}, not ${JSON.stringify(value)}`)
+}
+
+/** `NAME=VALUE` sets a variable, and `NAME` forwards it. */
+export const variablesOf = (entries: readonly string[]): Record<string, string | null> =>
+  Object.fromEntries(entries.map((entry) => entry.split(/=(.*)/s)).map(([name = '', value = null]) => [name, value]))
+
+const variables = (value: unknown): RepoOptions['env'] => {
+  const found = isMapping(value) ? value : variablesOf(list(value))
+  for (const [name, text] of Object.entries(found)) {
+    if (unsettable({ [name]: text === null ? '' : scalar(text) }) !== null)
+      refuse(`${JSON.stringify(name)} is not a variable name: use letters, digits and _`)
+    if (/^(LEASEHOLD_|_lh_)/.test(name)) refuse(`a repository cannot set or forward ${name}. Remove it, or pass it with --env`)
+  }
+  return found as RepoOptions['env']
+}
+
+const downloadPath = (path: string): string =>
+  relativePath(path) ?? refuse(`${JSON.stringify(path)} must be below the command's working folder, without ".." or a leading "/"`)
+
+const command = (value: unknown): RepoOptions['run'] => {
+  const words = list(value)
+  if (!words[0]?.trim()) refuse('the command is empty')
+  const space = oddSpaceIn(words[0]?.replaceAll(/'[^']*'|"[^"]*"/g, '') ?? '')
+  if (space !== null) refuse(`the command contains ${space}, which does not separate words. Replace it, or put it in quotes`)
+  return Array.isArray(value) ? words : words[0]
+}
+
+const key = (read: Key['read'], description: string, shape: object = { type: 'string' }): Key => ({
+  read,
+  schema: { ...shape, description },
+})
+const strings = { type: ['array', 'string'], items: { type: 'string' } }
+const scalars = ['string', 'number', 'boolean']
+
+export const defaultKeys = {
+  backend: key(word, "The backend. Default: the project's default backend."),
+  provider: key(word, 'The provider, instead of a backend.'),
+  fleet: key(word, 'Take a ready box from this fleet.'),
+  type: key(word, 'The instance type.'),
+  image: key(word, 'The machine or container image.'),
+  region: key(word, "One of the backend's regions."),
+  disk: key((value) => gigabytes(word(value)), 'The boot disk size in GB.', { type: ['integer', 'string'] }),
+  spot: key(boolean, 'Use spot capacity.', { type: 'boolean' }),
+  ttl: key((value) => wholeSeconds(scalar(value)), 'The maximum lifetime, such as 2h.'),
+  idle: key((value) => wholeSeconds(scalar(value)), 'The idle timeout, such as 10m.'),
+  sync: key(
+    (value) => (word(value).toLowerCase() === 'git' ? 'git' : boolean(value, 'true, false or git')),
+    'Copy the work tree into the box. With git, git commands work there too.',
+    { enum: [true, false, 'git'] },
+  ),
+  syncLimit: key((value) => bytes(word(value)), 'Refuse to sync a larger work tree, such as 2GB.'),
+  exclude: key((value) => list(value).map(excludePattern), 'Paths that are not synced, as in .gitignore.', strings),
+  env: key(variables, 'Variables for the command. A name without a value forwards the local value, which needs approval.', {
+    ...strings,
+    type: ['object', ...strings.type],
+    additionalProperties: { type: [...scalars, 'null'] },
+  }),
+  download: key((value) => list(value).map(downloadPath), 'Paths or patterns to copy out of the box afterwards.', strings),
+} satisfies Partial<Record<keyof RepoOptions, Key>>
+
+export const jobKeys: Record<keyof RepoOptions, Key> = {
+  run: key(command, "A shell script, or a list of a program and its arguments. It starts at the repository's root.", {
+    type: ['array', ...scalars],
+    items: { type: scalars },
+  }),
+  description: key(scalar, 'What the job does.'),
+  ...defaultKeys,
+}
+
+export const jobName = /^\w[\w.:-]{0,62}$/
+
+const mappingOf = (keys: Record<string, Key>, more = {}): object => ({
+  additionalProperties: false,
+  properties: { ...Object.fromEntries(Object.entries(keys).map(([name, { schema }]) => [name, schema])), ...more },
+})
+
+/** `scripts/docs.ts` writes it to a file. */
+export const repoSchema = (): object => ({
+  $schema: 'http://json-schema.org/draft-07/schema#',
+  title: '.leasehold.yml',
+  type: ['object', 'null'],
+  ...mappingOf(defaultKeys, {
+    jobs: {
+      description: 'Commands for "leasehold run --job NAME". A job can override every default.',
+      type: ['object', 'null'],
+      propertyNames: { pattern: jobName.source },
+      additionalProperties: { type: ['object', 'array', 'string'], required: ['run'], ...mappingOf(jobKeys) },
+    },
+  }),
+})

@@ -1,0 +1,73 @@
+/** Decides which entries of a repository's `.leasehold.yml` apply, and which of them need the user's approval. */
+
+/** Named like the flags that they are defaults for. */
+export interface RepoOptions {
+  backend?: string
+  provider?: string
+  fleet?: string
+  type?: string
+  image?: string
+  region?: string
+  disk?: number
+  spot?: boolean
+  ttl?: number
+  idle?: number
+  sync?: boolean | 'git'
+  syncLimit?: number
+  exclude?: string[]
+  /** Null forwards the local value. */
+  env?: Record<string, string | null>
+  download?: string[]
+  /** Only in a job: a shell script, or a program and its arguments. */
+  run?: string | string[]
+  description?: string
+}
+
+const placeKeys = ['backend', 'provider', 'fleet'] as const
+const machineKeys = ['type', 'image', 'region', 'disk', 'spot'] as const
+export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle'] as const
+
+export const without = <T extends object>(options: T, keys: readonly string[]): T =>
+  Object.fromEntries(Object.entries(options).filter(([key]) => !keys.includes(key))) as T
+
+export const namesPlace = (options: RepoOptions): boolean => placeKeys.some((key) => options[key] !== undefined)
+
+/** The entries of `base` that `over` leaves in effect. A machine belongs to its backend, so choosing another backend drops both. */
+export const remaining = (base: RepoOptions, over: RepoOptions): RepoOptions => {
+  const moves = placeKeys.some((key) => over[key] !== undefined && over[key] !== base[key])
+  const dropsMachine = moves && (namesPlace(base) || over.fleet !== undefined)
+  const replaced = Object.keys(over).filter((key) => key !== 'env' && key !== 'exclude')
+  const left = without(base, [...replaced, ...(moves ? placeKeys : []), ...(dropsMachine ? machineKeys : [])])
+  return { ...left, env: without(base.env ?? {}, Object.keys(over.env ?? {})) }
+}
+
+/** Variables and excludes add up. Any other entry of `over` replaces that of `base`. */
+export const layered = (base: RepoOptions, over: RepoOptions): RepoOptions => ({
+  ...remaining(base, over),
+  ...over,
+  env: { ...base.env, ...over.env },
+  exclude: [...(base.exclude ?? []), ...(over.exclude ?? [])],
+})
+
+export const forwardedBy = ({ env = {} }: RepoOptions): string[] => Object.keys(env).filter((name) => env[name] === null)
+
+/** `local`: a process box, which runs as the user. `moved-here`: the same, although the user's default backend is another. */
+export type RunsIn = 'box' | 'local' | 'moved-here'
+
+/**
+ * What the file does that needs approval. In a process box a variable such as PATH can run code just as a job can.
+ * @returns also the entries whose change needs a new approval: those that decide which code gets the variables
+ */
+export const toApprove = (applied: RepoOptions, runsIn: RunsIn): { actions: string[]; entries: unknown[] } => {
+  const { env = {}, run, backend, provider, fleet, image } = applied
+  const forwarded = forwardedBy(applied)
+  const set = Object.entries(without(env, forwarded)).map((entry) => entry.join('='))
+  const isLocal = runsIn !== 'box'
+  const actions = [
+    ...(forwarded.length > 0 ? [`forwards your ${forwarded.join(', ')} to the box`] : []),
+    ...(runsIn === 'moved-here' ? ['chooses a process backend, which runs commands on this machine'] : []),
+    ...(isLocal && run !== undefined ? [`runs ${JSON.stringify(run)} on this machine, without a sandbox`] : []),
+    ...(isLocal && set.length > 0 ? [`sets ${set.join(', ')} for a command on this machine`] : []),
+  ]
+  return { actions, entries: [isLocal, forwarded.toSorted(), set.toSorted(), run, backend, provider, fleet, image] }
+}

@@ -1,0 +1,115 @@
+/** The scripts of `cp` and `tunnel`, with a folder of this machine as the box. */
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
+import { copyIn, copyOut } from '../../src/cli/transfer/copy.ts'
+import { findRelay, forward } from '../../src/cli/transfer/forward.ts'
+import { freePort } from '../support/coordinator.ts'
+import { localBox } from './boxes/local.ts'
+import { leaseView, startCoordinator } from './coordinator.ts'
+import { sandbox } from './run-cli.ts'
+
+let place, root, how
+const shell = (script) => execFileSync('sh', ['-ec', script], { cwd: root, encoding: 'utf8' })
+beforeEach(() => {
+  place = sandbox('none')
+  root = place.root
+  shell('mkdir -p from/dir/sub to/there; echo a > from/a.txt; echo b > from/dir/sub/b; chmod 700 from/dir/sub/b; echo old > to/file')
+  how = (side, more = {}) => ({ box: localBox(join(root, side), { ...process.env, HOME: join(root, side) }), ...more })
+})
+afterEach(() => place.remove())
+
+const directions = {
+  in: (source, to) => copyIn(how('to', { intoFolder: to.endsWith('/') }), `${root}/from/${source}`, to),
+  out: (source, to) => copyOut(how('from', { intoFolder: to.endsWith('/') }), source, join(root, 'to', to)),
+}
+
+for (const [direction, copy] of Object.entries(directions))
+  it(`copies ${direction} like cp -R, and never replaces a file with a folder`, async () => {
+    for (const pair of ['a.txt renamed', 'a.txt there', 'a.txt new/', 'dir named', 'dir there', 'dir/. there'])
+      await copy(...pair.split(' '))
+    await expect(copy('dir', 'file')).rejects.toThrow(/not a (folder|directory)/)
+    expect(shell('cat to/file')).toBe('old\n')
+    await copy('a.txt', 'file')
+    expect(shell('cd to; cat file; find . -type f | LC_ALL=C sort; find named -type f -perm 700').split('\n')).toEqual(
+      'a ./file ./named/sub/b ./new/a.txt ./renamed ./there/a.txt ./there/dir/sub/b ./there/sub/b named/sub/b '.split(' '),
+    )
+  })
+
+it('copies out by pattern and from any folder, and creates nothing for a missing source', async () => {
+  for (const source of ['~/*.txt', `${root}/from/dir/sub/b`]) await directions.out(source, 'there')
+  await expect(directions.out('none/x', 'x')).rejects.toThrow('not a folder in the box')
+  await expect(directions.out('none', 'x')).rejects.toThrow('No such file')
+  expect(shell('ls -A from to to/there').split(/\s+/).join(' ')).toBe('from: a.txt dir to: file there to/there: a.txt b ')
+})
+
+it("leaves a process box's file alone if it is the destination", async () => {
+  const same = how('from', { sharesFiles: true })
+  const results = [await copyOut(same, 'dir', `${root}/from`), await copyIn(same, `${root}/from/a.txt`, '.')]
+  expect(results.map(({ files }) => files)).toEqual([0, 0])
+})
+
+it.each(['cp a b', 'cp x:a y:b', 'cp x:a', 'cp x:a y:a .', 'cp missing x:', 'tunnel x 0', 'tunnel x 70000:80', 'tunnel x web'])(
+  'refuses "%s" before it looks for the lease',
+  async (line) => {
+    expect([(await place.run(line.split(' '))).status, existsSync(place.data)]).toEqual([2, false])
+  },
+)
+
+const boxWith = (...tools) => {
+  mkdirSync(join(root, 'bin'))
+  for (const tool of [...tools, 'cat', 'sleep', 'grep']) symlinkSync(shell(`command -v ${tool}`).trim(), join(root, 'bin', tool))
+  return localBox(root, { PATH: join(root, 'bin') })
+}
+const listening = async (handler) => {
+  const server = createServer({ allowHalfOpen: true }, handler)
+  onTestFinished(() => void server.close())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return server.address().port
+}
+
+for (const tool of ['perl', 'bash', 'busybox'])
+  it.skipIf(!existsSync(`/usr/bin/${tool}`))(
+    `forwards binary data with ${tool} until the server closes, and reports a closed port`,
+    async () => {
+      const box = boxWith(tool)
+      expect(await findRelay(box)).toBe(tool)
+      const data = Buffer.alloc(1e6, Buffer.from(Array.from({ length: 256 }, (_, at) => at)))
+      let port = await listening((socket) => {
+        socket.on('data', (chunk) => (socket.write(chunk), socket.bytesRead === data.length && socket.end()))
+      })
+      const results = []
+      const local = await listening((socket) => results.push(forward(box, tool, port, socket).catch((error) => error.message)))
+      const client = connect(local, '127.0.0.1')
+      client.write(data)
+      expect((await buffer(client)).equals(data)).toBe(true)
+      port = await freePort()
+      await buffer(connect(local, '127.0.0.1'))
+      expect(await Promise.all(results)).toEqual([undefined, 'nothing is listening on it'])
+    },
+  )
+
+it('renews the lease during a tunnel, ends with it, and names a local port that is taken', async () => {
+  const coordinator = await startCoordinator()
+  onTestFinished(coordinator.close)
+  const lease = leaseView({ idleTimeoutSeconds: 1 })
+  coordinator.leases.set(lease.id, lease)
+  const tunnel = (ports) => place.run(['tunnel', lease.id, ports, '--url', coordinator.url])
+  expect(await tunnel(`${await listening()}:80`)).toMatchObject({ status: 1, err: expect.stringContaining('or any with :80') })
+  const last = coordinator.calls('POST', /heartbeat$/).length + 3
+  const refusal = { status: 409, body: { error: 'lease_expired', message: 'TTL reached' } }
+  coordinator.override = () => (coordinator.calls('POST', /heartbeat$/).length === last ? refusal : null)
+  expect(await tunnel(':80')).toEqual({
+    status: 1,
+    out: expect.stringContaining('Forwarding'),
+    err: expect.stringContaining('TTL reached'),
+  })
+})
+
+it('finds no way to forward in a box without these programs', async () => {
+  expect(await findRelay(boxWith())).toBeNull()
+})
