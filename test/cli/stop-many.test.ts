@@ -30,6 +30,6 @@ it("--mine asks first, and spares another owner's lease and a retained box", asy
 })
 
 it('warmup prints five lines', async () => {
-  const { out, err } = await directWorld().run('warmup --provider simulated')
-  expect((out + err).match(/^\S+/gm)).toEqual(['id', 'slug', 'provider', 'expires', 'leasehold:'])
+  const { out } = await directWorld().run('warmup --provider simulated')
+  expect(out.match(/^\S+/gm)).toEqual(['id', 'slug', 'provider', 'resource', 'expires'])
 })

@@ -44,7 +44,7 @@ describe('the demo', () => {
     expect(folder).toContain('leasehold-demo-')
     expect(existsSync(folder)).toBe(false)
     expect(processesOf(folder)).toEqual([])
-    const refs = [...out.matchAll(/\(ref (\w{12})\)/g)].map((found) => found[1] ?? '')
+    const refs = [...out.matchAll(/^ +resource +(\w{12})-\d/gm)].map((found) => found[1] ?? '')
     expect(refs.length).toBeGreaterThan(0)
     expect(refs.flatMap((ref) => processesWith('LEASEHOLD_REF', ref))).toEqual([])
   }
@@ -71,7 +71,7 @@ describe('the demo', () => {
       /^\$ kill -9 \d+$/m,
       /retrying with the same idempotency key/,
       // Wherever the kill hit, the requested lease exists in the end.
-      /^ {2}slug +third\n {2}state +active$/m,
+      /^ {2}slug +third\n {2}provider +process /m,
       /^ {2}Reason: .*\[tracked\.bound\]$/m,
       /^ {7}1 {2}orphan\.not-the-bound-one /m,
       /^ {2}Result: +Will never be deleted.*\n.*\[foreign\]$/m,

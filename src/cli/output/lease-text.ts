@@ -67,6 +67,7 @@ export const summarizeLease = (cli: Cli, lease: LeaseView): string =>
     ['id', lease.id],
     ['slug', lease.slug],
     ['provider', `${lease.provider} (backend ${lease.backend})`],
+    ['resource', lease.cloudID],
     ['expires', `${time(lease.expiresAt, cli.io.now())}, TTL ${formatDuration(lease.ttlSeconds * 1000)}${lease.keep ? ', keep' : ''}`],
     ['access warning', lease.accessWarning],
   ])
