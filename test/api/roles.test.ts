@@ -18,6 +18,9 @@ const matrix: readonly [method: string, path: string, body: object | undefined, 
   ['PUT', '/v1/leases/lh_0123456789ab', { backend: 'no-such-backend' }, every],
   ['GET', '/v1/leases/lh_0123456789ab', undefined, every],
   ['POST', '/v1/leases/lh_0123456789ab/heartbeat', {}, every],
+  ['POST', '/v1/leases/lh_0123456789ab/extend', { bySeconds: 60 }, every],
+  // Only an OIDC session can approve a login.
+  ['POST', `/v1/logins/${'0'.repeat(64)}`, {}, []],
   ['POST', '/v1/leases/lh_0123456789ab/release', {}, every],
   ['POST', '/v1/leases/lh_0123456789ab/cancel-create', { createAttemptID: `cat_${'0'.repeat(32)}` }, every],
   ['POST', '/v1/leases/lh_0123456789ab/runs', { program: 'make' }, every],
@@ -158,6 +161,7 @@ describe('roles and routes', () => {
       '/v1/oidc/issuers',
       '/v1/oidc/start',
       '/v1/oidc/session',
+      '/v1/logins/{hash}',
       '/v1/prune/webhook',
     ])
   })

@@ -13,8 +13,8 @@ eachStore('a fleet that is being reconciled', (open) => {
   const counted = async () => {
     const store = await open()
     await setClock(store, t0)
-    const { context, awake } = await makeEngine(store, scriptedProvider())
-    await awake.start()
+    const { context, liveness } = await makeEngine(store, scriptedProvider())
+    await liveness.start()
     await createFleet(context, root, { name: 'ci', size: 1 })
     await store.write((tx) => lockDue(tx, 'fleets', context.replicaId, 1, lockMs))
     return context

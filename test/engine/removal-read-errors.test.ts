@@ -22,7 +22,7 @@ eachStore('an error during the read before a deletion', (open) => {
 
   it('is retried when the lock expires if it came from the database', async () => {
     const { engine, provider, stateAfterLockExpiry } = await released()
-    vi.spyOn(engine.context.keyring, 'whyNotOurs').mockRejectedValueOnce(new Error('connection reset'))
+    vi.spyOn(engine.context.keyring, 'signatureProblem').mockRejectedValueOnce(new Error('connection reset'))
     await expect(drain(engine)).rejects.toThrow('connection reset')
     expect(provider.boxes.size).toBe(1)
     expect(await stateAfterLockExpiry()).toBe('gone')
