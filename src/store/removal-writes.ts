@@ -1,6 +1,6 @@
 /**
- * Every write of a removal's row, apart from the queue's locks (`due.ts`). A worker checks its row lock in the same transaction first; a write
- * from elsewhere increments the fence instead, so that a worker on the row loses its lock (I3).
+ * Every write of a removal's row, apart from the queue's locks and due times (`due.ts`). A worker checks its row lock in the same transaction
+ * first. A request that changes the phase increments the fence instead, so that a worker on the row loses its lock (I3).
  */
 import { sql, type Insertable, type UpdateObject } from 'kysely'
 import { systemActor } from '../model/removal/evidence.ts'

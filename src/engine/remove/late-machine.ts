@@ -30,8 +30,8 @@ export const hasLateMachine = async (tx: Tx, attempt: AttemptRow, gone: readonly
 }
 
 /**
- * The machine gets a removal of its own, with the same cause. Beside an orphan it was never evaluated, so it is left to the sweeps, with
- * their labels, quarantine, plan and limits, and they later resume the same row.
+ * The machine gets a removal of its own, with the same cause. If a sweep ordered this removal, that sweep never evaluated the machine, so a
+ * later sweep must, with its labels, quarantine, plan and limits. It then resumes the same row.
  */
 export const passOnLateMachine = async (
   tx: Tx,

@@ -13,8 +13,8 @@ import { evidenceOf, requestEvent, type RemovalRequest } from './request.ts'
 import { resumeRemoval } from './resume.ts'
 
 /**
- * Opens a removal for each attempt that has no open one, or resumes its exhausted one. The instance becomes `terminating`, so sweeps skip it;
- * a terminated instance stays terminated (I9). The caller has the locks of the leases and instances.
+ * Opens a removal for each attempt that has no open one, or resumes its exhausted one. Except for an orphan or a leftover, the instance becomes
+ * `terminating`, so sweeps skip it; a terminated one stays terminated (I9). The caller has the locks of the leases and instances.
  */
 export const openRemovals = async (tx: Tx, requests: readonly RemovalRequest[]): Promise<void> => {
   if (requests.length === 0) return

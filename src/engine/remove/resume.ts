@@ -11,8 +11,8 @@ import type { Tx } from '../../store/store.ts'
 import { evidenceOf, requestEvent, type RemovalRequest } from './request.ts'
 
 /**
- * The progress stays, and the members that the sweep saw replace the rest, so that the new quarantine counts. A bound member that is neither
- * gone nor seen again stays bound, and the removal stops at it.
+ * Keeps the progress. The remaining members are now compared with what the latest sweep saw of them. A bound member that is neither gone nor
+ * in that sweep's plan stays bound, and the removal stops at it.
  */
 export const resumeRemoval = async (tx: Tx, row: RemovalRow, request: RemovalRequest): Promise<void> => {
   const { members, cause } = request

@@ -33,7 +33,7 @@ export interface Attempt extends RemovalKey {
 }
 
 export type Phase =
-  /** Verified gone, or closed by an operator. */
+  /** Verified gone, or closed. */
   | { phase: 'finished' }
   | { phase: 'unreadable'; why: string }
   /** Not tried again until an operator acts. */

@@ -10,7 +10,7 @@ const unleasedRetryMs = 30_000
 const retryBudgetMs = 900_000
 
 export interface Failing {
-  /** Consecutive failures. Only progress resets the count; an accepted call does not. */
+  /** Consecutive failures. An accepted call does not reset the count. */
   failures: number
   failedAt: number | null
   firstFailedAt: number | null

@@ -1,6 +1,6 @@
 /**
  * The states of a removal. `preparing`: reserved, identity not bound yet. `gone`: deletion verified.
- * `gave-up`: retries exhausted, and the resource is not gone. `closed`: ended by an operator, unverified.
+ * `gave-up`: retries exhausted, and the resource is not gone. `closed`: ended unverified, by an operator, a fork or a newer removal.
  */
 export const removalStates = ['preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed'] as const
 
@@ -19,7 +19,7 @@ export const removalStateTexts: Record<RemovalState, string> = {
 /** @param kind the recorded outcome of a delete call */
 export const responseText = (kind: string): string => (kind === 'gone' ? 'Provider confirmed deletion' : `Provider response: ${kind}`)
 
-/** Verified gone, or closed by an operator. */
+/** Verified gone, or closed. */
 export const isOverRemoval = (state: RemovalState): boolean => state === 'gone' || state === 'closed'
 
 /** Still being tried. A removal whose retries are exhausted is neither open nor over, and blocks no other removal of its attempt. */
