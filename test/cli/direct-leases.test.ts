@@ -66,7 +66,7 @@ describe('a direct lease', slow, () => {
     world.sql(`update clock set frozen_ms = ${(born + 500) * 1000}`)
     await world.json(`touch ${id}`)
     expect(tags()).toMatchObject({ last_touched_at: `${born + 500}`, expires_at: `${born + 1100}` })
-    await world.json(`heartbeat ${id} --idle 2h`)
+    expect(await world.run(`heartbeat ${id} --idle 2h`)).toMatchObject(says(0, 'the TTL ends the lease before'))
     expect(tags()).toMatchObject({ idle_timeout_secs: '7200', expires_at: `${born + 3600}` })
     world.cloud.addTags(cloudID, { expires_at: `${born + 499}` })
     expect(await world.run(`touch ${id}`)).toMatchObject(says(1, 'lease_expired'))
