@@ -7,11 +7,12 @@ import { secret } from '../lib/ids.ts'
 import { sha256 } from '../lib/sha256.ts'
 import { loginCode, sessionPrefix } from '../model/oidc/login.ts'
 import type { SessionView } from '../model/wire/index.ts'
+import { replaceFile } from '../store/claims.ts'
 import { openInBrowser } from './support/browser.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { patiently, type Client } from './support/http.ts'
-import { loginFile, readLogin, writeLogin } from './support/login-file.ts'
+import { loginFile, readLogin } from './support/login-file.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { clientWith, findCoordinator, findToken } from './support/session.ts'
 
@@ -72,7 +73,7 @@ export const login = (command: Command, cli: Cli): void => {
     const connect = (token: string | null): Client => clientWith(coordinator, { token, hint: 'nothing was stored' }, cli.io.environment)
     const token = flags['withToken'] ? await readToken() : await signInWithBrowser(cli, connect(null), flags['open'] !== false)
     const who = await whoIs(connect(token))
-    writeLogin(settings.data.value, { url: who.url, token })
+    replaceFile(loginFile(settings.data.value), `${JSON.stringify({ url: who.url, token })}\n`)
     cli.show(flags, who, describe)
     if (settings.token.value !== null) cli.warn(`the token from ${settings.token.origin} takes precedence over this sign-in; unset it`)
   })

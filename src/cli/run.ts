@@ -127,7 +127,6 @@ const runInLease = async (context: Run, mayReplace: boolean): Promise<number | '
     } finally {
       unlock?.()
     }
-    if (flags['detach']) return await leaveRunning(context, lease)
   } catch (error) {
     const isDead = error instanceof DeadBox && !reused
     if (isDead && lease.fleet !== null && mayReplace) {
@@ -143,15 +142,18 @@ const runInLease = async (context: Run, mayReplace: boolean): Promise<number | '
     if (!stays) await releaseAfterRun({ ...context, lease, wait, quiet: true, deletes: isDead })
     throw error
   }
+  if (flags['detach'] && visited.status === 0) return leaveRunning(context, lease, visited)
   await afterVisit(context, lease, visited)
   return visited.downloadFailed && visited.status === 0 ? exitCodes.runFailed : visited.status
 }
 
 /** No client will send heartbeats, so the idle timeout is raised to its maximum. A direct box is marked ready, so that its TTL ends it. */
-const leaveRunning = async ({ cli, session, flags }: Run, lease: LeaseView): Promise<number> => {
+const leaveRunning = async (context: Run, lease: LeaseView, visited: Visited): Promise<number> => {
+  const { cli, session, flags } = context
   const body = { idleTimeoutSeconds: capSeconds }
   const renewing = session.direct?.touch(lease.id, { ...body, state: 'ready' }) ?? beat(session.client, lease.id, body, patiently)
-  const renewed = await renewing.catch((error: unknown) => {
+  const renewed = await renewing.catch(async (error: unknown) => {
+    await afterVisit(context, lease, visited)
     throw new CliError(`the command was started, but the idle timeout of ${lease.id} could not be lifted: ${messageOf(error)}`)
   })
   const name = named(flags, lease)

@@ -1,4 +1,5 @@
 /** `run --detach`, `logs` and the run events, on real process boxes in direct mode. */
+import { spawn } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -8,6 +9,8 @@ import { useBox } from '../../src/cli/leasing/use-box.ts'
 import { createCli } from '../../src/cli/support/cli.ts'
 import { openOperator } from '../support/operator.ts'
 import { until } from '../support/until.ts'
+import { startCoordinator } from './coordinator.ts'
+import { sandbox } from './run-cli.ts'
 
 let operator, cli
 beforeAll(async () => {
@@ -51,6 +54,24 @@ it('releases a new lease whose command is not found, and says when a lease has n
   expect(await cli('logs', slug)).toMatchObject({ status: 4, err: expect.stringContaining('--detach') })
   await cli('stop', slug)
   expect(operator.claims().map((one) => one.slug)).toEqual(['box'])
+})
+
+it.each([
+  ['has started, but its idle timeout cannot be lifted', 0, 125, 0],
+  ['may have started', 255, 125, 0],
+  ['was not found', 127, 127, 1],
+])('releases a new lease only if its command cannot be running: the command %s', async (_, startStatus, status, releases) => {
+  const coordinator = await startCoordinator()
+  const box = sandbox(coordinator.url)
+  onTestFinished(() => (box.remove(), coordinator.close()))
+  coordinator.override = ({ path }) => (path.endsWith('/heartbeat') ? { status: 400, body: { error: 'bad_request', message: 'no' } } : null)
+  const door = async () => ({ spawnInBox: () => spawn('sh', ['-c', `cat > /dev/null; exit ${startStatus}`]) })
+  const ran = await box.run(['run', '--detach', '--', 'make'], { door })
+  expect([ran.status, coordinator.calls('POST', /release$/).length, ran.err.includes('was not released')]).toEqual([
+    status,
+    releases,
+    releases === 0,
+  ])
 })
 
 it.each([['--download=x'], ['--idle=1m'], ['--keep-on-failure']])('refuses --detach with %s', async (flag) => {

@@ -1,4 +1,4 @@
-import { statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -35,4 +35,7 @@ it('stores a token from stdin privately, sends it only to its URL, and forgets i
   expect((await world.run('whoami')).err).toContain('no coordinator')
   writeFileSync(join(world.data, 'login.json'), '{')
   expect((await world.run('list')).err).toContain('login.json is damaged')
+  rmSync(join(world.data, 'login.json'))
+  mkdirSync(join(world.data, 'login.json'))
+  expect((await world.run('list')).err).toMatch(/cannot read .*login.json: EISDIR/)
 })

@@ -27,6 +27,9 @@ export interface DetachedCommand {
 /** The program was not found or is not executable. The exit code is the shell's. */
 export class NotRunnable extends CliError {}
 
+/** The command may be running. */
+export class Unconfirmed extends CliError {}
+
 /** Outside the working folder, which the command may clean. A process box shares /tmp with the host, so it uses its own folder. */
 const placesOf = (access: Access, leaseID: string): string[] => {
   const own = access.kind === 'namespace' || access.kind === 'session' ? `${access.folder}/home` : null
@@ -35,7 +38,7 @@ const placesOf = (access: Access, leaseID: string): string[] => {
 
 /**
  * Returns once the command runs. It gets the same environment and folder as that of `run`. The caller keeps the lease alive.
- * @throws NotRunnable; CliError if another detached command is running, or if the start was not confirmed
+ * @throws NotRunnable; Unconfirmed; CliError if another detached command is running
  */
 export const startDetached = async ({ entrance, leaseID, signal }: Entered, command: DetachedCommand): Promise<void> => {
   const { words, variables = {}, input = '', job = '' } = command
@@ -52,7 +55,7 @@ export const startDetached = async ({ entrance, leaseID, signal }: Entered, comm
       `lease ${leaseID} is still running a detached command, and can have only one; wait with "leasehold logs ${leaseID} --follow"`,
       exitCodes.usage,
     )
-  throw new CliError(`the start of the command was not confirmed: ${firstLines(errors) || `exit status ${status}`}`, exitCodes.runFailed)
+  throw new Unconfirmed(`the start of the command was not confirmed: ${firstLines(errors) || `exit status ${status}`}`, exitCodes.runFailed)
 }
 
 export interface Position {

@@ -13,7 +13,7 @@ import type { Transfer } from '../transfer/options.ts'
 import type { Transferred } from '../transfer/report.ts'
 import { syncTree } from '../transfer/sync.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
-import { startDetached } from './detached.ts'
+import { startDetached, Unconfirmed } from './detached.ts'
 import { type Entrance, enterBox, isGone, type Visitor } from './enter-box.ts'
 import { asCliError, CliError, exitCodes, messageOf } from '../support/errors.ts'
 import { Interrupted, type Interrupts } from '../support/interrupts.ts'
@@ -157,9 +157,16 @@ export const visitBox = async (visit: Visit): Promise<Visited> => {
     const names = { program: programName(visit.words), job: flags['job'] as string | undefined }
     if (flags['detach']) {
       const detached = { words: visit.words, variables: variablesOf(visit, entrance), job: names.job }
-      await startDetached({ entrance, leaseID: lease.id, signal: early }, detached)
+      const visited: Visited = { status: 0, unasked: true, fate: 'unknown', downloadFailed: false, latest: lease }
+      try {
+        await startDetached({ entrance, leaseID: lease.id, signal: early }, detached)
+      } catch (error) {
+        if (!(error instanceof Unconfirmed)) throw error
+        cli.say(error.message)
+        return { ...visited, status: exitCodes.runFailed }
+      }
       await recordRun(cli, session.client, lease.id, names)
-      return { status: 0, unasked: true, fate: 'unknown', downloadFailed: false, latest: lease }
+      return visited
     }
     // An existing lease was marked when it was renewed.
     if (flags['id'] === undefined) await session.direct?.touch(lease.id, { state: 'running' })
