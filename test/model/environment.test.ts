@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { refusedVariables, unknownVariables } from '../../src/model/settings/environment.ts'
 import { environmentOf, settingNames } from '../../src/model/settings/config.ts'
+import { otherToolWarnings } from '../../src/model/settings/other-tools.ts'
 import { sweepSettings, sweepVariables } from '../../src/model/settings/sweep.ts'
 
 const unknown = (environment: Record<string, string>) => unknownVariables(environment, ['process', 'my-cloud'])
@@ -65,5 +66,20 @@ describe('an unknown environment variable', () => {
       const result = sweepSettings({ [name]: 'nonsense' }, { name: 'my-cloud' }, false)
       expect(result.ok ? name : result.problem, name).toContain(`environment ${name}: must be`)
     }
+  })
+})
+
+describe('a cleanup variable of dstack or crabbox', () => {
+  it.each([
+    ['DSTACK_SERVER_ORPHAN_CLEANUP_MODE', "dstack and is ignored; Leasehold's variable is LEASEHOLD_ORPHAN_CLEANUP_MODE"],
+    ['CRABBOX_AWS_ORPHAN_SWEEP_DELETE', "crabbox and is ignored; Leasehold's variable is LEASEHOLD_AWS_ORPHAN_SWEEP_DELETE"],
+    ['CRABBOX_AWS_MAC_HOST_SWEEP_RELEASE', "crabbox and is ignored; Leasehold's variable is LEASEHOLD_AWS_MAC_HOST_SWEEP_RELEASE"],
+    ['CRABBOX_AWS_ORPHAN_SWEEP_SOON', `crabbox and is ignored; "leasehold admin config" lists Leasehold's sweep settings`],
+  ])('%s gets a warning', (name, text) => {
+    expect(otherToolWarnings({ [name]: '1' }, ['aws'])).toEqual([`${name} belongs to ${text}`])
+  })
+
+  it('gets none if it is empty, and neither do their other variables', () => {
+    expect(otherToolWarnings({ CRABBOX_AWS_ORPHAN_SWEEP_DELETE: '', CRABBOX_COORDINATOR: 'x', DSTACK_TOKEN: 'y' }, ['aws'])).toEqual([])
   })
 })

@@ -1,6 +1,7 @@
 /** The start of a coordinator, with leases or for applications alone: every setting is checked before anything is opened or locked. */
 import { Option, type Command } from 'commander'
 import { refusedVariables, unknownVariables, unknownVariableText } from '../../model/settings/environment.ts'
+import { otherToolWarnings } from '../../model/settings/other-tools.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
 import { withAppSet, withConnection } from '../support/options.ts'
@@ -27,6 +28,7 @@ export const serveOptions = async (cli: Cli, flags: Flags, work: ServeOptions['w
   const refused = refusedVariables(unknown)
   if (refused !== null) throw usageError(refused)
   for (const one of unknown) cli.warn(unknownVariableText(one))
+  for (const one of otherToolWarnings(cli.io.environment, providerNames)) cli.warn(one)
   const { prune, warnings } = readPruneSettings(settings, cli.io.environment)
   if (prune === null && work === 'applications')
     throw usageError('no app set is configured: use --appset-file, --appset-dir or --appset-repo')
