@@ -195,8 +195,8 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
         'run doctor again while a lease is active',
       ),
     )
-  if (checks.length === 0)
-    checks.push(ok(region, `dry runs confirmed the permissions for Linux machines; ${config.image} is ${image?.ImageId}`))
+  const resolved = config.image === image?.ImageId ? '' : `; ${config.image} is ${image?.ImageId}`
+  if (checks.length === 0) checks.push(ok(region, `dry runs confirmed the permissions for Linux machines${resolved}`))
   return [...checks, ...hostChecks]
 }
 
