@@ -196,7 +196,7 @@ const play = async (stage: Stage): Promise<void> => {
   await swept(stage, await cloud(stage))
   await finish(stage)
   gap()
-  say(`That took ${Math.round((performance.now() - began) / 1000)} s. README.md has a tour to try it yourself.`)
+  say(`That took ${Math.round((performance.now() - began) / 1000)} s. docs/guide/tour.md has a tour to try it yourself.`)
 }
 
 /** Runs until a signal ends it. */

@@ -1,5 +1,5 @@
 /**
- * Writes the generated pages of `docs/reference/` from the registries in `src/model/`: `node scripts/docs.ts`. With `--check` it
+ * Writes the generated pages of `docs/reference/` from `src/model/` and the CLI's help: `node scripts/docs.ts`. With `--check` it
  * writes nothing and fails when a page differs. `test/house/docs.test.ts` does the same check.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -10,6 +10,7 @@ import { environmentOf, resolveConfig, settingNames, shownValue, type SettingNam
 import { errorCodes } from '../src/model/errors.ts'
 import { rateVariables } from '../src/model/settings/rate.ts'
 import { sweepVariables } from '../src/model/settings/sweep.ts'
+import { commandReference } from './command-reference.ts'
 import { configSchema } from './config-schema.ts'
 import { samples } from './event-samples.ts'
 
@@ -281,8 +282,11 @@ ${table(
 Commands in a box receive \`LEASEHOLD_LEASE_TOKEN\`, \`LEASEHOLD_LEASE_ID\`, and the tags \`LEASEHOLD_REF\`, \`LEASEHOLD_INSTALLATION\` and \`LEASEHOLD_ATTEMPT\`.
 `
 
+const commandsPage = `${head('src/cli')}${await commandReference()}`
+
 /** The generated pages: path from the root of the checkout to text. */
 export const pages = (): Record<string, string> => ({
+  'docs/reference/commands.md': commandsPage,
   'docs/reference/errors.md': errorsPage(),
   'docs/reference/events.md': eventsPage(),
   'docs/reference/configuration.md': configurationPage(),

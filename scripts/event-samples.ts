@@ -87,7 +87,9 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     { cloudId: 'qk3v8xw2m1tz-1', adopted: false },
     { cloudId: 'qk3v8xw2m1tz-1', adopted: true },
   ],
-  'fleet.box-returned': [{ cloudId: 'qk3v8xw2m1tz-1', proof: 'only its dead-man timer is running, and its folder is empty' }],
+  'fleet.box-returned': [
+    { cloudId: 'qk3v8xw2m1tz-1', proof: 'wipe verified: only the watchdog process is running, and the directory is in its initial state' },
+  ],
   'fleet.wipe-failed': [{ cloudId: 'qk3v8xw2m1tz-1', why: 'still there: process 4711' }],
   'hold.added': [
     { reason: 'debugging a failure', until: null },

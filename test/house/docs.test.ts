@@ -1,24 +1,13 @@
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { allHelp, helpOf, subcommandsIn } from '../../scripts/command-reference.ts'
 import { flagOf, readPage, stalePages } from '../../scripts/docs.ts'
-import { runCli } from '../../src/cli/main.ts'
-import type { Io } from '../../src/cli/support/io.ts'
 import { resolveConfig, settingNames } from '../../src/model/settings/config.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')
 const documents = globSync(['*.md', '{bin,docs,scripts,src,test}/**/*.md'], { cwd: root }).toSorted()
-
-/** Prints the help of a command as the program would. */
-const helpOf = async (words: readonly string[]): Promise<string> => {
-  let text = ''
-  const keep = (part: string): void => void (text += part)
-  const door = (): Promise<never> => Promise.reject(new Error('help enters no box'))
-  const io: Io = { out: keep, err: keep, environment: {}, folder: root, home: root, colours: false, now: () => 0, door }
-  await runCli([...words, '--help'], io)
-  return text
-}
 
 describe('the generated pages', () => {
   it('say what the registries say', () => {
@@ -26,8 +15,8 @@ describe('the generated pages', () => {
   })
 
   it('would be found stale after any change, and when they are missing', () => {
-    expect(stalePages((path) => `${readPage(path)} `)).toHaveLength(5)
-    expect(stalePages(() => null)).toHaveLength(5)
+    expect(stalePages((path) => `${readPage(path)} `)).toHaveLength(6)
+    expect(stalePages(() => null)).toHaveLength(6)
   })
 
   it('name the flag of each setting, and none for a secret', async () => {
@@ -116,24 +105,6 @@ const commandsIn = (text: string): string[] =>
     (line as string).replace(/ -- .*/, '').trim(),
   )
 
-/** The subcommands that a help text lists, without aliases. */
-const subcommandsIn = (help: string): string[] =>
-  help
-    .split(/\n\n+/)
-    .filter((section) => /^(?!Arguments|Examples)[A-Z][\w ]*:\n/.test(section))
-    .flatMap((section) => [...section.matchAll(/^ {2}([a-z][a-z-]*)(?:\|\S+)?(?: [[<]\S+)* {2,}\S/gm)].map(([, name]) => name as string))
-    .filter((name) => name !== 'help')
-
-/** The help of every visible command, by its words joined with spaces. */
-const allHelp = async (words: readonly string[] = [], found = new Map<string, string>()): Promise<Map<string, string>> => {
-  const help = await helpOf(words)
-  // An unknown subcommand prints its parent's help, which would recurse forever.
-  expect(help).toContain(['Usage: leasehold', ...words].join(' '))
-  found.set(words.join(' '), help)
-  for (const name of subcommandsIn(help)) await allHelp([...words, name], found)
-  return found
-}
-
 /** Whether `--help` shows the command and each of its flags. A lower-case word after a command group must be a subcommand. */
 const isVisible = (line: string, helps: ReadonlyMap<string, string>): boolean => {
   const words = line.split(/ +/)
@@ -177,8 +148,8 @@ describe('the documents', () => {
     expect(links.filter(({ path }) => !isPackaged(path))).toEqual([])
   })
 
-  it("name the Docker daemon as the exception where the README promises that a command's processes are deleted", () => {
-    const promise = read('README.md')
+  it("name the Docker daemon as the exception where the tour promises that a command's processes are deleted", () => {
+    const promise = read('docs/guide/tour.md')
       .split('\n\n')
       .find((paragraph) => paragraph.includes('deleted with the box'))
     expect(promise).toMatch(/Docker daemon are\s+not/)

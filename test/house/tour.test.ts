@@ -1,4 +1,4 @@
-/** Runs the README's tour as if it were pasted whole into a shell. The tour picks its own temporary folder and a free port. */
+/** Runs the tour as if it were pasted whole into a shell. The tour picks its own temporary folder and a free port. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -11,18 +11,17 @@ import { patience, until } from '../support/until.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 
-const tourCommands = (): string => {
-  const sections = readFileSync(join(root, 'README.md'), 'utf8').split(/^## /m)
-  const tour = sections.find((section) => section.startsWith('Tour\n')) ?? ''
-  return [...tour.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block]) => block).join('')
+const blocks = (language: string): string => {
+  const tour = readFileSync(join(root, 'docs/guide/tour.md'), 'utf8')
+  return [...tour.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms'))].map(([, block]) => block).join('')
 }
 
-it('the README tour succeeds and leaves no process or file behind', { timeout: 180_000 * patience }, async () => {
+it('the tour prints what it quotes, and leaves no process or file behind', { timeout: 180_000 * patience }, async () => {
   const home = mkdtempSync(join(tmpdir(), 'tour-'))
   const temporary = join(home, 'tmp')
   mkdirSync(temporary)
-  // A separate HOME keeps the user's leasehold.yml out of the test.
-  const env = cleanEnvironment({ HOME: home, TMPDIR: temporary })
+  // A separate HOME keeps the user's leasehold.yml out of the test. The first sweep must stay in report mode despite dstack's variable.
+  const env = cleanEnvironment({ HOME: home, TMPDIR: temporary, DSTACK_SERVER_ORPHAN_CLEANUP_MODE: 'delete' })
   // The commands arrive on stdin, like a paste: a command that read its input would swallow the rest of the tour.
   const shell = spawn('bash', ['-eu'], { cwd: root, env, detached: true })
   onTestFinished(() => {
@@ -33,14 +32,15 @@ it('the README tour succeeds and leaves no process or file behind', { timeout: 1
   let output = ''
   for (const stream of [shell.stdout, shell.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
   const closed = once(shell, 'close')
-  shell.stdin.end(tourCommands())
+  shell.stdin.end(blocks('sh'))
 
   const [status] = (await once(shell, 'exit')) as [number | null]
   if (status !== 0) throw new Error(`the tour exited with status ${status}:\n${output}`)
   await closed
   expect(output).toMatch(/^hello from a box$/m)
-  expect(output).toMatch(/^still here$/m)
-  expect(output).toContain('orphan.not-the-bound-one')
+  const quoted = blocks('text').trim().split('\n')
+  expect(quoted).toContain('still here')
+  for (const line of quoted) expect(output).toMatch(new RegExp(`^${line.split('…').map(RegExp.escape).join('.*')}$`, 'm'))
   expect(readdirSync(temporary)).toEqual([])
   // The tour's background `sleep` inherits HOME from `leasehold run`.
   await until(() => processesWith('HOME', home).length === 0, 'every process of the tour has exited')
