@@ -4,6 +4,7 @@ import { targetTypes } from '../src/model/notify/targets.ts'
 import { oidcSchema } from '../src/model/oidc/schema.ts'
 import { logLevels, settingNames, type SettingName, type Settings } from '../src/model/settings/config.ts'
 import { declaredKey } from '../src/model/settings/declared.ts'
+import { mostRunners } from '../src/model/settings/runners.ts'
 import { providerNames } from '../src/providers/registry.ts'
 
 type Schema = Record<string, unknown>
@@ -38,6 +39,32 @@ const shapes: Partial<Record<SettingName, Schema>> = {
     diskGB: { type: 'integer', minimum: 1 },
     spot: { type: 'boolean' },
     setup: text("A script that each box runs at boot, in place of the backend's. It must contain no secret."),
+  }),
+  runners: entries(declaredKey, ['github'], {
+    github: text('The address of an organisation or repository, also on GitHub Enterprise Server.'),
+    app: {
+      type: 'object',
+      required: ['clientId', 'installationId', 'keyFile'],
+      additionalProperties: false,
+      properties: {
+        clientId: { type: ['string', 'integer'] },
+        installationId: { type: 'integer', minimum: 1 },
+        keyFile: text("The absolute path of the App's private key."),
+      },
+    },
+    tokenEnv: text('The variable that holds a GitHub token, in place of app.'),
+    tokenFile: text('The file that holds a GitHub token, in place of app.'),
+    group: text('The runner group. Default: the default group.'),
+    backend: text("Default: the project's default backend."),
+    fleet: text('A warm pool, in place of backend.'),
+    type: text('The machine type.'),
+    image: text('The machine image.'),
+    region: text("One of the backend's regions."),
+    diskGB: { type: 'integer', minimum: 1 },
+    spot: { type: 'boolean' },
+    max: { type: 'integer', minimum: 0, maximum: mostRunners, default: 10, description: 'The most runners at a time.' },
+    jobTimeout: { type: ['string', 'integer'], default: '1h', description: "The longest job. A lease's TTL is 15 minutes more." },
+    allowProcess: { type: 'boolean', description: "Allow process boxes, whose jobs can read this machine's files and credentials." },
   }),
   notifications: entries(/^[a-z0-9][a-z0-9_-]{0,62}$/, ['type'], {
     type: { enum: targetTypes },

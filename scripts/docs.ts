@@ -112,6 +112,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   notifications: { flag: null, text: 'A mapping of names to [notification targets](../guide/notifications.md); as JSON in the variable.' },
   oidc: { flag: null, text: 'A mapping of names to [OIDC issuers](../guide/oidc.md) for CI and sign-in; as JSON in the variable.' },
+  runners: { flag: null, text: 'A mapping of names to [sets of GitHub Actions runners](../guide/runners.md); as JSON in the variable.' },
   abandon: {
     flag: '--abandon',
     text: 'Comma-separated ids or names of Swarms removed from `swarms` that still have releases. Needed for one start; audited.',
@@ -162,7 +163,7 @@ ${table(
 | 0 | Success |
 | 1 | Any other failure, including a failed \`doctor\` check or a result from \`admin lease-audit --fail-on-live\` |
 | 2 | Invalid usage or input (400, 413, 422), or a claim that is unusable or belongs to another repository |
-| 3 | \`prune status --check\` or \`prune plan --check\` failed |
+| 3 | \`prune status --check\`, \`prune plan --check\` or \`runners --check\` failed |
 | 4 | Not found or forbidden (403, 404) |
 | 5 | A wait timed out |
 | 7 | A removal failed or is blocked, or a sweep's listing failed |

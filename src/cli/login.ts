@@ -19,7 +19,7 @@ import { clientWith, findCoordinator, findToken } from './support/session.ts'
 const waitMs = 600_000
 const pollMs = 1000
 
-const whoIs = async (client: Client): Promise<SessionView & { url: string }> => ({
+export const whoIs = async (client: Client): Promise<SessionView & { url: string }> => ({
   ...(await client.get<{ session: SessionView }>('/v1/session')).session,
   url: client.url,
 })

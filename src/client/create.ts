@@ -20,6 +20,8 @@ export interface LeaseRequest {
   labels?: Record<string, string>
   machine?: MachineSpec
   sshPublicKey?: string
+  /** Commands in the box get no lease token. */
+  withholdToken?: boolean
 }
 
 export interface CreateSteps {

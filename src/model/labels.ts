@@ -55,6 +55,13 @@ export const checkUserLabels = (labels: Record<string, string>): Record<string, 
   return labels
 }
 
+/** The label that records the create option `withholdToken`. */
+export const tokenWithheld = { lease_token: 'withheld' } as const
+
+/** @param labels a lease's, as JSON */
+export const withholdsToken = (labels: string): boolean =>
+  (JSON.parse(labels) as Record<string, string>)['lease_token'] === tokenWithheld.lease_token
+
 export interface LabelFacts {
   leaseId: string
   slug: string

@@ -2,12 +2,12 @@
 import { runCli } from '../../src/cli/main.ts'
 
 /** @param folder the one that it is called from */
-export const runHere = async (data: string, folder: string, words: readonly string[]) => {
+export const runHere = async (data: string, folder: string, words: readonly string[], variables = {}) => {
   const said = { out: '', err: '' }
   const status = await runCli(words, {
     out: (text) => void (said.out += text),
     err: (text) => void (said.err += text),
-    environment: { LEASEHOLD_DATA: data, PATH: process.env['PATH'] },
+    environment: { LEASEHOLD_DATA: data, PATH: process.env['PATH'], ...variables },
     folder,
     home: data,
     colours: false,

@@ -13,7 +13,7 @@ export const tier = tierOf(process.env)
 
 /** Slow files that need no service. Suites that need one skip themselves in the quick tier. */
 const notQuick = [
-  'test/system/{backup,coordinator,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,soak,unattended}.test.ts',
+  'test/system/{backup,coordinator,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,runners,soak,unattended}.test.ts',
   'test/action/{action,oidc}.test.ts',
   'test/cli/{aws,azure}.test.ts',
   'test/house/{run,tour}.test.ts',
@@ -25,8 +25,8 @@ const notQuick = [
 
 const releaseOnly = [
   'test/chaos/chaos.test.ts',
-  'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner}-kill.test.ts',
-  'test/system/{aws,azure,gcp,hetzner}-guest.test.ts',
+  'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner,runners}-kill.test.ts',
+  'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
   'test/system/{hosts,image}.test.ts',
   'test/action/ssh.test.ts',
   'test/prune/sweep/real-swarm.test.ts',

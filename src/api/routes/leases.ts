@@ -4,6 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import { Type } from 'typebox'
 import {
   accessTo,
+  addLabels,
   cancelCreate,
   createHeartbeat,
   createLease,
@@ -34,6 +35,7 @@ import {
   oneOf,
   ref,
   text,
+  texts,
   unknownCount,
   withoutNulls,
 } from '../schemas/kinds.ts'
@@ -228,6 +230,23 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       },
     },
     async ({ actor, params, body }) => ({ lease: await extendLease(context, actor, params.id, body.bySeconds) }),
+  )
+
+  app.post(
+    '/v1/leases/:id/labels',
+    {
+      schema: {
+        operationId: 'addLeaseLabels',
+        summary: 'Add labels to a lease',
+        description: 'Idempotent. Existing labels cannot change, and the box is not relabelled. A lease token cannot use it.',
+        tags,
+        params: leaseKey,
+        querystring: nothing,
+        body: closed({ labels: texts() }),
+        response: answers({ 200: oneLease('The lease.') }),
+      },
+    },
+    async ({ actor, params, body }) => ({ lease: await addLabels(context, actor, params.id, body.labels) }),
   )
 
   app.post(

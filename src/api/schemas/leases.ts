@@ -185,6 +185,9 @@ const createFields = {
   ),
   keep: may(flagOrNull({ description: 'Retain the box on a release without `delete`. The TTL and the idle timeout still apply.' })),
   labels: may(textsOrNull({ description: 'User labels. Keys that start with `leasehold` are reserved.' })),
+  withholdToken: may(
+    flagOrNull({ description: 'Commands in the box get no `LEASEHOLD_LEASE_TOKEN`. Recorded as the label `lease_token=withheld`.' }),
+  ),
   machine: may(Machine),
   sshPublicKey: may(
     textOrNull({

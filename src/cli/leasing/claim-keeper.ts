@@ -17,7 +17,7 @@ export interface ClaimKeeper {
   begin(
     leaseID: string,
     createAttemptID: string | null,
-    request: { slug?: string; provider?: string; idleTimeoutSeconds?: number },
+    request: { slug?: string; provider?: string; idleTimeoutSeconds?: number; labels?: Record<string, string> },
   ): Promise<Begun>
   /** Records the created lease, and moves the claim if the coordinator chose another id. */
   ready(claim: Claim, lease: LeaseView): Promise<Claim>
@@ -104,7 +104,7 @@ export const keepClaims = (cli: Cli, { settings, client, direct }: Session): Cla
         claimedAt: now(),
         lastUsedAt: now(),
         idleTimeoutSeconds: request.idleTimeoutSeconds ?? 0,
-        labels: { state: 'provisioning' },
+        labels: { ...request.labels, state: 'provisioning' },
         coordinator: client.url,
         createAttemptID,
       })

@@ -6,7 +6,7 @@ import { defaultIdleSeconds, defaultTtlSeconds, expiresAt, normaliseSeconds } fr
 import { capRefusal } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
-import { checkUserLabels } from '../../model/labels.ts'
+import { checkUserLabels, tokenWithheld } from '../../model/labels.ts'
 import { idleWarningAt, isLive, retainRefusal } from '../../model/lease.ts'
 import { normaliseMachine, parsePublicKey, publicKeyFormat, sshKeyMissing, type MachineSpec } from '../../model/machine.ts'
 import { jobMayEnter } from '../../model/oidc/job.ts'
@@ -45,6 +45,8 @@ export interface CreateInput {
   machine?: MachineSpec
   /** Required by providers whose boxes are entered over SSH, and ignored by others. */
   sshPublicKey?: string
+  /** Commands in the box get no lease token. */
+  withholdToken?: boolean
 }
 
 export interface Created {
@@ -77,7 +79,7 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
   const ttl = normaliseSeconds('ttlSeconds', input.ttlSeconds, defaultTtlSeconds)
   const idle = normaliseSeconds('idleTimeoutSeconds', input.idleTimeoutSeconds, defaultIdleSeconds)
   const slug = input.slug === undefined ? null : (slugify(input.slug) ?? bad(`slug: "${input.slug}" must contain a letter or digit`))
-  const labels = checkUserLabels(input.labels ?? {})
+  const labels = checkUserLabels({ ...input.labels, ...(input.withholdToken ? tokenWithheld : {}) })
   const keep = input.keep ?? false
   const sorted = Object.entries(labels).toSorted(([a], [b]) => (a < b ? -1 : 1))
   // A replay is compared by meaning, not by spelling.

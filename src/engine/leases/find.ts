@@ -1,6 +1,7 @@
 /** Reads leases by id or slug, limited to those that the token can see. A read never renews a lease. */
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
+import { withholdsToken } from '../../model/labels.ts'
 import { isLive } from '../../model/lease.ts'
 import { jobMayEnter } from '../../model/oidc/job.ts'
 import { shownBy, type ReportFilter } from '../../model/report-filter.ts'
@@ -215,6 +216,7 @@ export const accessTo = async (
   const access = provider.access?.(identity, config) ?? stored
   if (access === undefined)
     throw new LeaseholdError('lease_not_ready', `the box of ${lease.id} has no address yet: wait until the lease is active`)
+  if (withholdsToken(lease.labels)) return { access, ...setup }
   // These boxes were created without the lease's token.
   if (!ofFleet && !isRemote(provider)) return { access, ...setup }
   return { access, ...setup, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }

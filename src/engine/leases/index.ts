@@ -1,6 +1,7 @@
 /** The requests of a lease's holder. The pipelines do the rest of the work. */
 export { createLease, putLease, type Created, type CreateInput } from './create.ts'
 export { extendLease } from './extend.ts'
+export { addLabels } from './labels.ts'
 export { createHeartbeat } from './heartbeat.ts'
 export type { HeartbeatInput } from './heartbeat-batch.ts'
 export { accessTo, getLease, listLeaseFields, listLeases, resolveLease, settledLease, type ListInput } from './find.ts'

@@ -1,5 +1,5 @@
 /** Builds the request for a provider's `create`. */
-import { brokeredLabels, fleetLabels } from '../../model/labels.ts'
+import { brokeredLabels, fleetLabels, withholdsToken } from '../../model/labels.ts'
 import { setupOf } from '../../model/setup.ts'
 import type { CreateRequest } from '../../providers/contract.ts'
 import { placementOf, type AttemptRow } from '../../store/attempts.ts'
@@ -40,7 +40,7 @@ export const requestOf = (
   const { instance, lease, fleet } = work
   const provider = providerOf(context, instance.provider)
   // User data and pod specifications can be read through a cloud's API, so the CLI passes the token when it enters a remote box.
-  const hasToken = lease && !fleet && !isRemote(provider)
+  const hasToken = lease && !fleet && !isRemote(provider) && !withholdsToken(lease.labels)
   return {
     ref: instance.ref,
     installation: context.installation.installation_id,

@@ -10,6 +10,7 @@ import { defaultControllerId } from '../prune/owner.ts'
 import { parseTargets } from '../notify/targets.ts'
 import { parseIssuers } from '../oidc/issuers.ts'
 import { parseBackends, parseFleets } from './declared.ts'
+import { parseRunners } from './runners.ts'
 import { defaultGraceMs } from './sweep.ts'
 import type { Setting, SettingName, Settings } from './index.ts'
 import {
@@ -261,6 +262,7 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   },
   notifications: mapping('LEASEHOLD_NOTIFICATIONS', parseTargets),
   oidc: mapping('LEASEHOLD_OIDC', parseIssuers),
+  runners: mapping('LEASEHOLD_RUNNERS', parseRunners),
   providerPackages: {
     environment: 'LEASEHOLD_PROVIDER_PACKAGES',
     flag: null,

@@ -55,7 +55,7 @@ const fleetFields: Record<string, Field> = {
 }
 
 /** Errors never repeat a value, because a backend's settings may hold a secret by mistake. */
-const parse = (json: string | null, fields: Record<string, Field>): (Named & Record<string, unknown>)[] => {
+export const parse = (json: string | null, fields: Record<string, Field>): (Named & Record<string, unknown>)[] => {
   const given = parseMapping(json ?? '{}')
   if (given === null) throw new Error('must be a mapping with one entry for each name')
   const seen = new Set<string>()

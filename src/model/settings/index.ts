@@ -100,5 +100,7 @@ export interface Settings {
   notifications: Setting<string | null>
   /** As `parseIssuers` reads it. */
   oidc: Setting<string | null>
+  /** As `parseRunners` reads it. */
+  runners: Setting<string | null>
 }
 export type SettingName = keyof Settings

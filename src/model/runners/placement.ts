@@ -1,0 +1,42 @@
+/** Whether the coordinator can give a runner set the machines that it asks for. */
+import { formatDuration } from '../../lib/duration.ts'
+import type { RunnerSet } from '../settings/runners.ts'
+import type { BackendView, FleetView, ProjectView } from '../wire/index.ts'
+import { overheadSeconds } from './scale.ts'
+
+export const ttlSecondsOf = (set: RunnerSet): number => set.jobTimeoutSeconds + overheadSeconds
+
+const text = (seconds: number): string => formatDuration(seconds * 1000)
+
+/** @param offer what the token can see of the set's project. @returns the backend of its leases, or the problem with a next step */
+export const placeRunners = (
+  set: RunnerSet,
+  offer: { project: ProjectView | undefined; backends: readonly BackendView[]; fleets: readonly FleetView[] },
+): { backend: BackendView } | { problem: string } => {
+  const { project } = offer
+  if (!project || project.deletedAt !== null)
+    return { problem: `project "${set.project}" does not exist, or this token cannot see it. Name the set PROJECT/${set.name}` }
+  const fleet = offer.fleets.find(({ name, deletedAt }) => name === set.fleet && deletedAt === null)
+  if (set.fleet !== undefined && !fleet)
+    return { problem: `project "${set.project}" has no fleet "${set.fleet}". See "leasehold fleet list"` }
+  const wanted = fleet?.backend ?? set.backend
+  const backend = offer.backends.find((one) => one.deletedAt === null && (wanted === undefined ? one.isDefault : one.name === wanted))
+  if (!backend) {
+    const missing = wanted === undefined ? 'default backend' : `backend "${wanted}"`
+    return { problem: `project "${set.project}" has no ${missing}. Set backend to one from "leasehold backend list"` }
+  }
+  if (backend.provider === 'process' && !set.allowProcess)
+    return {
+      problem: `backend "${backend.name}" uses the process provider, so jobs could read this machine's files and credentials. Choose another backend, or set allowProcess: true`,
+    }
+  const limits = [
+    [project.maxTtlSeconds, `the maxTtl of project "${set.project}"`],
+    [fleet?.ttlSeconds ?? null, `the TTL of fleet "${set.fleet}"`],
+  ] as const
+  for (const [limit, what] of limits)
+    if (limit !== null && ttlSecondsOf(set) > limit)
+      return {
+        problem: `jobTimeout ${text(set.jobTimeoutSeconds)} and ${text(overheadSeconds)} for the start exceed ${what}, ${text(limit)}. Shorten jobTimeout or raise that limit`,
+      }
+  return { backend }
+}

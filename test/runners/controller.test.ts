@@ -1,0 +1,312 @@
+/** The controller's failure cases, in virtual time. */
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { runnerWorld } from '../support/github/world.ts'
+
+let world, github, controller
+const pass = (seconds) => vi.advanceTimersByTimeAsync(seconds * 1000)
+const begin = async (settings) => {
+  world = runnerWorld(settings)
+  github = world.github
+  controller = world.start()
+  await pass(1)
+}
+const states = () => [...world.leases.values()].map(({ state }) => state)
+const count = (pattern) => github.requests.filter(({ line }) => pattern.test(line)).length
+const logged = () => world.log.join('\n')
+const removals = /^DELETE .*agents/
+/** A runner that listens, and an assigned job that GitHub does not give to it yet. */
+const listening = async () => {
+  github.stalled = true
+  const job = github.queue()
+  await pass(35)
+  expect(world.live()).toMatchObject([{ runner: { online: true, job: null } }])
+  return job
+}
+const resume = () => ((github.stalled = false), github.dispatch())
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'Date'] }))
+afterEach(() => {
+  vi.clearAllTimers()
+  vi.useRealTimers()
+  expect(world.wronglyReleased).toEqual([])
+  expect(github.secrets.filter((secret) => logged().includes(secret.slice(0, 40)))).toEqual([])
+})
+
+describe('scaling', () => {
+  it('gives each job a box of its own, up to max, and records the job and the metrics', async () => {
+    await begin({ max: 2 })
+    const jobs = ['a', 'b', 'c'].map((name) => github.queue({ name, ms: 60_000 }))
+    await pass(10)
+    expect(world.live()).toHaveLength(2)
+    expect(await world.metrics.registry.metrics()).toContain('leasehold_runner_jobs_waiting{project="default",set="leasehold"} 2')
+    await pass(200)
+    expect(jobs).toMatchObject(jobs.map(() => ({ result: 'succeeded', runs: 1 })))
+    expect([states(), github.runners.size]).toEqual([['released', 'released', 'released'], 0])
+    for (const { name, runner } of jobs)
+      expect(world.leases.get(runner.name).labels).toEqual({
+        repository: 'acme/web',
+        workflow: 'acme/web/.github/workflows/ci.yml',
+        job: name,
+      })
+    const metrics = await world.metrics.registry.metrics()
+    expect(metrics).toMatch(/jobs_waiting\S+ 0\n/)
+    expect(metrics).toMatch(/pickup_seconds_bucket\{le="30"\S+ 0\n.*pickup_seconds_bucket\{le="60"\S+ 3\n/s)
+  })
+
+  it('starts one runner when a job is assigned but the count is 0', async () => {
+    await begin()
+    github.miscount = -Infinity
+    const jobs = [github.queue({ ms: 600_000 }), github.queue({ ms: 1000 })]
+    await pass(20)
+    expect(world.live()).toHaveLength(1)
+    await pass(900)
+    expect([jobs.map(({ result }) => result), states()]).toEqual([
+      ['succeeded', 'succeeded'],
+      ['released', 'released'],
+    ])
+  })
+
+  it('renews its tokens, and waits as long as a rate limit asks', async () => {
+    await begin()
+    await pass(5400)
+    let refusals = 0
+    github.intercept = (line, proceed) =>
+      /jitconfig/.test(line) && refusals++ === 0
+        ? { status: 429, text: '{"message":"slow down"}', headers: { 'retry-after': '120' } }
+        : proceed()
+    const job = github.queue({ ms: 1000 })
+    await pass(140)
+    expect(count(/jitconfig/)).toBe(1)
+    await pass(20)
+    expect([job.result, count(/^POST .*sessions/), count(/^PATCH/) > 0]).toEqual(['succeeded', 1, true])
+  })
+})
+
+describe('a job that is cancelled before pick-up', () => {
+  it('has its runner deregistered, and then its lease released', async () => {
+    await begin()
+    github.cancel(await listening())
+    await pass(1)
+    expect([states(), github.runners.size, count(removals)]).toEqual([['released'], 0, 1])
+  })
+
+  it('ends the start of its box without a registration', async () => {
+    await begin()
+    const job = github.queue()
+    await pass(5)
+    github.cancel(job)
+    await pass(1)
+    expect([states(), count(/jitconfig/), logged()]).toEqual([['released'], 0, expect.not.stringContaining('failed')])
+  })
+
+  it('leaves no registration if that was just being requested', async () => {
+    await begin()
+    const job = github.queue()
+    github.intercept = async (line, proceed) => {
+      if (/jitconfig/.test(line)) await new Promise((resolve) => (github.cancel(job), setTimeout(resolve, 5000)))
+      return proceed()
+    }
+    await pass(60)
+    expect([states(), github.secrets.length, github.runners.size]).toEqual([['released'], 1, 0])
+  })
+})
+
+describe('a busy runner', () => {
+  it('keeps its box if its job lands during a scale-down, and loses it after the job', async () => {
+    await begin()
+    const first = await listening()
+    let second
+    github.intercept = (line, proceed) => {
+      if (removals.test(line) && !second) {
+        second = github.queue()
+        github.acquire(github.setNamed('leasehold'), [second.id])
+        resume()
+      }
+      return proceed()
+    }
+    github.cancel(first)
+    await pass(3000)
+    expect([second.state, states(), count(removals)]).toEqual(['running', ['active'], 1])
+    github.finish(second)
+    await pass(1)
+    expect(states()).toEqual(['released'])
+  })
+
+  it('keeps its box when no message reports its job and the box cannot be read', async () => {
+    await begin()
+    const job = await listening()
+    world.fault = 'unreadable'
+    const { pending } = github.setNamed('leasehold')
+    resume()
+    pending.length = 0
+    await pass(3000)
+    expect([job.state, states(), count(removals) > 1]).toEqual(['running', ['active'], true])
+    github.finish(job)
+    pending.length = 0
+    await pass(301)
+    expect(states()[0]).toBe('released')
+  })
+
+  it.each([
+    ['a 404 from a proxy', removals, { status: 404, text: '<html>Not Found</html>' }],
+    ['a 200 for the removal', removals, { status: 200, text: '{}' }],
+    ['a list without entries or a count', /^GET .*agents/, { status: 200, text: '{}' }],
+    ['a list of other runners', /^GET .*agents/, { status: 200, text: '{"count":1,"value":[{"id":99,"name":"other"}]}' }],
+    ['a sign-in page', /^GET .*agents/, { status: 200, text: '<html>Sign in</html>' }],
+    ['a 404 for the list', /^GET .*agents/, { status: 404, text: '' }],
+  ])('is not assumed absent after %s', async (_, pattern, response) => {
+    await begin()
+    const job = await listening()
+    github.intercept = (line, proceed) => (pattern.test(line) ? response : proceed())
+    github.cancel(job)
+    await pass(100)
+    expect([states(), logged()]).toEqual([['active'], expect.stringContaining('lease not released')])
+    github.intercept = (_line, proceed) => proceed()
+    await pass(20)
+    expect(states()).toEqual(['released'])
+  })
+})
+
+describe('a killed controller', () => {
+  it('lets jobs finish, and its successor waits for the session and takes over the leases', async () => {
+    await begin()
+    const jobs = [github.queue({ ms: 20_000 }), github.queue({ ms: 600_000 })]
+    await pass(35)
+    jobs.push(github.queue({ ms: 1000 }))
+    await pass(5)
+    controller.kill()
+    world.start()
+    await pass(50)
+    expect([states(), logged()]).toEqual([
+      ['active', 'active', 'active'],
+      expect.stringContaining('409: The scale set has an active session'),
+    ])
+    await pass(60)
+    expect(world.live().map(({ runner }) => runner.job)).toEqual([jobs[1]])
+    await pass(600)
+    expect(jobs).toMatchObject(jobs.map(() => ({ result: 'succeeded', runs: 1 })))
+    expect([states(), github.runners.size]).toEqual([['released', 'released', 'released'], 0])
+  })
+
+  it('has the registration of an expired lease removed by its successor', async () => {
+    await begin()
+    const job = await listening()
+    controller.kill()
+    github.cancel(job)
+    await pass(5000)
+    expect([world.live(), github.runners.size]).toEqual([[], 1])
+    world.start()
+    await pass(5)
+    expect(github.runners.size).toBe(0)
+  })
+
+  it('is not disturbed by a second controller while it lives', async () => {
+    await begin()
+    world.start()
+    const job = github.queue({ ms: 100_000 })
+    await pass(300)
+    expect([job.result, states(), count(/jitconfig/)]).toEqual(['succeeded', ['released'], 1])
+  })
+})
+
+it('replaces a registration whose response was lost, in the same box', async () => {
+  await begin()
+  github.intercept = async (line, proceed) => {
+    const response = await proceed()
+    return /jitconfig/.test(line) && github.secrets.length === 1 && response.status === 200 ? null : response
+  }
+  const job = github.queue({ ms: 1000 })
+  await pass(60)
+  expect([job.result, states(), github.secrets.length, github.runners.size]).toEqual(['succeeded', ['released'], 2, 0])
+})
+
+it('releases and starts nothing while GitHub is unreachable', async () => {
+  await begin()
+  const job = github.queue({ ms: 60_000 })
+  await pass(35)
+  github.intercept = () => null
+  await pass(3000)
+  expect([job.result, states(), logged()]).toEqual(['succeeded', ['active'], expect.stringContaining('no response from 127.0.0.1')])
+  expect(await world.metrics.registry.metrics()).toMatch(/set_connected\S+ 0\n/)
+  github.intercept = (_line, proceed) => proceed()
+  await pass(120)
+  expect(states()).toEqual(['released'])
+})
+
+it('retries the removal of a lost machine while GitHub calls it busy, and gives its place to the next job', async () => {
+  await begin({ max: 1 })
+  const job = github.queue()
+  await pass(35)
+  world.lose(world.live()[0])
+  await pass(400)
+  expect([states(), github.runners.size, count(removals) > 2]).toEqual([['failed'], 1, true])
+  // GitHub stops counting the job before it frees the runner.
+  job.state = 'completed'
+  const next = github.queue({ ms: 1000 })
+  await pass(500)
+  expect([next.result, github.runners.size]).toEqual(['succeeded', 1])
+  job.runner.job = null
+  await pass(61)
+  expect([github.runners.size, logged()]).toEqual([0, expect.stringContaining('runner lost: its lease is failed')])
+})
+
+describe('three failures in a row', () => {
+  it('pause the set with the cause, until a runner takes a job', async () => {
+    await begin()
+    world.fault = 'exits'
+    const job = github.queue({ ms: 1000 })
+    await pass(100)
+    expect(logged()).not.toContain('in a row')
+    await pass(50)
+    expect(logged()).toContain(
+      '3 runners in a row failed or got no job; pausing for 30s, then starting one at a time. Last cause: libicu is missing',
+    )
+    expect(states()).toEqual(['released', 'released', 'released'])
+    await pass(3600)
+    expect(world.leases.size).toBeLessThan(20)
+    world.fault = null
+    await pass(400)
+    expect([job.result, github.runners.size]).toEqual(['succeeded', 0])
+    for (let index = 0; index < 3; index++) github.queue()
+    await pass(1)
+    expect(world.live()).toHaveLength(3)
+  })
+
+  it('include runners that get no job', async () => {
+    await begin()
+    await listening()
+    await pass(1000)
+    expect(logged()).toMatch(/3 runners in a row .* it got no job within 5m/)
+  })
+
+  it('include boxes that never become ready', async () => {
+    await begin()
+    world.bootMs = 3_600_000
+    github.queue()
+    await pass(1810)
+    expect([states(), logged()]).toEqual([['released', 'released', 'released'], expect.stringMatching(/in a row .* not ready within 10m/)])
+  })
+})
+
+describe('the scale set', () => {
+  it('and the running jobs survive a shutdown, which frees the session', async () => {
+    await begin()
+    const job = github.queue()
+    await pass(35)
+    controller.stop()
+    await pass(1)
+    await controller.done
+    expect([job.state, states(), [...github.sets.values()]]).toMatchObject(['running', ['active'], [{ name: 'leasehold', session: null }]])
+  })
+
+  it('is created again after its deletion at GitHub', async () => {
+    await begin({ group: 'private builds' })
+    const job = await listening()
+    github.deleteSet(github.setNamed('leasehold'))
+    resume()
+    await pass(60)
+    github.finish(job)
+    await pass(1)
+    expect([job.runs, states(), [...github.sets.values()]]).toMatchObject([1, ['released', 'released'], [{ runnerGroupId: 3 }]])
+  })
+})

@@ -1,0 +1,101 @@
+/** The real controller and GitHub client on the fake GitHub, with machines in memory. It needs a virtual clock. */
+import { createGitHub } from '../../../src/cli/runners/github/index.ts'
+import { listen } from '../../../src/cli/runners/listen.ts'
+import { pause } from '../../../src/cli/runners/pause.ts'
+import { ttlSecondsOf } from '../../../src/model/runners/placement.ts'
+import { bootSeconds } from '../../../src/model/runners/scale.ts'
+import { parseRunners } from '../../../src/model/settings/runners.ts'
+import { createRunnerMetrics } from '../../../src/telemetry/runner-metrics.ts'
+import { dummyToken, fakeGitHub } from './fake.ts'
+
+const forever = new Promise(() => {})
+
+export const runnerWorld = (settings = {}) => {
+  const github = fakeGitHub()
+  const [set] = parseRunners(JSON.stringify({ leasehold: { github: `${github.origin}/acme`, tokenEnv: 'TOKEN', ...settings } }))
+  const metrics = createRunnerMetrics()
+  const world = {
+    github,
+    metrics,
+    /** By id: `{ state, createdAt, startedAt, labels, process, runner }`. */
+    leases: new Map(),
+    /** Leases that were released while GitHub still had their runner. */
+    wronglyReleased: [],
+    log: [],
+    bootMs: 30_000,
+    latencyMs: 50,
+    /** `exits`: the runner ends at once, without signing in. `unreadable`: checks of boxes fail. */
+    fault: null,
+    live: () => [...world.leases.values()].filter((lease) => stateOf(lease) === 'active'),
+    /** Ends the lease without the controller. GitHub does not notice. */
+    lose: (lease) => void (lease.state = 'failed'),
+  }
+  const stateOf = (lease) => {
+    const seconds = lease.startedAt === undefined ? bootSeconds * 2 : ttlSecondsOf(set)
+    return lease.state === 'active' && Date.now() >= lease.createdAt + seconds * 1000 ? 'expired' : lease.state
+  }
+  github.onStart = (job) => void (job.ms !== undefined && setTimeout(() => github.finish(job), job.ms))
+
+  const machines = {
+    list: async () =>
+      [...world.leases.values()]
+        .filter((lease) => !lease.forgotten)
+        .map((lease) => ({
+          id: lease.id,
+          stage: stateOf(lease) !== 'active' ? 'ended' : lease.startedAt === undefined ? 'unstarted' : 'started',
+          since: lease.startedAt ?? lease.createdAt,
+          hasJob: 'job' in lease.labels,
+        })),
+    async prepare(id, how, signal) {
+      if (how === 'create') world.leases.set(id, { id, state: 'active', createdAt: Date.now(), labels: {} })
+      const lease = world.leases.get(id)
+      await pause(Math.max(0, lease.createdAt + world.bootMs - Date.now()), signal)
+      return async (secret) => {
+        signal.throwIfAborted()
+        Object.assign(lease, { startedAt: Date.now(), runner: world.fault === 'exits' ? null : github.connect(secret) })
+      }
+    },
+    async check(id) {
+      const lease = world.leases.get(id)
+      if (world.fault === 'unreadable') throw new Error('no route to the box')
+      if (stateOf(lease) !== 'active') return { process: 'gone', end: `its lease is ${stateOf(lease)}` }
+      return github.runners.has(lease.runner?.id) ? { process: 'running', end: '' } : { process: 'ended', end: 'libicu is missing' }
+    },
+    label: async (id, labels) => void Object.assign(world.leases.get(id).labels, labels),
+    async release(id) {
+      const lease = world.leases.get(id)
+      if ([...github.runners.values()].some(({ name }) => name === id)) world.wronglyReleased.push(id)
+      Object.assign(lease, { state: stateOf(lease) === 'active' ? 'released' : stateOf(lease), forgotten: true })
+    },
+  }
+
+  /** After `kill`, the controller's calls have no effect and never return. */
+  const start = () => {
+    const [stopping, killed] = [new AbortController(), new AbortController()]
+    const mortal =
+      (call) =>
+      async (...given) => {
+        if (killed.signal.aborted) return forever
+        const result = await call(...given)
+        if (killed.signal.aborted) return forever
+        return typeof result === 'function' ? mortal(result) : result
+      }
+    const transport = async (request) => {
+      await new Promise((resolve) => setTimeout(resolve, world.latencyMs))
+      return github.transport({ ...request, signal: AbortSignal.any([request.signal, killed.signal]) })
+    }
+    const write = (...words) => void world.log.push(words.map((word) => (typeof word === 'string' ? word : JSON.stringify(word))).join(' '))
+    const done = listen(
+      {
+        max: set.max,
+        github: createGitHub(set, { TOKEN: dummyToken }, mortal(transport), stopping.signal),
+        machines: Object.fromEntries(Object.entries(machines).map(([name, call]) => [name, mortal(call)])),
+        log: { debug: write, info: write, warn: write },
+        meter: metrics.meter(set.project, set.name),
+      },
+      stopping.signal,
+    )
+    return { done, stop: () => stopping.abort(), kill: () => killed.abort() }
+  }
+  return Object.assign(world, { start })
+}

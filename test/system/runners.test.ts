@@ -1,0 +1,155 @@
+/** The real executable against a real coordinator with process boxes, and the fake GitHub. */
+import { generateKeyPairSync } from 'node:crypto'
+import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
+import { freePort, request, startCoordinator } from '../support/coordinator.ts'
+import { dummyApp, dummyToken } from '../support/github/fake.ts'
+import { runnersEnvironment, startRunners } from '../support/github/program.ts'
+import { startGitHub } from '../support/github/server.ts'
+import { runHere } from '../support/run-here.ts'
+import { until } from '../support/until.ts'
+
+let root, home, coordinator, token, github, controllers, app
+const api = async (method, path, body) => (await request(coordinator, coordinator.token(), method, path, body)).body
+const leases = async () => (await api('GET', '/v1/leases')).leases
+const allGone = () => until(async () => (await leases()).every(({ cleanup }) => cleanup.state === 'gone'), 'every box is deleted')
+const environment = (set) => ({
+  LEASEHOLD_URL: coordinator.url,
+  LEASEHOLD_TOKEN: token,
+  LEASEHOLD_DATA: home,
+  ...runnersEnvironment(github, { allowProcess: true, ...set }),
+})
+const start = (set, words) => controllers[controllers.push(startRunners(home, environment(set), words)) - 1]
+const cli = (words, set, more = {}) => runHere(home, home, words, { ...environment(set), ...more })
+const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
+
+beforeAll(async () => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-runners-')))
+  home = join(root, 'controller')
+  mkdirSync(home)
+  coordinator = await startCoordinator({ data: root, port: await freePort() })
+  token = (await api('POST', '/v1/tokens', { name: 'runners', role: 'user', project: 'default' })).secret
+  app = { ...dummyApp, keyFile: join(root, 'app.pem') }
+  writeFileSync(app.keyFile, privateKey.export({ type: 'pkcs1', format: 'pem' }))
+}, 60_000)
+beforeEach(async () => {
+  controllers = []
+  github = Object.assign(await startGitHub(), { appKey: publicKey, sessionMs: 500 })
+})
+afterEach(async () => {
+  for (const controller of controllers) await controller.end()
+  await github.stop()
+  for (const { id } of await leases()) await api('POST', `/v1/leases/${id}/release`, {})
+  await allGone()
+}, 60_000)
+afterAll(async () => {
+  await coordinator.stop()
+  rmSync(root, { recursive: true })
+})
+
+it('checks an App and a token for an organisation and a repository, and creates nothing', async () => {
+  for (const set of [{ app, tokenEnv: null }, { github: `${github.origin}/acme/web` }]) {
+    const { status, out } = await cli(['runners', '--check', '--json'], set)
+    expect([status, JSON.parse(out)]).toMatchObject([
+      0,
+      [
+        { name: 'coordinator', level: 'ok' },
+        { name: 'github', level: 'ok' },
+      ],
+    ])
+  }
+  expect([github.sets.size, github.runners.size, await leases()]).toEqual([0, 0, []])
+})
+
+it('reports each problem in the check, and refuses to start with it', async () => {
+  await api('POST', '/v1/fleets', { name: 'short', size: 0, ttlSeconds: 3600 })
+  await api('PATCH', '/v1/projects/default', { maxTtlSeconds: 7200 })
+  const reader = (await api('POST', '/v1/tokens', { name: 'viewer', role: 'reader' })).secret
+  const cases = [
+    [{ allowProcess: false }, {}, 2, 'set allowProcess: true'],
+    [{ jobTimeout: '2h' }, {}, 2, 'exceed the maxTtl of project "default", 2h'],
+    [{ fleet: 'short' }, {}, 2, 'exceed the TTL of fleet "short", 1h'],
+    [{ backend: 'none' }, {}, 2, 'has no backend "none"'],
+    [{}, { LEASEHOLD_TOKEN: reader }, 2, 'cannot create leases'],
+    [{}, { FAKE_GITHUB_TOKEN: '' }, 2, 'FAKE_GITHUB_TOKEN holds no token'],
+    [{}, { FAKE_GITHUB_TOKEN: 'dummy-wrong' }, 1, 'GitHub returned 401: Bad credentials. Check'],
+    [{ app: { ...app, clientId: 'other' }, tokenEnv: null }, {}, 1, 'could not be decoded. Check clientId'],
+    [{ group: 'none' }, {}, 1, 'has no runner group "none"'],
+  ]
+  for (const [set, more, status, text] of cases) {
+    expect(await cli(['runners', '--check'], set, more)).toMatchObject({ status: 3, out: expect.stringContaining(text) })
+    expect(await cli(['runners'], set, more)).toMatchObject({ status, err: expect.stringContaining(text) })
+  }
+  expect((await cli(['runners', '--check'], { fleet: 'short', jobTimeout: '45m' })).status).toBe(0)
+  github.permitted = false
+  expect((await cli(['runners', '--check'])).out).toMatch(/403: Resource not accessible by integration.*Self-hosted runners/)
+  expect([github.sets.size, await leases()]).toEqual([0, []])
+})
+
+it('runs a job without any credential, across a kill of the controller, and deletes its box', { timeout: 90_000 }, async () => {
+  const port = await freePort()
+  const first = start({ app, tokenEnv: null })
+  const name = '=1+1 $(touch pwned) "x"\n'
+  const job = github.queue({ name, run: `env; until [ -e ${root}/go ]; do sleep 0.1; done` })
+  const lease = await until(async () => (await leases()).find(({ labels }) => labels.job), 'the lease names its job')
+  expect(lease).toMatchObject({ id: job.runner.name, ttlSeconds: 4500, idleTimeoutSeconds: 4500 })
+  expect(lease.labels).toMatchObject({ runner_set: 'leasehold', repository: 'acme/web', job: name.trim() })
+  const [secret] = github.secrets
+  const holders = spawnSync('sh', ['-c', 'grep -rlsFf /dev/stdin "$1" /proc/[0-9]*/cmdline', 'sh', root], { input: `${secret}\n` })
+  expect(holders.stdout.toString()).toBe('')
+
+  await first.end()
+  const second = start({}, ['--metrics-port', String(port)])
+  await until(() => second.log().includes('listening for jobs'), 'the second controller has the session')
+  expect(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).toMatch(/leasehold_runners\{.*phase="busy"\} 1\n/)
+  writeFileSync(join(root, 'go'), '')
+  await allGone()
+  expect([job.result, job.runs, github.runners.size, await second.end('SIGTERM')]).toEqual(['succeeded', 1, 0, 0])
+  expect(job.output).toContain(`LEASEHOLD_LEASE_ID=${lease.id}`)
+  const visible = [job.output, first.log(), second.log(), coordinator.log(), JSON.stringify(await api('GET', '/v1/events'))].join()
+  for (const hidden of [secret.slice(0, 40), token, dummyToken, 'lht_']) expect(visible).not.toContain(hidden)
+  expect([readdirSync(join(home, 'claims')), github.setNamed('leasehold').session]).toEqual([[], null])
+})
+
+it("deletes a fleet's box after its job, and leaves other leases alone", { timeout: 90_000 }, async () => {
+  await api('POST', '/v1/fleets', { name: 'warm', size: 1 })
+  await until(async () => (await api('GET', '/v1/fleets')).fleets.some(({ ready }) => ready === 1), 'a box is ready')
+  const labels = { runner_set: 'leasehold', runner_scope: 'another-organisation' }
+  const { lease: other } = (await request(coordinator, token, 'POST', '/v1/leases', { labels })).body
+  start({ fleet: 'warm' })
+  const job = github.queue({ run: 'env' })
+  const used = await until(
+    async () => (await leases()).find(({ fleet, cleanup }) => fleet && cleanup.state === 'gone'),
+    'its box is deleted',
+  )
+  expect([job.result, job.runner.name, job.output]).toEqual(['succeeded', used.id, expect.not.stringContaining('lht_')])
+  expect((await api('GET', `/v1/leases/${other.id}`)).lease.state).toBe('active')
+  await api('DELETE', '/v1/fleets/warm')
+  await until(async () => (await api('GET', '/v1/fleets')).fleets.every(({ name }) => name !== 'warm'), 'the fleet is deleted')
+})
+
+it('registers no runner if its download has another checksum', { timeout: 90_000 }, async () => {
+  for (const download of github.downloads) download.sha256_checksum = '0'.repeat(64)
+  const controller = start()
+  github.queue()
+  await until(() => controller.log().includes('3 runners in a row'), 'the set is paused')
+  expect([controller.log(), github.secrets]).toEqual([
+    expect.stringMatching(/the download has the SHA-256 \w{64}, but GitHub lists 0{64}/),
+    [],
+  ])
+  await allGone()
+})
+
+it("reports a failed runner's output without its secret", { timeout: 90_000 }, async () => {
+  github.publish(`#!/bin/sh\necho "cannot use $ACTIONS_RUNNER_INPUT_JITCONFIG"\n`)
+  const first = start()
+  github.queue()
+  await until(() => first.log().includes('runner started'), 'the runner was started')
+  // A new controller checks each box at once.
+  await first.end('SIGTERM')
+  const second = start()
+  await until(() => second.log().includes('the runner exited with status 0: cannot use ***'), 'the failure is reported')
+})
