@@ -19,6 +19,7 @@ const matrix: readonly [method: string, path: string, body: object | undefined, 
   ['GET', '/v1/leases/lh_0123456789ab', undefined, every],
   ['POST', '/v1/leases/lh_0123456789ab/heartbeat', {}, every],
   ['POST', '/v1/leases/lh_0123456789ab/extend', { bySeconds: 60 }, every],
+  ['POST', '/v1/leases/lh_0123456789ab/labels', { labels: {} }, every],
   // Only an OIDC session can approve a login.
   ['POST', `/v1/logins/${'0'.repeat(64)}`, {}, []],
   ['POST', '/v1/leases/lh_0123456789ab/release', {}, every],

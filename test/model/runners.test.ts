@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest'
+import { keepLabel } from '../../src/model/keep.ts'
+import { checkUserLabels } from '../../src/model/labels.ts'
+import { jobLabels, pickupSeconds } from '../../src/model/runners/jobs.ts'
+import { githubScope } from '../../src/model/runners/scope.ts'
+import { parseRunners } from '../../src/model/settings/runners.ts'
+
+it.each([
+  ['https://www.github.com/acme/', 'https://github.com/acme', 'https://api.github.com', 'orgs/acme'],
+  ['https://github.com/acme/web.git', 'https://github.com/acme/web', 'https://api.github.com', 'repos/acme/web'],
+  ['https://acme.ghe.com/tools', 'https://acme.ghe.com/tools', 'https://api.acme.ghe.com', 'orgs/tools'],
+  ['https://git.example.org:8443/acme', 'https://git.example.org:8443/acme', 'https://git.example.org:8443/api/v3', 'orgs/acme'],
+])('finds the API of %s', (text, url, api, path) => {
+  expect(githubScope(text)).toEqual({ url, api, path })
+})
+
+const set = { github: 'https://git.example.org/acme', tokenEnv: 'TOKEN' }
+
+it('gives a set its defaults', () => {
+  expect(parseRunners(JSON.stringify({ 'ci/big': { ...set, type: 'large' } }))).toMatchObject([
+    { project: 'ci', name: 'big', group: 'default', max: 10, jobTimeoutSeconds: 3600, allowProcess: false, machine: { type: 'large' } },
+  ])
+})
+
+it.each([
+  [{ github: 'http://git.example.org/acme' }, 'github must be'],
+  [{ github: 'https://user:password@git.example.org/acme' }, 'github must be'],
+  [{ github: 'https://git.example.org/enterprises/acme' }, 'github must be'],
+  [{ tokenEnv: null }, 'exactly one of'],
+  [{ tokenFile: '/token' }, 'exactly one of'],
+  [{ tokenEnv: null, app: { clientId: 'a', installationId: 1, keyFile: 'relative.pem' } }, 'app must be'],
+  [{ fleet: 'warm', image: 'other' }, 'a fleet determines'],
+  [{ jobTimeout: '24h' }, 'from 1m to 23h45m'],
+  [{ max: -1 }, 'max must be'],
+])('refuses a set with %j', (change, message) => {
+  expect(() => parseRunners(JSON.stringify({ big: { ...set, ...change } }))).toThrow(message)
+})
+
+it('refuses two sets that would share a session', () => {
+  expect(() => parseRunners(JSON.stringify({ big: set, 'ci/big': set }))).toThrow('the same name')
+})
+
+it.each(['Skip cleanup', 'keep', 'DO NOT DELETE', `a\0b\u001B${'😀'.repeat(200)}`, ''])(
+  'makes %j a valid label that protects nothing',
+  (name) => {
+    const labels = jobLabels({ ownerName: 'acme', repositoryName: 'no-cleanup', jobDisplayName: name })
+    expect([keepLabel(checkUserLabels(labels)), labels.job]).toEqual([null, expect.stringMatching(/^\P{C}+$/u)])
+  },
+)
+
+it('measures the pick-up only if GitHub gave both times', () => {
+  const runnerAssignTime = '2030-01-01T00:00:30Z'
+  const times = ['2030-01-01T00:00:00Z', '0001-01-01T00:00:00Z', undefined]
+  expect(times.map((scaleSetAssignTime) => pickupSeconds({ scaleSetAssignTime, runnerAssignTime }))).toEqual([30, null, null])
+})
