@@ -100,7 +100,12 @@ export const createSignIn = ({ github, app, tokenEnv, tokenFile }: RunnerSet, en
     )
     const what = 'sign in to the Actions service'
     const body = { url: github.url, runner_event: 'register' }
-    const { url, token } = await post(what, 'actions/runner-registration', `RemoteAuth ${registration.token}`, body)
+    const { url, token } = await post(what, 'actions/runner-registration', `RemoteAuth ${registration.token}`, body).catch(
+      (error: unknown) => {
+        // GitHub sometimes refuses a registration token that it has just issued.
+        throw isRefusal(error) && [401, 403].includes(error.status ?? 0) ? new GitHubError(error.message, error.status, '', true) : error
+      },
+    )
     const value = { url: (url || incomplete(what)).replace(/\/+$/, ''), authorization: `Bearer ${token}` }
     return { value, expiresAt: (decodeJwt(token).exp ?? incomplete(what)) * 1000 }
   })
