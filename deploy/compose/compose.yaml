@@ -8,7 +8,7 @@ services:
     environment:
       LEASEHOLD_DATABASE_URL: postgres://leasehold:${POSTGRES_PASSWORD:?set POSTGRES_PASSWORD to the output of openssl rand -hex 32}@postgres/leasehold
       LEASEHOLD_PUBLIC_URL: https://${DOMAIN:?set DOMAIN to the name at which clients reach this machine}
-      # Only Caddy can reach the coordinator, from one of Docker's private networks.
+      # Only this file's services can reach the coordinator, from one of Docker's private networks.
       LEASEHOLD_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
     # Cloud credentials.
     env_file:
@@ -24,6 +24,31 @@ services:
     stop_grace_period: 30s
     depends_on:
       postgres: { condition: service_healthy }
+
+  # GitHub Actions runners, started with "--profile runners"; see docs/guide/runners.md.
+  runners:
+    profiles: [runners]
+    image: ${IMAGE}
+    restart: unless-stopped
+    command: [runners, --metrics-host=0.0.0.0, --metrics-port=7401]
+    environment:
+      LEASEHOLD_URL: http://leasehold:7400
+    # LEASEHOLD_TOKEN.
+    env_file:
+      - { path: runners.env, required: false }
+    volumes:
+      - runners:/var/lib/leasehold
+      - ./leasehold.yml:/etc/leasehold/leasehold.yml:ro
+      - ./github:/run/github:ro
+    read_only: true
+    tmpfs: [/tmp]
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges:true]
+    stop_grace_period: 30s
+    healthcheck:
+      test: [CMD, node, -e, "fetch('http://127.0.0.1:7401/metrics').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+    depends_on:
+      leasehold: { condition: service_healthy }
 
   postgres:
     image: postgres:17
@@ -55,5 +80,6 @@ networks:
 
 volumes:
   data:
+  runners:
   postgres:
   certificates:

@@ -23,6 +23,8 @@ toolSuite('the chart', () => {
     [{ image: { repository: '' } }, 'image.repository is required'],
     [{ config: { databaseUrl: 'postgres://db/leasehold' } }, 'config.databaseUrl is a secret'],
     [{ leaseNamespaces: [{ name: 'tools' }] }, 'Use a separate namespace'],
+    [{ runners: { enabled: true } }, 'runners.token.existingSecret is required'],
+    [{ runners: { enabled: true, token: { existingSecret: 'token' } } }, 'config.runners declares no set'],
     [{ replicaCount: 2 }, 'replicaCount'],
   ])('refuses %j', async (values, message) => {
     await expect(render(values)).rejects.toMatchObject({ stderr: expect.stringContaining(message) })
@@ -34,6 +36,21 @@ toolSuite('the chart', () => {
     expect(objects.PersistentVolumeClaim.metadata.annotations).toEqual({ 'helm.sh/resource-policy': 'keep' })
     const template = { spec: { automountServiceAccountToken: false } }
     expect(objects.Deployment.spec).toMatchObject({ replicas: 1, strategy: { type: 'Recreate' }, template })
+  })
+
+  it("runs the runners' controller outside the coordinator's Service, with its own credentials", async () => {
+    const values = {
+      runners: { enabled: true, token: { existingSecret: 'token' }, githubSecret: 'app' },
+      config: { runners: { leasehold: { github: 'https://git.example.org/acme', tokenFile: '/run/github/token' } } },
+      leaseNamespaces: [{ name: 'leases' }],
+    }
+    const [{ Service }, { Deployment, Role }] = [await render(values), await render(values, '--show-only=templates/runners.yaml')]
+    const { metadata, spec } = Deployment.spec.template
+    expect(metadata.labels).not.toMatchObject(Service.spec.selector)
+    expect(spec).toMatchObject({ serviceAccountName: 'leasehold-runners', securityContext: { runAsUser: 10_001 } })
+    expect(spec.containers[0].env).toContainEqual({ name: 'LEASEHOLD_URL', value: `http://${Service.metadata.name}:7400` })
+    expect(spec.volumes.at(-1)).toMatchObject({ secret: { secretName: 'app' } })
+    expect(Role.rules.flatMap(({ resources }) => resources)).toEqual(['pods', 'pods/exec'])
   })
 
   it('leaves the user and group ids to OpenShift, unless they were changed', async () => {
@@ -66,6 +83,17 @@ toolSuite('the chart', () => {
   })
 })
 
+toolSuite('the Compose file', () => {
+  it("has the runners' controller only with its profile, and outside the database's network", async () => {
+    const variables = { IMAGE: 'leasehold', DOMAIN: 'localhost', POSTGRES_PASSWORD: 'dummy' }
+    const services = async (...words) =>
+      parse(await tool('docker-compose', ['--project-directory', join(root, 'deploy/compose'), ...words, 'config'], variables)).services
+    expect(await services()).not.toHaveProperty('runners')
+    const { command, networks } = (await services('--profile=runners')).runners
+    expect([command[0], Object.keys(networks)]).toEqual(['runners', ['default']])
+  })
+})
+
 const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0
 const systemdSuite = serviceOr('systemd-analyze', hasSystemd, 'apt-get install systemd')
 
@@ -82,6 +110,10 @@ systemdSuite('the systemd unit', () => {
 
   it('passes systemd-analyze verify', () => {
     expect(verify(unit)).toMatchObject({ status: 0, stderr: '' })
+  })
+
+  it("passes it for the runners' controller too", () => {
+    expect(verify(readFileSync(join(root, 'deploy/leasehold-runners.service'), 'utf8'))).toMatchObject({ status: 0, stderr: '' })
   })
 
   it('has no start limit', () => {

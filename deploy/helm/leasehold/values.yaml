@@ -37,6 +37,21 @@ volumeMounts: []
 # Set ports or registryAuth if the backend sets ports or registryAuthFile. Example: [{ name: leases, ports: true }]
 leaseNamespaces: []
 
+# The controller for the GitHub Actions runners in config.runners; see docs/guide/runners.md.
+runners:
+  enabled: false
+  # Required: a Secret with a Leasehold token of the role user.
+  token:
+    existingSecret: ''
+    key: token
+  # A Secret with the App's key or a GitHub token. It is mounted at /run/github.
+  githubSecret: ''
+  env: []
+  # Metrics are on port 7401.
+  podAnnotations: {}
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
+
 serviceAccount:
   # For a cloud's workload identity.
   annotations: {}

@@ -6,15 +6,6 @@
 {{- if and $postgres (not .Values.adminToken.existingSecret) }}
 {{- fail "adminToken.existingSecret is required with a database, because a generated token would be lost with its pod" }}
 {{- end }}
-{{- $repository := required "image.repository is required: build the Dockerfile and push the image to your registry" .Values.image.repository }}
-{{- /* toJson prints a numeric tag without an exponent. */}}
-{{- $tag := required "image.tag is required" .Values.image.tag | toJson | trimAll "\"" }}
-{{- $security := deepCopy (.Values.podSecurityContext | default dict) }}
-{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
-{{- range $key := list "runAsUser" "runAsGroup" "fsGroup" }}
-{{- if eq (int (get $security $key)) 10001 }}{{ $_ := unset $security $key }}{{ end }}
-{{- end }}
-{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "leasehold.metadata" . | nindent 2 }}
@@ -47,10 +38,10 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "leasehold.selector" . | nindent 14 }}
-      securityContext: {{ toJson $security }}
+      securityContext: {{ include "leasehold.security" . }}
       containers:
         - name: leasehold
-          image: {{ printf "%s:%s" $repository $tag | quote }}
+          image: {{ include "leasehold.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           ports:
             - { name: http, containerPort: 7400 }
