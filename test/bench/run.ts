@@ -17,6 +17,7 @@ import { lists } from './lists.ts'
 import { obsolete } from './obsolete.ts'
 import { pickup } from './pickup.ts'
 import { replicas } from './replicas.ts'
+import { runners } from './runners.ts'
 import { databases, table, type BenchDatabase, type Row } from './shared.ts'
 import { slow } from './slow.ts'
 import { start } from './start.ts'
@@ -36,6 +37,7 @@ const benches: Record<string, Bench> = {
   replicas,
   lists,
   pickup,
+  runners,
   obsolete,
   start,
   sweep,
