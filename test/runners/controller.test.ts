@@ -188,6 +188,20 @@ describe('a killed controller', () => {
     expect([states(), github.runners.size]).toEqual([['released', 'released', 'released'], 0])
   })
 
+  it('does not count runners as failed that finished while it was down', async () => {
+    await begin()
+    github.stalled = true
+    for (let index = 0; index < 3; index++) github.queue({ ms: 1000 })
+    await pass(35)
+    controller.kill()
+    resume()
+    await pass(100)
+    github.setNamed('leasehold').pending.length = 0
+    world.start()
+    await pass(5)
+    expect([states(), logged()]).toEqual([['released', 'released', 'released'], expect.not.stringContaining('runner failed')])
+  })
+
   it('has the registration of an expired lease removed by its successor', async () => {
     await begin()
     const job = await listening()

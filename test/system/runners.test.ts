@@ -42,7 +42,7 @@ beforeEach(async () => {
 afterEach(async () => {
   for (const controller of controllers) await controller.end()
   await github.stop()
-  for (const { id } of await leases()) await api('POST', `/v1/leases/${id}/release`, {})
+  for (const { id } of await leases()) await api('POST', `/v1/leases/${id}/release`, { delete: true })
   await allGone()
 }, 60_000)
 afterAll(async () => {
@@ -129,6 +129,16 @@ it("deletes a fleet's box after its job, and leaves other leases alone", { timeo
   expect((await api('GET', `/v1/leases/${other.id}`)).lease.state).toBe('active')
   await api('DELETE', '/v1/fleets/warm')
   await until(async () => (await api('GET', '/v1/fleets')).fleets.every(({ name }) => name !== 'warm'), 'the fleet is deleted')
+})
+
+it('leaves a box that an operator has retained', { timeout: 90_000 }, async () => {
+  const controller = start()
+  const job = github.queue({ run: 'sleep 600' })
+  const { id } = await until(async () => (await leases()).find(({ state, labels }) => state === 'active' && labels.job), 'the job runs')
+  await api('POST', `/v1/leases/${id}/release`, { delete: false })
+  github.cancel(job)
+  await until(() => controller.log().includes('lease released'), 'the controller has finished with it')
+  expect((await api('GET', `/v1/leases/${id}`)).lease.cleanup.state).toBe('none')
 })
 
 it('registers no runner if its download has another checksum', { timeout: 90_000 }, async () => {

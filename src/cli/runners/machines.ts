@@ -44,7 +44,6 @@ export interface Machines {
 const pageSize = 500
 /** All that a process box inherits. The rest of the environment holds the controller's credentials. */
 const inherited = /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|LC_\w+|TZ)$/
-const isMissing = (error: unknown): boolean => error instanceof ApiError && error.code === 'not_found'
 
 /** @param backend as checked at the start, so that a change of the project's default does not move the jobs */
 export const createMachines = (
@@ -60,7 +59,7 @@ export const createMachines = (
   // GitHub would report the runner of another organisation's lease as absent, so the labels name the organisation too.
   const labels = { runner_set: set.name, runner_scope: sha256(`${set.github.url.toLowerCase()} ${set.project}`).slice(0, 16) }
   const isOwn = (found: Record<string, string>): boolean => Object.entries(labels).every(([key, value]) => found[key] === value)
-  const read = async (id: string, signal: AbortSignal): Promise<LeaseView> =>
+  const read = async (id: string, signal?: AbortSignal): Promise<LeaseView> =>
     (await client.get<{ lease: LeaseView }>(leasePath(id), { ...patiently, signal })).lease
   const endOf = (lease: LeaseView): string => `its lease is ${lease.state}${lease.failureError === null ? '' : `: ${lease.failureError}`}`
 
@@ -144,10 +143,13 @@ export const createMachines = (
     },
 
     async release(id) {
-      await releaseLease(client, id, { delete: true }).catch((error: unknown) => {
+      try {
+        // A box whose lease has ended is being deleted already, or an operator has chosen to retain it.
+        if (!hasEnded(await read(id))) await releaseLease(client, id, { delete: true })
+      } catch (error) {
         // Its create never arrived.
-        if (!isMissing(error)) throw error
-      })
+        if (!(error instanceof ApiError && error.code === 'not_found')) throw error
+      }
       const found = keeper.store.read(id)
       if (found.kind === 'claim') await keeper.drop(found.claim)
     },

@@ -49,6 +49,8 @@ export interface Pool {
 interface Runner extends RunnerFacts {
   id: string
   beganAt: number
+  /** An earlier session started it, and may have received its job's messages. */
+  adopted?: true
   abandon: AbortController
   checkAt: number
   /** How its process or lease ended. */
@@ -145,10 +147,10 @@ export const createPool = ({ max, github, machines, log, meter }: PoolParts): Po
       const outcome = await github.remove(id)
       if (outcome === 'busy') {
         if (runner.phase !== 'done') enter(runner, 'busy')
-        runner.notBefore = Date.now() + 4 * retryMs
+        runner.notBefore = Date.now() + (runner.phase === 'done' ? retryMs : checkMs.busy)
         return log.info({ lease: id, reason }, 'GitHub reports that the runner is busy, so its box stays')
       }
-      if (runner.phase === 'listening' && reason !== 'surplus') {
+      if (runner.phase === 'listening' && reason !== 'surplus' && !(runner.adopted && outcome === 'absent')) {
         fail(runner, reason === 'ended' ? runner.end : `it got no job within ${formatDuration(waitSeconds * 1000)}`)
         if (reason === 'idle') announced.clear()
       } else if (runner.phase === 'busy' && outcome === 'removed' && runner.end) log.warn({ lease: id }, `runner lost: ${runner.end}`)
@@ -202,7 +204,7 @@ export const createPool = ({ max, github, machines, log, meter }: PoolParts): Po
       for (const { id, stage, since, hasJob } of known) {
         if (stage === 'unstarted') track(start(add(id, { since }), 'resume', next))
         else if (stage === 'ended') add(id, { phase: 'done', process: 'gone', checkAt: Infinity })
-        else add(id, { since, hasJob, phase: hasJob ? 'busy' : 'listening', process: hasJob ? 'running' : 'unknown' })
+        else add(id, { since, hasJob, adopted: true, phase: hasJob ? 'busy' : 'listening', process: hasJob ? 'running' : 'unknown' })
       }
     },
     update(statistics, jobs) {
