@@ -2,10 +2,10 @@ import { expect, it } from 'vitest'
 import { benchForAll } from './support.ts'
 
 const bench = benchForAll()
+const call = (...given) => bench().call(...given)
 
 it('lets only the holder add labels, also after the release, and never changes one', async () => {
-  const { call, token } = bench()
-  const [ann, bob] = [await token('user', 'default', 'ann'), await token('user', 'default', 'bob')]
+  const [ann, bob] = [await bench().token('user', 'default', 'ann'), await bench().token('user', 'default', 'bob')]
   const { lease, leaseToken } = await bench().lease({ labels: { team: 'web' } }, { token: ann })
   const add = (labels, as = ann) => call('POST', `/v1/leases/${lease.id}/labels`, { labels }, { token: as })
   expect([(await add({ job: 'a' }, bob)).status, (await add({ job: 'a' }, leaseToken)).status]).toEqual([403, 403])
@@ -17,7 +17,7 @@ it('lets only the holder add labels, also after the release, and never changes o
 })
 
 it.each([true, false])('withholdToken %s decides whether a new box or a fleet box gets the lease token', async (withholdToken) => {
-  const { call, provider } = bench()
+  const { provider } = bench()
   const fleet = `fleet-${withholdToken}`
   let variables
   provider.onCreate = async (request) => void (variables = request.secretEnvironment)

@@ -22,14 +22,18 @@ const listening = async () => {
   expect(world.live()).toMatchObject([{ runner: { online: true, job: null } }])
   return job
 }
-const resume = () => ((github.stalled = false), github.dispatch())
+const resume = () => Object.assign(github, { stalled: false }).dispatch()
+
+const expectSafety = () => {
+  expect(world.wronglyReleased).toEqual([])
+  expect(github.secrets.filter((secret) => logged().includes(secret.slice(0, 40)))).toEqual([])
+}
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'Date'] }))
 afterEach(() => {
   vi.clearAllTimers()
   vi.useRealTimers()
-  expect(world.wronglyReleased).toEqual([])
-  expect(github.secrets.filter((secret) => logged().includes(secret.slice(0, 40)))).toEqual([])
+  expectSafety()
 })
 
 describe('scaling', () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { freePort, request, startCoordinator } from '../support/coordinator.ts'
+import { freePort, killCoordinators, request, startCoordinator } from '../support/coordinator.ts'
 import { runnersEnvironment, startRunners } from '../support/github/program.ts'
 import { startGitHub } from '../support/github/server.ts'
 import { cloudGuest } from '../support/guest/cloud.ts'
@@ -15,17 +15,17 @@ guestSuite('runners with a guest', () => {
   it('install the runner over SSH, run a job that outlives the controller, and delete the server', { timeout: 400_000 }, async () => {
     const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-runners-guest-')))
     const [cloud, github, machine] = [await startHetzner(), Object.assign(await startGitHub(), { sessionMs: 500 }), cloudGuest(root)]
-    let coordinator, controller, userData
+    let controller, userData
     onTestFinished(async () => {
       await controller?.end()
-      await coordinator?.stop()
+      await killCoordinators()
       await machine.stop()
       await Promise.all([cloud.stop(), github.stop()])
       rmSync(root, { recursive: true })
     }, 60_000)
     cloud.onCreate = (body) => machine.boot((userData = body.user_data), { ports: [github.port] })
     const backends = JSON.stringify({ cloud: { provider: 'hetzner', config: cloud.settings } })
-    coordinator = await startCoordinator({ data: root, port: await freePort(), env: { ...cloud.env, LEASEHOLD_BACKENDS: backends } })
+    const coordinator = await startCoordinator({ data: root, port: await freePort(), env: { ...cloud.env, LEASEHOLD_BACKENDS: backends } })
     const lease = async () => (await request(coordinator, coordinator.token(), 'GET', '/v1/leases')).body.leases[0]
     const start = () => startRunners(root, { LEASEHOLD_DATA: root, ...machine.env, ...runnersEnvironment(github, { backend: 'cloud' }) })
 

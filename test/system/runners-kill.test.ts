@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpath
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { freePort, request, startCoordinator } from '../support/coordinator.ts'
+import { freePort, killCoordinators, request, startCoordinator } from '../support/coordinator.ts'
 import { runnersEnvironment, startRunners } from '../support/github/program.ts'
 import { startGitHub, writeRunner } from '../support/github/server.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
@@ -30,11 +30,10 @@ withDocker('runners in Docker boxes', () => {
     mkdirSync(home)
     const engine = await startDocker()
     const github = Object.assign(await startGitHub(), { sessionMs: 1000 })
-    let coordinator, controller, relaying
+    let controller
     onTestFinished(async () => {
-      clearInterval(relaying)
       await controller?.end()
-      await Promise.all([github.stop(), coordinator?.stop()])
+      await Promise.all([github.stop(), killCoordinators()])
       await engine.stop()
       rmSync(root, { recursive: true })
     }, 120_000)
@@ -42,7 +41,7 @@ withDocker('runners in Docker boxes', () => {
     await makeImage(join(root, 'image'), engine.host, ['dd', 'tail'])
     const config = { host: engine.host, image: engine.image, graceSeconds: 0 }
     const backends = JSON.stringify({ docker: { provider: 'docker', config } })
-    coordinator = await startCoordinator({ data: root, port: await freePort(), env: { LEASEHOLD_BACKENDS: backends } })
+    const coordinator = await startCoordinator({ data: root, port: await freePort(), env: { LEASEHOLD_BACKENDS: backends } })
     const leases = async () => (await request(coordinator, coordinator.token(), 'GET', '/v1/leases?limit=500')).body.leases
 
     const volumes = join(dirname(engine.host.slice('unix://'.length)), 'data/volumes')
@@ -70,7 +69,8 @@ withDocker('runners in Docker boxes', () => {
         else if (!existsSync(join(folder, 'job'))) writeFileSync(join(folder, 'job'), job.seconds)
       }
     }
-    relaying = setInterval(relay, 50)
+    const relaying = setInterval(relay, 50)
+    onTestFinished(() => clearInterval(relaying))
 
     const env = { LEASEHOLD_URL: coordinator.url, LEASEHOLD_TOKEN: coordinator.token(), LEASEHOLD_DATA: home }
     const start = () => startRunners(home, { ...env, ...runnersEnvironment(github, { backend: 'docker', max: 8 }) })

@@ -86,7 +86,8 @@ export const createPool = ({ max, github, machines, log, meter }: PoolParts): Po
     runners.set(id, runner)
     return runner
   }
-  const enter = (runner: Runner, phase: Runner['phase']): void => void Object.assign(runner, { phase, since: Date.now() })
+  const enter = (runner: Runner, phase: Runner['phase'], more: Partial<Runner> = {}): void =>
+    void Object.assign(runner, { phase, since: Date.now() }, more)
   const track = (work: Promise<void>): void => {
     const task = work.finally(() => (tasks.delete(task), reconcile()))
     tasks.add(task)
@@ -182,7 +183,10 @@ export const createPool = ({ max, github, machines, log, meter }: PoolParts): Po
     meter.runners([...runners.values()].map(({ phase }) => phase))
     if (!tenure?.healthy || tenure.end.signal.aborted) return
     const plan = planScale([...runners.values()], { ...counts, announced: announced.size > 0, max }, backoff, now)
-    for (const runner of plan.cancel) (enter(runner, 'done'), runner.abandon.abort())
+    for (const runner of plan.cancel) {
+      enter(runner, 'done')
+      runner.abandon.abort()
+    }
     for (const { runner, reason } of plan.remove) track(remove(runner, reason))
     for (let count = 0; count < plan.start; count++) track(start(add(`lh_${hex(6)}`, {}), 'create', tenure))
     for (const runner of runners.values()) if (!runner.working && runner.checkAt <= now) track(check(runner, tenure.end.signal))
@@ -218,11 +222,11 @@ export const createPool = ({ max, github, machines, log, meter }: PoolParts): Po
           backoff = noBackoff
           meter.started(job)
           log.info({ lease: job.runnerName, ...jobLabels(job) }, 'job started')
-          if (runner && runner.phase !== 'done') (enter(runner, 'busy'), (runner.hasJob = true))
+          if (runner && runner.phase !== 'done') enter(runner, 'busy', { hasJob: true })
         } else if (job.messageType === 'JobCompleted') {
           announced.delete(jobKey(job))
           log.info({ lease: job.runnerName || undefined, ...jobLabels(job), result: job.result }, 'job completed')
-          if (runner) (enter(runner, 'done'), (runner.notBefore = 0))
+          if (runner) enter(runner, 'done', { notBefore: 0 })
         }
       }
     },

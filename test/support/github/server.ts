@@ -73,7 +73,7 @@ export const startGitHub = async (port = 0) => {
       return headers.authorization === 'Bearer dummy-download' ? { status: 200, text: archive } : { status: 401 }
     if (!url.pathname.startsWith('/jobs')) return fake.answer({ method, url, headers, body, signal })
     if (method === 'POST') fake.queue(JSON.parse(body || '{}'))
-    if (method === 'DELETE') fake.cancel(fake.jobs.find(({ id }) => url.pathname === `/jobs/${id}`))
+    if (method === 'DELETE') fake.cancel(fake.jobs.find(({ id }) => id === Number(url.pathname.split('/')[2])))
     return {
       status: 200,
       text: `${JSON.stringify({ jobs: fake.jobs.map(jobView), runners: [...fake.runners.values()].map(({ name }) => name) }, null, 2)}\n`,
