@@ -1,5 +1,6 @@
 /** `leasehold admin removals show|acknowledge|close`: operator actions on a stopped removal. */
 import type { Command } from 'commander'
+import { backstopText } from '../model/backstop.ts'
 import type { RemovalView } from '../model/wire/removals.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
@@ -84,6 +85,7 @@ export const define = (command: Command, cli: Cli): void => {
     const body = { reason: needed(flags['reason'], '--reason TEXT'), ...(typeof fingerprint === 'string' ? { fingerprint } : {}) }
     const { client } = await cli.session(flags)
     const { removal } = (await client.call<{ removal: RemovalView }>('POST', `/v1/removals/${segment(id)}/close`, { body })).body
+    if (removal.destroyedAt !== undefined) cli.warn(backstopText(removal.name, removal.destroyedAt))
     cli.show(flags, removal, () => `Closed removal ${removal.id} without verifying deletion.\n${leftBehind(removal)}\n`)
   })
 }

@@ -1,23 +1,24 @@
-/** Postpones the backstops that would destroy held or retained machines, before the request that protects them returns. */
+/** Postpones the backstops that would destroy protected machines, and records when those that cannot be postponed fire. */
 import { counted } from '../lib/counted.ts'
+import { withDeadline } from '../lib/deadline.ts'
 import { iso } from '../lib/iso-time.ts'
 import { hardEnd, retainSeconds } from '../model/clocks.ts'
 import { holdAmong, type HoldFacts } from '../model/removal/blocks.ts'
 import { resourceKey } from '../model/removal/identity.ts'
 import type { HoldView, LeaseView } from '../model/wire/index.ts'
 import type { Config, Provider } from '../providers/contract.ts'
-import { attemptsOf, companionsOf, identityOf, type AttemptRow } from '../store/attempts.ts'
+import { attemptsOf, companionsOf, identityOf, recordBackstop, type AttemptRow } from '../store/attempts.ts'
 import { findBackend } from '../store/backends.ts'
-import { instancesByIds } from '../store/instances.ts'
-import { leasesByIds, type LeaseRow } from '../store/leases.ts'
+import { instancesByIds, type InstanceRow } from '../store/instances.ts'
+import { leaseById, leasesByIds, type LeaseRow } from '../store/leases.ts'
 import { readObstacles } from '../store/obstacles.ts'
 import type { Session } from '../store/store.ts'
 import { providerOf, type EngineContext } from './context.ts'
 import { leaseFacts } from './facts.ts'
-import { backstopSeconds, rearm } from './rearm.ts'
+import { backstopSeconds, rearm, type Backstop, type Moved } from './rearm.ts'
 
 const atOnce = 16
-const timeoutMs = 20_000
+export const postponeTimeoutMs = 20_000
 
 interface Machine {
   lease: LeaseRow
@@ -26,6 +27,78 @@ interface Machine {
 
 /** The margin keeps this later than the backstop of a lease with the longest TTL. */
 export const holdBackstopSeconds = (provider: Provider): number => retainSeconds + backstopSeconds(provider)
+
+/** When the machine's backstop destroys it unless it is postponed, in ms; null if it has none that does, or the time is unknown. */
+export const backstopAt = (
+  provider: Provider,
+  { attempt, instance, lease }: { attempt: AttemptRow | undefined; instance?: InstanceRow | null; lease?: LeaseRow | null },
+): number | null => {
+  if (provider.backstop !== 'destroys' || instance?.host_zone != null) return null
+  if (provider.rearm !== undefined && attempt?.backstop_at != null) return attempt.backstop_at
+  // Without `rearm`, a fleet's box keeps the backstop that it was created with, whichever lease has it.
+  const end = (lease && provider.rearm ? null : instance?.dead_at) ?? (lease ? hardEnd(leaseFacts(lease)) : null)
+  return end === null ? null : end + backstopSeconds(provider) * 1000
+}
+
+/** A cloud that enforces the backstop itself clears it while the machine is stopped. A failed read counts as running. */
+const isStopped = async ({ provider, identity, config, lock }: Backstop): Promise<boolean> => {
+  if (identity.facts['destroyedAt'] === undefined) return false
+  const read = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) =>
+    provider.read(identity, config, { signal }),
+  ).catch(() => null)
+  return read?.kind === 'present' && read.found.resource.facts['destroyedAt'] === undefined
+}
+
+/** A machine whose backstop destroys it, and did not move. */
+export interface Unmoved {
+  name: string
+  /** Null: the machine is stopped, so it has no backstop. */
+  at: number | null
+  retried: boolean
+}
+
+export const postponeBackstop = async (
+  context: EngineContext,
+  box: Backstop,
+  lifetimeSeconds?: number,
+): Promise<{ moved: Moved; unmoved: Unmoved | null }> => {
+  const { provider, identity, instanceId } = box
+  const moved = await rearm(context, box, lifetimeSeconds)
+  if (moved === 'moved' || provider.backstop !== 'destroys') return { moved, unmoved: null }
+  const { attempt, ...owner } = await context.store.read(async (session) => {
+    const [instance = null] = await instancesByIds(session, [instanceId])
+    const attempts = instance ? await attemptsOf(session, [instance.id]) : []
+    const lease = (instance?.lease_id && (await leaseById(session, instance.lease_id))) || null
+    return { instance, lease, attempt: attempts.find((one) => one.immutable_id === identity.immutableId) }
+  })
+  const due = backstopAt(provider, { attempt, ...owner })
+  if (due === null) return { moved, unmoved: null }
+  const at = moved === 'none' && (await isStopped(box)) ? null : due
+  const backstop = at === null ? 'off' : 'fixed'
+  if (attempt && attempt.backstop !== backstop) await context.store.write((tx) => recordBackstop(tx, box, { backstop, backstop_at: at }))
+  return { moved, unmoved: { name: identity.nativeId, at, retried: moved !== 'none' } }
+}
+
+/** Runs `postpone` on a few items at a time. */
+export const postponeEach = async <T>(items: readonly T[], postpone: (item: T) => Promise<Unmoved | null>): Promise<Unmoved[]> => {
+  const unmoved: (Unmoved | null)[] = []
+  const queue = items.values()
+  const work = async (): Promise<void> => {
+    for (const item of queue) unmoved.push(await postpone(item))
+  }
+  await Promise.all(Array.from({ length: atOnce }, work))
+  return unmoved.filter((one) => one !== null)
+}
+
+/** Says when the first of these machines will be destroyed; null if there are none. */
+export const unmovedWarning = (unmoved: readonly Unmoved[]): string | null => {
+  const [first, ...others] = unmoved.toSorted((a, b) => (a.at ?? Infinity) - (b.at ?? Infinity))
+  if (first === undefined) return null
+  if (first.at === null) return `${first.name} is stopped, so it has no backstop. Starting it sets one that cannot be postponed`
+  const which = others.length === 0 ? first.name : `${first.name} and ${counted(others.length, 'other machine', 'other machines')}`
+  const unless = first.retried ? ', unless a retry by the coordinator succeeds first' : ''
+  return `the backstop of ${which} could not be postponed: ${first.name} and its disk will be destroyed at ${iso(first.at)}${unless}. Copy any data that you need before then`
+}
 
 const isCovered = (holds: readonly HoldFacts[], { lease, attempt }: Machine): boolean => {
   const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
@@ -49,42 +122,23 @@ const machinesOf = async ({ store }: EngineContext, leases: readonly LeaseRow[])
   })
 }
 
-const postpone = async (context: EngineContext, provider: Provider, { lease, attempt }: Machine, signal: AbortSignal): Promise<boolean> => {
+const postpone = async (context: EngineContext, { lease, attempt }: Machine, signal: AbortSignal): Promise<Unmoved | null> => {
+  const provider = providerOf(context, lease.provider)
+  const retried = provider.rearm !== undefined
   // The pipelines postpone it once its create has finished.
-  if (attempt.outcome !== 'bound') return provider.rearm !== undefined
+  if (attempt.outcome !== 'bound' && retried) return null
   const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
   const identity = identityOf(attempt)
-  if (!backend || !identity) return false
+  if (attempt.outcome !== 'bound' || !backend || !identity)
+    return { name: attempt.native_id ?? `the machine of ${lease.id}`, at: backstopAt(provider, { attempt, lease }), retried }
   const box = { provider, identity, config: JSON.parse(backend.config) as Config, instanceId: lease.instance_id, madeAt: attempt.opened_at }
   const lock = { id: lease.id, fence: lease.lock_fence, signal }
-  return (await rearm(context, { ...box, lock, table: 'leases' }, holdBackstopSeconds(provider))) === 'moved'
+  return (await postponeBackstop(context, { ...box, lock, table: 'leases' }, holdBackstopSeconds(provider))).unmoved
 }
 
-/** Without `rearm`, a fleet's box keeps the backstop that it was created with, whichever lease has it. */
-const destroyedAt = async ({ store }: EngineContext, provider: Provider, lease: LeaseRow): Promise<number> => {
-  const [instance] = provider.rearm === undefined ? await store.read((session) => instancesByIds(session, [lease.instance_id])) : []
-  return (instance?.dead_at ?? hardEnd(leaseFacts(lease))) + backstopSeconds(provider) * 1000
-}
-
-/** @returns a warning that says when the machines whose backstop did not move will be destroyed; null if all moved */
-const postponeAll = async (context: EngineContext, machines: readonly Machine[]): Promise<string | null> => {
-  const signal = AbortSignal.timeout(timeoutMs)
-  const unmoved: { name: string; at: number; retried: boolean }[] = []
-  const queue = machines.values()
-  const work = async (): Promise<void> => {
-    for (const machine of queue) {
-      const provider = providerOf(context, machine.lease.provider)
-      if (await postpone(context, provider, machine, signal)) continue
-      const at = await destroyedAt(context, provider, machine.lease)
-      unmoved.push({ name: machine.attempt.native_id ?? `the machine of ${machine.lease.id}`, at, retried: provider.rearm !== undefined })
-    }
-  }
-  await Promise.all(Array.from({ length: atOnce }, work))
-  const [first, ...others] = unmoved.toSorted((a, b) => a.at - b.at)
-  if (first === undefined) return null
-  const which = others.length === 0 ? first.name : `${first.name} and ${counted(others.length, 'other machine', 'other machines')}`
-  const unless = first.retried ? ', unless a retry by the coordinator succeeds first' : ''
-  return `the backstop of ${which} could not be postponed: ${first.name} and its disk will be destroyed at ${iso(first.at)}${unless}. Copy any data that you need before then`
+const postponeAll = (context: EngineContext, machines: readonly Machine[]): Promise<Unmoved[]> => {
+  const signal = AbortSignal.timeout(postponeTimeoutMs)
+  return postponeEach(machines, (machine) => postpone(context, machine, signal))
 }
 
 /** The cloud's own limit on a direct machine, which neither a hold nor `keep` lifts. */
@@ -108,8 +162,11 @@ const guardWarning = (machines: readonly Machine[]): string | null => {
 const destroying = ({ providers }: EngineContext): string[] =>
   [...providers.values()].filter(({ backstop }) => backstop === 'destroys').map(({ name }) => name)
 
-/** Covers the machines of live leases. The pipelines keep postponing all other held machines. */
-export const postponeForHold = async (context: EngineContext, hold: HoldView): Promise<string | null> => {
+/**
+ * Covers the machines of live leases.
+ * @param ofRemovals the held machines whose deletion was already requested, and whose backstop did not move
+ */
+export const postponeForHold = async (context: EngineContext, hold: HoldView, ofRemovals: readonly Unmoved[]): Promise<string | null> => {
   const providers = destroying(context)
   if (providers.length === 0) return null
   const leases = await context.store.read(({ db }) =>
@@ -123,7 +180,9 @@ export const postponeForHold = async (context: EngineContext, hold: HoldView): P
   )
   const holds = [{ id: hold.id, targetType: hold.targetType, targetId: hold.targetID }]
   const machines = (await machinesOf(context, leases)).filter((machine) => isCovered(holds, machine))
-  if (!context.direct) return postponeAll(context, machines)
+  // An expired lease stays live until its removal succeeds, so its machine may be in both lists.
+  const others = machines.filter(({ attempt }) => !ofRemovals.some(({ name }) => name === attempt.native_id))
+  if (!context.direct) return unmovedWarning([...ofRemovals, ...(await postponeAll(context, others))])
   return [guardWarning(machines), limitWarning(machines)].filter((warning) => warning !== null).join('; ') || null
 }
 
@@ -133,5 +192,5 @@ export const postponeForRetention = async (
 ): Promise<string | null> => {
   if (releaseDeletesServer !== false || !destroying(context).includes(provider)) return null
   const machines = await machinesOf(context, await context.store.read((session) => leasesByIds(session, [id])))
-  return context.direct ? limitWarning(machines) : postponeAll(context, machines)
+  return context.direct ? limitWarning(machines) : unmovedWarning(await postponeAll(context, machines))
 }

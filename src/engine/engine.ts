@@ -21,6 +21,7 @@ import { createPipeline } from './pipeline.ts'
 import { fleetPipeline } from './fleet/index.ts'
 import { recheckIdle } from '../store/fleets.ts'
 import { provisionPipeline, type Upkeep } from './provision/index.ts'
+import { createBackstopKeeper } from './remove/backstop.ts'
 import { removePipeline } from './remove/index.ts'
 import { describeSelf, sharedSettings, type Self } from './background/replica.ts'
 import { createRetention, defaultRetain, type RetainPolicy } from './background/retention.ts'
@@ -152,6 +153,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const leaseChecks = createLeaseChecks(context, options.leaseCheckMs ?? defaultLeaseCheckSeconds * 1000)
   const retention = createRetention(context, eventsTtlMs, retain)
   const pricer = createPricer(context)
+  const backstops = createBackstopKeeper(context)
   const sealer = createSealer(context)
   const signalRelay = createSignalRelay(store.news, replicaId, context.signals, log)
   const locationCheck = createLocationCheck(
@@ -162,7 +164,13 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     options.synchronousFailover,
   )
   context.signals.onForked(() => void locationCheck.check().catch(() => {}))
-  const tasks = [liveness, locationCheck, ...(context.work === 'all' ? [served, enrolment, leaseChecks, pricer] : []), retention, sealer]
+  const tasks = [
+    liveness,
+    locationCheck,
+    ...(context.work === 'all' ? [served, enrolment, leaseChecks, pricer, backstops] : []),
+    retention,
+    sealer,
+  ]
   let running = false
   void locationCheck.forked.then(() => (running = false))
   return {
@@ -183,6 +191,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
         for (const pipeline of pipelines) pipeline.start()
         leaseChecks.start()
         pricer.start()
+        backstops.start()
       }
       retention.start()
       sealer.start()
@@ -196,7 +205,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     },
     async stop(graceMs = 10_000) {
       running = false
-      await Promise.all([served.stop(), enrolment.stop(), leaseChecks.stop(), pricer.stop()])
+      await Promise.all([served.stop(), enrolment.stop(), leaseChecks.stop(), pricer.stop(), backstops.stop()])
       await retention.stop()
       await Promise.all(pipelines.map((pipeline) => pipeline.stop(graceMs)))
       await sealer.stop()

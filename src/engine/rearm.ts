@@ -4,6 +4,7 @@ import { errorText } from '../lib/redact.ts'
 import { retainSeconds } from '../model/clocks.ts'
 import { stopForPossibleCopy, type Stop } from '../model/stop.ts'
 import type { Provider, ResourceIdentity, UpdateOutcome } from '../providers/contract.ts'
+import { recordBackstop } from '../store/attempts.ts'
 import { lockedNow, type QueueTable } from '../store/due.ts'
 import { recheckBox } from '../store/fleets.ts'
 import { readInstallation } from '../store/installation.ts'
@@ -63,8 +64,8 @@ const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, i
   }
 }
 
-/** By default, sets the backstop to 24 h from now. A failure is logged, and the next run retries. */
-export const rearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds = retainSeconds): Promise<Moved> => {
+/** A removal never arms a backstop that someone has removed, because its machine may be theirs by now. */
+const tryRearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds: number): Promise<Moved> => {
   const { provider, identity, config, lock } = backstop
   const move = provider.rearm?.bind(provider)
   if (!move) return 'none'
@@ -76,7 +77,7 @@ export const rearm = async (context: EngineContext, backstop: Backstop, lifetime
   let answered = false
   try {
     const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) => {
-      const context = { signal, stands: () => !signal.aborted && isValid(), order }
+      const context = { signal, stands: () => !signal.aborted && isValid(), order, onlyIfArmed: backstop.table === 'removals' }
       return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
     })
     if (outcome?.rate?.throttled === true) return 'failed'
@@ -87,4 +88,12 @@ export const rearm = async (context: EngineContext, backstop: Backstop, lifetime
     context.log.warn({ box: identity.nativeId, error: errorText(error) }, 'could not extend the backstop TTL of a box')
     return 'failed'
   }
+}
+
+/** By default, sets the backstop to 24 h from now. A failure is logged, and the next run retries. */
+export const rearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds = retainSeconds): Promise<Moved> => {
+  const moved = await tryRearm(context, backstop, lifetimeSeconds)
+  if (moved === 'moved' && backstop.provider.backstop === 'destroys')
+    await context.store.write((tx) => recordBackstop(tx, backstop, { backstop: 'moved', backstop_at: tx.now + lifetimeSeconds * 1000 }))
+  return moved
 }

@@ -147,3 +147,20 @@ export const recordMembers = async (tx: Tx, id: AttemptId, resources: readonly I
   const all = [...recordedMembers(row), ...resources.map((resource) => ({ resource, cascade }))]
   await updateAttempt(tx, id, { members: JSON.stringify([...new Map(all.map((one) => [identityKey(one.resource), one])).values()]) })
 }
+
+/** Needs no fence: it only reports what the provider answered. */
+export const recordBackstop = async (
+  tx: Tx,
+  { instanceId, identity }: { instanceId: string; identity: { immutableId: string } },
+  values: Pick<AttemptRow, 'backstop' | 'backstop_at'>,
+): Promise<void> => {
+  const query = tx.db.updateTable('attempts').set(values)
+  await query
+    .where('instance_id', '=', instanceId as AttemptRow['instance_id'])
+    .where('immutable_id', '=', identity.immutableId)
+    .execute()
+}
+
+/** When a backstop that could not be postponed destroys the machine, in ms; null if there is none such, or the machine is gone. */
+export const fixedBackstopAt = (attempt: AttemptRow | undefined): number | null =>
+  attempt?.backstop === 'fixed' && attempt.outcome !== 'absent' ? attempt.backstop_at : null

@@ -4,9 +4,8 @@
  */
 import { sql, type Insertable, type UpdateObject } from 'kysely'
 import { systemActor } from '../model/removal/evidence.ts'
-import type { Baseline } from '../model/removal/record.ts'
 import { memberNames, type Member } from '../model/removal/identity.ts'
-import { acknowledgedOf, baselineOf, stoppedOf } from '../model/removal/record.ts'
+import { acknowledgedOf, baselineOf, stoppedOf, type Baseline } from '../model/removal/record.ts'
 import { blockedRecheckMs, exhaustedCheckMs, pollDelayMs, removalKind } from '../model/removal/retry.ts'
 import type { RemovalState } from '../model/removal/state.ts'
 import type { ReviewStep } from '../model/removal/steps.ts'
@@ -19,6 +18,7 @@ import type { Schema } from './schema/index.ts'
 import type { Tx } from './store.ts'
 
 type Values = UpdateObject<Schema, 'removals'>
+type Cause = { why: string; refusal?: RemovalRow['refusal'] }
 
 const update = (tx: Tx, values: Values) => tx.db.updateTable('removals').set(values)
 const set = async (tx: Tx, { id }: { id: string }, values: Values): Promise<void> =>
@@ -206,8 +206,8 @@ export const closeGivenUp = async (tx: Tx, attemptIds: readonly string[]): Promi
 export const unlockRemoval = (tx: Tx, id: string, dueAt: number | null, error?: string): Promise<void> =>
   set(tx, { id }, { ...unlocked(dueAt), ...(error === undefined ? {} : { error }) })
 
-export const markBlocked = (tx: Tx, row: RemovalRow, by: string): Promise<void> =>
-  set(tx, row, { ...unlocked(tx.now + blockedRecheckMs), held_by: by })
+export const markBlocked = (tx: Tx, row: RemovalRow, { why, refusal = null }: Cause): Promise<void> =>
+  set(tx, row, { ...unlocked(tx.now + blockedRecheckMs), held_by: why, refusal })
 
 export const markWaiting = (tx: Tx, row: RemovalRow, error: string | null, dueAt: number): Promise<void> =>
   set(tx, row, { ...unlocked(dueAt), error, held_by: null })
@@ -235,11 +235,11 @@ export const markThrottled = (tx: Tx, row: RemovalRow, hasBudget: boolean): Prom
   set(tx, row, { ...unlocked(tx.now), ...(hasBudget ? { first_failed_at: row.first_failed_at ?? tx.now } : {}) })
 
 /** @returns the time of its first failure */
-export const markFailed = async (tx: Tx, row: RemovalRow, error: string, retryAt: number): Promise<number> => {
+export const markFailed = async (tx: Tx, row: RemovalRow, { why, refusal = null }: Cause, retryAt: number): Promise<number> => {
   const first = row.first_failed_at ?? row.accepted_at ?? tx.now
   // Not from the loaded row: this pass may have written an intent since.
   const state = sql<RemovalState>`case when started_at is null then 'preparing' else 'removing' end`
-  const failure = { failures: row.failures + 1, first_failed_at: first, failed_at: tx.now, error }
+  const failure = { failures: row.failures + 1, first_failed_at: first, failed_at: tx.now, error: why, refusal }
   await set(tx, row, { ...unlocked(retryAt), ...failure, state, retry_at: retryAt, held_by: null, accepted_at: null, polls: 0 })
   return first
 }
@@ -283,6 +283,7 @@ export const markForReview = (tx: Tx, row: RemovalRow, error: string, { stopped,
     ...(recheckMs === undefined ? { ...unlocked(null), stopped: stopped ? JSON.stringify(stopped) : null } : unlocked(tx.now + recheckMs)),
     ...notWaiting,
     error,
+    refusal: null,
     failures: row.failures + (recheckMs !== undefined && row.error === error ? 0 : 1),
     first_failed_at: row.first_failed_at ?? tx.now,
     failed_at: tx.now,
@@ -293,16 +294,18 @@ const exhausted = (tx: Tx, error: string, checks = 0): Partial<RemovalRow> => ({
   ...notWaiting,
   state: 'gave-up',
   error,
+  refusal: null,
   polls: checks,
 })
 
-export const markExhausted = (tx: Tx, row: RemovalRow, error: string, newFailures: number, seen: Seen | null): Promise<RemovalRow> => {
+export const markExhausted = (tx: Tx, row: RemovalRow, cause: Cause, newFailures: number, seen: Seen | null): Promise<RemovalRow> => {
   const failure = {
     failures: row.failures + newFailures,
     first_failed_at: row.first_failed_at ?? row.accepted_at ?? tx.now,
     failed_at: tx.now,
+    refusal: cause.refusal ?? null,
   }
-  return setAndReturn(tx, row, { ...exhausted(tx, error), ...failure, ...stoppedWith(row, seen) })
+  return setAndReturn(tx, row, { ...exhausted(tx, cause.why), ...failure, ...stoppedWith(row, seen) })
 }
 
 export const markChecked = (tx: Tx, row: RemovalRow, seen: Seen | null): Promise<RemovalRow> =>
@@ -375,6 +378,7 @@ export const retryGivenUp = async (tx: Tx, row: RemovalRow): Promise<void> => {
     first_failed_at: null,
     accepted_at: null,
     failures: 0,
+    refusal: null,
     polls: 0,
     stopped: null,
   })

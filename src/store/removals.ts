@@ -84,3 +84,13 @@ export const markGaveUp = async (tx: Tx, instanceIds: readonly string[]): Promis
 /** Newest last. */
 export const removalsOfLeases = (session: Session, leaseIds: readonly string[]): Promise<RemovalRow[]> =>
   rowsIn(session, 'removals', 'lease_id', leaseIds, { order: ['opened_at', 'id'] })
+
+/** Newest last. */
+export const removalsOfInstances = (session: Session, instanceIds: readonly string[]): Promise<RemovalRow[]> =>
+  rowsIn(session, 'removals', 'instance_id', instanceIds, { order: ['opened_at', 'id'] })
+
+/** The ids of the unfinished removals that have failed, wait for a long time or have stopped. */
+export const stalledRemovals = async ({ db }: Session): Promise<string[]> => {
+  const query = db.selectFrom('removals').select('id').where(isInState('open', 'gave-up'))
+  return (await query.where('error', 'is not', null).execute()).map(({ id }) => id)
+}

@@ -65,6 +65,7 @@ export const Removal = component(
     heldBy: textOrNull(),
     stuck: flag({ description: 'The removal appears to need manual review before it can continue.' }),
     nextStep: text(),
+    destroyedAt: may({ ...time(), description: 'When a backstop that nothing postpones destroys the machine and its disk.' }),
     members: Type.Array(ref(RemovalMember), { description: 'In deletion order.' }),
     fingerprint: text({ description: 'Identifies the exact state shown here.' }),
     left: Type.Array(text(), { description: 'The names of known resources whose deletion is unverified.' }),

@@ -71,7 +71,7 @@ export const openRuntime = async ({ context, self }: Engine, { claims, user, rep
     repoRoot,
     actor: { name: user, role: 'admin', project: null, onlyLease: null },
     provision: provisionPipeline(context, upkeep, asDirect(guard)),
-    remove: removePipeline(context),
+    remove: removePipeline({ ...context, direct: true }),
     refreshAccess: createAccessRefresh(context),
     async close() {
       // All commands seal under one name, so none waits for another that has exited. The chain's fence keeps them apart.

@@ -13,12 +13,12 @@ import { appendEvents } from '../../store/events.ts'
 import { instancesByIds, lockInstances } from '../../store/instances.ts'
 import { leaseById, leasesByIds, type LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
+import { postponeBackstop } from '../backstop.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import type { RemovalRequest } from '../remove/request.ts'
 import { openRemovals } from '../remove/open.ts'
 import { batch, type RowLock, type PipelineSpec } from '../pipeline.ts'
-import { rearm } from '../rearm.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 
 const rearmEveryMs = 3_600_000
@@ -169,7 +169,7 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
   const identity = attempt ? identityOf(attempt) : null
   if (instance && identity && backend) {
     const config = JSON.parse(backend.config) as Record<string, unknown>
-    const moved = await rearm(context, {
+    const { moved } = await postponeBackstop(context, {
       provider: providerOf(context, instance.provider),
       identity,
       config,

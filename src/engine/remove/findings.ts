@@ -4,10 +4,12 @@ import { identitiesOf, plannedOf } from '../../model/removal/record.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { FinishStep } from '../../model/removal/steps.ts'
 import { rowsIn } from '../../store/bulk.ts'
-import { listFindings, openAmong, type About } from '../../store/findings.ts'
-import type { RemovalRow } from '../../store/removals.ts'
+import { findingsAbout, listFindings, openAmong, type About } from '../../store/findings.ts'
+import { lockInstances } from '../../store/instances.ts'
+import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { resolveAbout } from '../record.ts'
+import { reportOnInstance } from './pass.ts'
 
 const reviewCodes = ['unexplained-absence', 'removal-needs-person', 'removal-stuck'] as const
 
@@ -34,6 +36,22 @@ export const resolveReviews = async (tx: Tx, removals: readonly Pick<RemovalRow,
     if (!reviewed.has(row.id) && row.due_at === null && row.lock_owner === null && isOpenRemoval(row.state))
       instances.delete(row.instance_id)
   for (const code of reviewCodes) await resolveAbout(tx, 'instance', [...instances], code)
+}
+
+/** Opens a finding for a stopped removal whose finding was resolved by hand. Does nothing if the row has changed since it was read. */
+export const reopenReview = async (tx: Tx, read: RemovalRow): Promise<void> => {
+  await lockInstances(tx, [read.instance_id])
+  const [row] = await removalsByIds(tx, [read.id])
+  if (row?.lock_fence !== read.lock_fence || row.state !== read.state || row.due_at !== read.due_at) return
+  const findings = await findingsAbout(tx, 'instance', row.instance_id)
+  if (findings.some((one) => one.state === 'open' && reviewCodes.some((code) => code === one.code))) return
+  await reportOnInstance(tx, row, 'removal-needs-person', `the deletion of ${row.name} is still stopped: ${row.error}`)
+}
+
+/** Resolves the findings that the removal's failures opened. */
+export const resolveFailures = async (tx: Tx, { instance_id: id, refusal }: RemovalRow): Promise<void> => {
+  await resolveAbout(tx, 'instance', [id], 'removal-stuck')
+  if (refusal === 'blocked') await resolveAbout(tx, 'instance', [id], 'removal-needs-person')
 }
 
 /** Resolves the findings about deleted resources. Usually none is open, which takes one query to see. */

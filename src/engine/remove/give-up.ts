@@ -19,8 +19,9 @@ import { readObstacles } from '../../store/obstacles.ts'
 import { markChecked, markDropped, markExhausted } from '../../store/removal-writes.ts'
 import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import { event, resolveAbout } from '../record.ts'
-import { about, ifLocked, lockAll, reportOnInstance, type Pass } from './pass.ts'
+import { event } from '../record.ts'
+import { resolveFailures } from './findings.ts'
+import { about, ifLocked, lockAll, reportOnInstance, withBackstop, type Pass } from './pass.ts'
 import { reportReappeared } from './progress.ts'
 import { manualSteps, readRemaining } from './remaining.ts'
 
@@ -58,7 +59,7 @@ export const giveUp = async (pass: Pass, step: GiveUpStep): Promise<void> => {
   await context.store.write(async (tx) => {
     const locked = await lockAll(tx, [pass])
     if (!locked.has(pass)) return
-    const row = await markExhausted(tx, removal, error, error === notVerifiedYet ? 0 : 1, seen)
+    const row = await markExhausted(tx, removal, { ...step, why: error }, error === notVerifiedYet ? 0 : 1, seen)
     await markGaveUp(tx, [removal.instance_id])
     const lists = provider?.list !== undefined && !backendMissing && unlistedOf(removal).length === 0
     const code = giveUpCode({ mode: pass.facts.mode, lists, protectedBy: await protectedBy(tx, pass), contradiction: step.isContradicted })
@@ -67,7 +68,7 @@ export const giveUp = async (pass: Pass, step: GiveUpStep): Promise<void> => {
     const remaining = remainingOf(row, identityOf(pass.attempt))
     const manual = event(tx, code, { ...payload, how: howToDelete(pass, remaining) }, about(pass, locked.get(pass)))
     await appendEvents(tx, [manual])
-    await requestManualDeletion(tx, pass, manual.message, error, remaining)
+    await requestManualDeletion(tx, pass, withBackstop(pass, manual.message), error, remaining)
   })
 }
 
@@ -81,7 +82,7 @@ export const checkLater = async (pass: Pass, readsRemaining: boolean): Promise<v
     if (remaining.length === remainingOf(removal, machine).length) return
     const findings = await findingsAbout(tx, 'instance', removal.instance_id)
     if (!findings.some((one) => one.code === 'removal-needs-person' && one.state === 'open')) return
-    const message = `Retries for instance ${removal.name} (${removal.instance_id}) are exhausted: ${removal.error ?? 'no reason recorded'}. Still to be terminated manually: ${howToDelete(pass, remaining)}`
+    const message = `Retries for box ${removal.name} (${removal.instance_id}) are exhausted: ${removal.error ?? 'no reason recorded'}. Still to be terminated manually: ${howToDelete(pass, remaining)}`
     await requestManualDeletion(tx, pass, message, removal.error, remaining)
   })
 }
@@ -93,7 +94,7 @@ export const writeDropped = async (tx: Tx, pass: Pass, why: string): Promise<voi
   const { removal } = pass
   await markDropped(tx, removal, why)
   await restartQuarantine(tx, removal.attempt_id, removal.scope)
-  await resolveAbout(tx, 'instance', [removal.instance_id], 'removal-stuck')
+  await resolveFailures(tx, removal)
   await appendEvents(tx, [event(tx, 'removal.dropped', { why }, about(pass, locked.get(pass)))])
   const unlisted = unlistedOf(removal).map(memberText)
   if (unlisted.length === 0) return

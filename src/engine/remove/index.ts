@@ -1,5 +1,6 @@
 /** The removal pipeline. It performs the steps that `nextStep` returns, and decides nothing. */
 import { coalesce } from '../../lib/coalesce.ts'
+import { postponesBackstop } from '../../model/removal/backstop.ts'
 import { nextStep } from '../../model/removal/decide.ts'
 import type { Facts, Step } from '../../model/removal/steps.ts'
 import { unlockRemoval } from '../../store/removal-writes.ts'
@@ -7,6 +8,7 @@ import { forRemoval } from '../budget/admit.ts'
 import type { EngineContext } from '../context.ts'
 import { batch, type PipelineSpec, type RowLock } from '../pipeline.ts'
 import { createReach } from '../reachability.ts'
+import { spareMachine } from './backstop.ts'
 import { createDeleter } from './delete.ts'
 import { writeFinished, type Finished } from './finish.ts'
 import { giveUp, writeDropped } from './give-up.ts'
@@ -41,6 +43,7 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
     }
     if (step.kind === 'record') return (await record(pass, step)) ? nextStep(pass.facts) : null
     if (step.kind === 'delete') return deleteMember(pass, step)
+    if (postponesBackstop(step)) pass.unmoved = await spareMachine(context, pass, pass.facts, pass.lock)
     if (step.kind === 'wait') await wait(pass, step)
     else if (step.kind === 'review') await store.write((tx) => writeReview(tx, pass, step))
     else if (step.kind === 'drop') await store.write((tx) => writeDropped(tx, pass, step.why))

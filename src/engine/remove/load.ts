@@ -10,7 +10,7 @@ import { rowsIn } from '../../store/bulk.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
-import type { Store } from '../../store/store.ts'
+import type { Session, Store } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { hostPolicy } from '../host-policy.ts'
 
@@ -33,45 +33,47 @@ export const resourceKeysOf = (removal: RemovalRow, attempt: AttemptRow): string
 ]
 
 /** Returns them in the order of the ids; undefined where the removal or its attempt does not exist. */
+export const readRemovals = async (session: Session, ids: readonly string[], now: number): Promise<(RemovalWork | undefined)[]> => {
+  const rows = await removalsByIds(session, ids)
+  if (rows.length === 0) return ids.map(() => undefined)
+  const attemptIds = rows.map((row) => row.attempt_id)
+  const attempts = new Map((await rowsIn(session, 'attempts', 'id', attemptIds)).map((row) => [row.id, row]))
+  const backends = await session.db.selectFrom('backends').select(['project', 'name', 'config']).execute()
+  const configs = new Map(backends.map((row) => [`${row.project}/${row.name}`, row.config]))
+  const { holds, frozenScopes } = await readObstacles(session, now)
+  // The instance gives the lease of a sweep's removal, whose hold also applies, and the age of the ref during a stop.
+  const instanceIds = rows.filter((row) => row.lease_id === null || frozenScopes.length > 0).map((row) => row.instance_id)
+  const instances = new Map((await instancesByIds(session, instanceIds)).map((row) => [row.id, row]))
+  const removals = new Map(rows.map((row) => [row.id as string, row]))
+  return ids.map((id) => {
+    const removal = removals.get(id)
+    const attempt = removal && attempts.get(removal.attempt_id)
+    if (!removal || !attempt) return undefined
+    const [config, instance] = [configs.get(`${removal.project}/${removal.backend}`), instances.get(removal.instance_id)]
+    return {
+      removal,
+      attempt,
+      backendMissing: config === undefined,
+      config: JSON.parse(config ?? '{}') as Record<string, unknown>,
+      holds,
+      frozenScopes,
+      loadedAt: now,
+      target: {
+        resourceKeys: resourceKeysOf(removal, attempt),
+        instanceId: removal.instance_id,
+        leaseId: removal.lease_id ?? instance?.lease_id ?? null,
+        project: removal.project,
+        scope: removal.scope,
+        madeAt: attempt.opened_at,
+        issuedAt: instance?.created_at,
+      },
+    }
+  })
+}
+
 export const loadRemovals = async (store: Store, ids: readonly string[]): Promise<(RemovalWork | undefined)[]> => {
   const now = await store.now()
-  return store.read(async (session) => {
-    const rows = await removalsByIds(session, ids)
-    if (rows.length === 0) return ids.map(() => undefined)
-    const attemptIds = rows.map((row) => row.attempt_id)
-    const attempts = new Map((await rowsIn(session, 'attempts', 'id', attemptIds)).map((row) => [row.id, row]))
-    const backends = await session.db.selectFrom('backends').select(['project', 'name', 'config']).execute()
-    const configs = new Map(backends.map((row) => [`${row.project}/${row.name}`, row.config]))
-    const { holds, frozenScopes } = await readObstacles(session, now)
-    // The instance gives the lease of a sweep's removal, whose hold also applies, and the age of the ref during a stop.
-    const instanceIds = rows.filter((row) => row.lease_id === null || frozenScopes.length > 0).map((row) => row.instance_id)
-    const instances = new Map((await instancesByIds(session, instanceIds)).map((row) => [row.id, row]))
-    const removals = new Map(rows.map((row) => [row.id as string, row]))
-    return ids.map((id) => {
-      const removal = removals.get(id)
-      const attempt = removal && attempts.get(removal.attempt_id)
-      if (!removal || !attempt) return undefined
-      const [config, instance] = [configs.get(`${removal.project}/${removal.backend}`), instances.get(removal.instance_id)]
-      return {
-        removal,
-        attempt,
-        backendMissing: config === undefined,
-        config: JSON.parse(config ?? '{}') as Record<string, unknown>,
-        holds,
-        frozenScopes,
-        loadedAt: now,
-        target: {
-          resourceKeys: resourceKeysOf(removal, attempt),
-          instanceId: removal.instance_id,
-          leaseId: removal.lease_id ?? instance?.lease_id ?? null,
-          project: removal.project,
-          scope: removal.scope,
-          madeAt: attempt.opened_at,
-          issuedAt: instance?.created_at,
-        },
-      }
-    })
-  })
+  return store.read((session) => readRemovals(session, ids, now))
 }
 
 export const settingsOf = (context: EngineContext, provider: string): Pick<Facts, 'mode' | 'hostPolicy'> => ({
@@ -112,6 +114,7 @@ export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
         }
       : null,
     backendMissing: work.backendMissing,
+    isDirect: context.direct === true,
     reads: {},
     now: work.loadedAt,
     ...settings,

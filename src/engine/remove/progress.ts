@@ -10,8 +10,9 @@ import { appendEvents } from '../../store/events.ts'
 import * as writes from '../../store/removal-writes.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import { event, resolveAbout } from '../record.ts'
+import { event } from '../record.ts'
 import { recordProofs } from './audit.ts'
+import { resolveFailures } from './findings.ts'
 import { resourceKeysOf } from './load.ts'
 import { about, ifLocked, notifyLease, type Pass } from './pass.ts'
 
@@ -77,7 +78,7 @@ const writeProgress = async (tx: Tx, pass: Pass, { identity, proof }: Proof): Pr
   const merged = mergeProgress(progressOf(stored), [...progressOf(removal), namesIn(stored)(identity)])
   if (merged.kind === 'diverged') throw new Error(`removal ${removal.id}: ${merged.why}`)
   await writes.markProgress(tx, stored, merged.progress)
-  if (stored.failures > 0) await resolveAbout(tx, 'instance', [stored.instance_id], 'removal-stuck')
+  if (stored.failures > 0) await resolveFailures(tx, stored)
   await recordProofs(tx, [[removal, { identity, proof }]])
   const left = identitiesOf(stored).length - goneOf({ ...stored, progress: JSON.stringify(merged.progress) }).length
   await appendEvents(tx, [event(tx, 'removal.member-gone', { cloudId: identity.nativeId, proof, left }, about(pass))])

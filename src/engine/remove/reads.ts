@@ -46,12 +46,12 @@ const stateOf = async (pass: Pass, provider: Provider, member: Member): Promise<
 }
 
 /** A retained box has its backstop postponed, and a direct box has a guard instead. */
-const backstopFiredAt = async ({ context, removal, facts }: Pass, provider: Provider): Promise<number | null> => {
+const backstopFiredAt = async ({ context, removal, attempt, facts }: Pass, provider: Provider): Promise<number | null> => {
   const { lease_id: id } = removal
   if (id === null || removal.cause === 'vanished' || facts.removal.evidence?.direct !== undefined) return null
   const lease = await context.store.read((session) => leaseById(session, id))
   if (!lease || lease.retained_at !== null) return null
-  const at = hardEnd(leaseFacts(lease)) + backstopSeconds(provider) * 1000
+  const at = attempt.backstop_at ?? hardEnd(leaseFacts(lease)) + backstopSeconds(provider) * 1000
   return at <= facts.now ? at : null
 }
 

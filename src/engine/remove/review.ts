@@ -8,7 +8,7 @@ import { findingsAbout } from '../../store/findings.ts'
 import { markForReview } from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
 import { event } from '../record.ts'
-import { about, endsLease, lockAll, reportOnInstance, type Pass } from './pass.ts'
+import { about, endsLease, lockAll, reportOnInstance, withBackstop, type Pass } from './pass.ts'
 
 /**
  * An earlier finding may have asked an operator to delete the members that are now missing. It is updated to list only the rest.
@@ -24,7 +24,7 @@ const withManualRequest = async (tx: Tx, { removal, attempt }: Pass, { why, stop
   if (!finding || missing.length === 0) return why
   const remaining = remainingOf({ ...removal, stopped: JSON.stringify(stopped) }, identityOf(attempt))
   const gone = missing.map((one) => `${one.kind} ${one.nativeId}`).join(', ')
-  const message = `The removal of instance ${removal.name} (${removal.instance_id}) was retried: ${gone} is gone and no longer needs manual deletion. Remaining: ${remaining.map(memberText).join(', ')}. They are deleted once the absence is acknowledged`
+  const message = `The removal of box ${removal.name} (${removal.instance_id}) was retried: ${gone} is gone and no longer needs manual deletion. Remaining: ${remaining.map(memberText).join(', ')}. They are deleted once the absence is acknowledged`
   const left = remaining.map((one) => one.nativeId)
   await reportOnInstance(tx, removal, 'removal-needs-person', message, { attempt: attempt.id, error: why, left, told: requested })
   return `${why}; manual deletion of ${gone} was requested at ${new Date(finding.first_seen_at).toISOString()}. If that was done, confirm it with leasehold admin removals acknowledge ${removal.id}`
@@ -54,5 +54,9 @@ export const writeReview = async (tx: Tx, pass: Pass, step: ReviewStep): Promise
   }
   if (removal.error !== error) await appendEvents(tx, [event(tx, 'removal.needs-person', { error }, about(pass, lease))])
   const code = stopped?.code === 'unexplained-absence' ? 'unexplained-absence' : 'removal-needs-person'
-  await reportOnInstance(tx, removal, code, error, { attempt: pass.attempt.id, error, ...(stopped ? { missing: stopped.missing } : {}) })
+  await reportOnInstance(tx, removal, code, withBackstop(pass, error), {
+    attempt: pass.attempt.id,
+    error,
+    ...(stopped ? { missing: stopped.missing } : {}),
+  })
 }

@@ -9,10 +9,9 @@ import * as writes from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
 import { missingProvider } from '../context.ts'
 import { outOfReachMs } from '../reachability.ts'
-import { rearm } from '../rearm.ts'
 import { event, reportFinding } from '../record.ts'
 import { checkLater } from './give-up.ts'
-import { about, expireLive, ifLocked, lockAll, notifyLease, reportOnInstance, type Pass } from './pass.ts'
+import { about, expireLive, ifLocked, lockAll, notifyLease, reportOnInstance, withBackstop, type Pass } from './pass.ts'
 import { reportReappeared } from './progress.ts'
 
 /** How soon an invisible resource is read again, in case it shows before its consistency window ends. */
@@ -24,18 +23,12 @@ const withLease = (pass: Pass, write: (tx: Tx, lease: LeaseRow | undefined) => P
     if (locked.has(pass)) await write(tx, locked.get(pass))
   })
 
-/** The lease keeps its state and shows the error. A finding opens after an hour of failures, or at once for a contradiction. */
-const writeFailure = async (
-  tx: Tx,
-  pass: Pass,
-  lease: LeaseRow | undefined,
-  error: string,
-  contradiction: string | null,
-): Promise<void> => {
-  const { removal } = pass
+/** The lease keeps its state and shows the error. A finding opens after an hour of failures, or at once if only a person can help. */
+const writeFailure = async (tx: Tx, pass: Pass, lease: LeaseRow | undefined, step: WaitStep & { reason: 'failed' }): Promise<void> => {
+  const [{ removal }, { contradiction }, error] = [pass, step, redact(step.why)]
   const failures = removal.failures + 1
   const retryAt = tx.now + nextTryMs(pass.facts.removal.kind, failures)
-  const firstFailedAt = await writes.markFailed(tx, removal, error, retryAt)
+  const firstFailedAt = await writes.markFailed(tx, removal, { ...step, why: error }, retryAt)
   await appendEvents(tx, [event(tx, 'removal.failed', { failures, error, retryAt: new Date(retryAt).toISOString() }, about(pass, lease))])
   if (hasFailedLong({ failures, failedAt: tx.now, firstFailedAt }))
     await reportOnInstance(
@@ -44,29 +37,30 @@ const writeFailure = async (
       'removal-stuck',
       `the removal has been failing since ${new Date(firstFailedAt).toISOString()}: ${error}`,
     )
+  if (contradiction === null && step.refusal === 'blocked') {
+    const message = withBackstop(pass, `the deletion of ${removal.name} is ${error}. It is retried, and succeeds once that is lifted`)
+    await reportOnInstance(tx, removal, 'removal-needs-person', message, { error, refusal: step.refusal })
+  }
   if (contradiction === null) return
   await reportFinding(tx, {
     code: 'contradiction',
     project: removal.project,
     scope: removal.scope,
     target: { type: 'resource', id: contradiction, name: contradiction },
-    message: error,
+    message: withBackstop(pass, error),
     evidence: { ref: removal.ref, removal: removal.id, instance: removal.instance_id, why: error },
   })
 }
 
 export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
-  const { context, removal, attempt, provider, config, lock } = pass
+  const { context, removal } = pass
   const unreachable = (why: string): void => context.log.debug({ removal: removal.id, why }, 'the account of a removal is unreachable')
   switch (step.reason) {
-    case 'blocked': {
-      const box = { config, instanceId: attempt.instance_id, madeAt: attempt.opened_at, lock, table: 'removals' } as const
-      if (provider && step.postponeBackstop) await rearm(context, { ...box, provider, identity: step.postponeBackstop })
+    case 'blocked':
       return withLease(pass, async (tx, lease) => {
-        await writes.markBlocked(tx, removal, step.why)
+        await writes.markBlocked(tx, removal, step)
         if (removal.held_by !== step.why) await appendEvents(tx, [event(tx, 'removal.held', { by: step.why }, about(pass, lease))])
       })
-    }
     case 'no-provider':
     case 'unknown-account': {
       const why = 'why' in step ? step.why : missingProvider(removal.provider)
@@ -98,7 +92,8 @@ export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
       return ifLocked(pass, (tx) => writes.markThrottled(tx, removal, pass.facts.removal.kind === 'unleased'))
     case 'failed':
       if (step.reappeared) await reportReappeared(pass, step.reappeared)
-      return withLease(pass, (tx, lease) => writeFailure(tx, pass, lease, redact(step.why), step.contradiction))
+      await withLease(pass, (tx, lease) => writeFailure(tx, pass, lease, step))
+      return notifyLease(pass)
     case 'exhausted':
       return checkLater(pass, step.readsRemaining)
   }

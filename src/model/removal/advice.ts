@@ -1,6 +1,7 @@
 /** Whether a removal is stuck, and what an operator can do about it. A stuck removal never becomes "terminated" by itself. */
 import { restoreCredentialsText } from '../account.ts'
 import { waitText } from '../budget.ts'
+import type { Refused } from './record.ts'
 import { keepsFailing, stuckAfter, type Failing } from './retry.ts'
 import { canWithdraw, isOrphanCause, isOverRemoval } from './state.ts'
 import type { SweepMode } from '../settings/sweep.ts'
@@ -27,6 +28,7 @@ export interface RemovalStatus extends Failing {
   unreached: string | null
   /** A finding says that a resource disagrees with the removal's records. */
   contradicted: boolean
+  refusal?: Refused | null
   /** The installation that manages it since this database was forked. */
   leftTo: string | null
   fingerprint: string
@@ -42,6 +44,7 @@ export const isStuck = (one: RemovalStatus, now: number): boolean =>
   (one.state === 'gave-up' ||
     one.unreached !== null ||
     one.dueAt === null ||
+    (one.refusal === 'blocked' && !one.contradicted) ||
     keepsFailing(one) ||
     (one.acceptedAt !== null && now - one.acceptedAt > longAcceptedMs))
 
@@ -71,6 +74,8 @@ export const operatorAdvice = (one: RemovalStatus, mode: SweepMode): string => {
   if (one.waitsUntil !== null) return `none: it ${waitText(one.waitsUntil)}`
   if (one.retryAt !== null && isContradicted(one))
     return `fix the ownership conflict before the retry at ${new Date(one.retryAt).toISOString()}; or ${close}`
+  if (one.retryAt !== null && one.refusal === 'blocked' && !one.contradicted)
+    return `lift the block at the provider before the retry at ${new Date(one.retryAt).toISOString()}; or ${manually}, which is detected automatically`
   const orByHand = keepsFailing(one) ? `; or ${manually}, which is detected automatically` : ''
   if (one.retryAt !== null) return `wait for the retry at ${new Date(one.retryAt).toISOString()}${orByHand}`
   if (one.state !== 'verifying') return `none: the removal is in progress${orByHand}`

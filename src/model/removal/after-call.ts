@@ -26,6 +26,8 @@ export type Refusal = { rate?: { throttled?: boolean } } & (
 )
 
 const quickTries = 13
+/** How long a member may still exist after its delete call was accepted, unless the provider reports it as deleting. */
+export const acceptedForMs = 300_000
 
 export const notVerifiedYet = 'the provider accepted the removal, but the deletion is not verified yet'
 
@@ -54,7 +56,8 @@ export const afterRefusal = (facts: Facts, member: Member, refusal: Refusal): St
   if (refusal.rate?.throttled === true) return isOutOfRetries(facts) ? fail(facts, why) : { kind: 'wait', reason: 'throttled' }
   // A member may still appear to be in use by one that was deleted a moment ago.
   const mayBeStale = progress.length > 0 && tries < quickTries && (refusal.kind === 'blocked' || refusal.kind === 'retryLater')
-  return mayBeStale ? { kind: 'wait', reason: 'quick-retry', why, afterMs: 15_000 } : fail(facts, why)
+  if (mayBeStale) return { kind: 'wait', reason: 'quick-retry', why, afterMs: 15_000 }
+  return { ...fail(facts, why), ...(refusal.kind === 'blocked' || refusal.kind === 'denied' ? { refusal: refusal.kind } : {}) }
 }
 
 /** A single resource is read right after a "gone" response. Contradictions from the read before the call still count, because it can no longer show them. */
@@ -76,7 +79,7 @@ export const verify = (
   if (typeof operationError === 'string') return fail(facts, `the provider accepted the removal, but it failed: ${operationError}`)
   if (isOutOfRetries(facts)) return fail(facts, notVerifiedYet)
   const exists = found.existence === 'exists'
-  if (facts.now - acceptedAt <= (exists ? 300_000 : 3_600_000))
+  if (facts.now - acceptedAt <= (exists ? acceptedForMs : 3_600_000))
     return { kind: 'wait', reason: 'verifying', afterMs: pollDelayMs(facts.removal.polls) }
   if (exists) return fail(facts, 'the provider accepted the removal, but the resource still exists')
   return fail(facts, 'the provider has reported the resource as deleting for an hour, and it still exists')

@@ -1,5 +1,6 @@
 /** Binding: a whole group is read afresh, verified, and its members are recorded before the first deletion. */
 import { labelsHash, protectedNow } from './fresh-protection.ts'
+import { guardsOf } from './label-guards.ts'
 import type { Baseline } from './record.ts'
 import { identityKey, memberNames, named, uniqueMembers, type Member } from './identity.ts'
 import { cascadeCause, unknownCause } from './missing-member.ts'
@@ -182,6 +183,7 @@ const binding = (
     members: sorted.map(({ found }) => ({
       immutableId: nameOf(found.resource),
       labelsHash: found.labels === undefined ? null : labelsHash(found.labels),
+      ...(found.labels ? { guards: guardsOf(found.labels) } : {}),
       attachedTo: found.attachedTo ?? null,
       takesAlong: found.takesAlong ?? null,
     })),

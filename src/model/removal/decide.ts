@@ -57,11 +57,7 @@ export const nextStep = (facts: Facts): Step => {
     return block === null ? fail(facts, reads.account.why) : { kind: 'wait', reason: 'unknown-account', why: reads.account.why }
 
   // No hold, freeze, stop or sweep mode may apply.
-  if (block !== null) {
-    const { machine } = removal.attempt
-    const hasBackstop = machine !== null && machine.kind !== provider.hostKind && !removal.machineVanished
-    return { kind: 'wait', reason: 'blocked', why: block, ...(hasBackstop ? { postponeBackstop: machine } : {}) }
-  }
+  if (block !== null) return { kind: 'wait', reason: 'blocked', why: block }
 
   // The removal, its create attempt and its members must agree.
   const mismatch = keyMismatch(removal, { attempt: removal.attempt, members: [...removal.members, ...removal.planned] })
@@ -178,9 +174,9 @@ const decideDelete = (facts: Facts, provider: ProviderFacts, member: Member, sta
   if (removal.phase === 'verifying') return verify(facts, removal, member, state)
   // The host policy blocks only the call, so a host that was already released is still verified as gone.
   const isAutomaticHostRelease = member.kind === provider.hostKind && (removal.cause === 'host-idle' || removal.kind === 'orphan')
-  const block =
-    state.protectedBy ?? modeBlock(removal, facts.mode) ?? (isAutomaticHostRelease ? hostReleaseBlockedBy(facts.hostPolicy) : null)
-  if (block !== null) return { kind: 'wait', reason: 'blocked', why: block }
+  const protection = state.protectedBy ?? (isAutomaticHostRelease ? hostReleaseBlockedBy(facts.hostPolicy) : null)
+  const block = state.protectedBy ?? modeBlock(removal, facts.mode) ?? protection
+  if (block !== null) return { kind: 'wait', reason: 'blocked', why: block, ...(block === protection ? { refusal: 'protected' } : {}) }
   if (state.changed !== null) return { kind: 'drop', why: state.changed }
   return { kind: 'delete', member, read: state, isAlone: group === null, along: cascadeOf(group ?? [], state.found) }
 }

@@ -2,10 +2,11 @@
 import { notVisibleYetText } from '../absence.ts'
 import { labelsHash as hashOf } from './fresh-protection.ts'
 import { identityKey, memberNames, named } from './identity.ts'
+import { keepsGuards } from './label-guards.ts'
 import type { MemberState } from './member-state.ts'
 import type { MissingMemberPolicy } from './missing-member.ts'
 import type { Found } from './ownership.ts'
-import type { Removal } from './parse.ts'
+import { comparesAllLabels, type Removal } from './parse.ts'
 import { withBaseline, type BoundMember } from './record.ts'
 import type { MemberStates } from './steps.ts'
 import { isMissing } from './stopped.ts'
@@ -15,6 +16,8 @@ export type MemberRead =
   | {
       kind: 'present'
       labelsHash?: string | undefined
+      /** Set if they are readable, and only a change of ownership or protection counts. */
+      labels?: Readonly<Record<string, string>>
       attachedTo?: readonly string[] | undefined
       takesAlong?: readonly string[] | undefined
       /** The provider reports that it is being deleted. */
@@ -56,15 +59,16 @@ export type GroupJudgement =
   /** Every member is in the progress. */
   | { kind: 'done' }
 
-const memberRead = (state: MemberState): MemberRead => {
+const memberRead = (removal: Removal, state: MemberState): MemberRead => {
   if (state.kind === 'absent') return state
   if (state.kind === 'invisible') return { kind: 'unknown', error: notVisibleYetText(state.until) }
   if (state.kind === 'failed')
     return state.contradiction ? { kind: 'contradiction', why: state.error } : { kind: 'unknown', error: state.error }
   const { existence, labels, attachedTo, takesAlong } = state.found
   // The labels of a resource that is being deleted may be unreadable already.
-  const rest = existence === 'exists' ? { labelsHash: labels === undefined ? undefined : hashOf(labels) } : { going: true as const }
-  return { kind: 'present', attachedTo, takesAlong, ...rest }
+  if (existence !== 'exists') return { kind: 'present', attachedTo, takesAlong, going: true }
+  const labelsHash = labels === undefined ? undefined : hashOf(labels)
+  return { kind: 'present', attachedTo, takesAlong, labelsHash, ...(labels && !comparesAllLabels(removal) ? { labels } : {}) }
 }
 
 /** @param answered the `identityKey` of each member whose delete call the provider accepted */
@@ -80,7 +84,7 @@ export const groupFacts = (removal: Removal, states: MemberStates, answered: Rea
     answered: new Set(members.filter((one) => answered.has(identityKey(one))).map(nameOf)),
     acknowledged: new Map(acknowledged),
     underWay: removal.phase === 'verifying' ? members.map(nameOf).find((name) => !progress.includes(name)) : undefined,
-    reads: new Map(states.map(({ member, state }) => [nameOf(member), memberRead(state)])),
+    reads: new Map(states.map(({ member, state }) => [nameOf(member), memberRead(removal, state)])),
     onMissingMember: removal.onMissingMember,
   }
 }
@@ -147,9 +151,13 @@ const explained = (facts: GroupFacts, member: BoundMember, proof: string): strin
   return parent === undefined ? null : `${proof}; deleted by cascade from ${named(parent)}`
 }
 
-/** A member that was bound without tags may get them late, but only exactly the labels that another member was bound with. */
-const gainedItsTags = (member: BoundMember, labels: string, { members }: Pick<GroupFacts, 'members'>): boolean =>
-  member.untagged === true && members.some((other) => other.untagged !== true && other.labelsHash === labels)
+/** A member that was bound without tags may get them late, but only those that another member was bound with. */
+const hasBoundLabels = (member: BoundMember, read: MemberRead & { kind: 'present' }, members: readonly BoundMember[]): boolean => {
+  const { labelsHash, labels } = read
+  if (labelsHash === undefined || member.labelsHash === null) return true
+  const models = [member, ...(member.untagged ? members.filter((other) => !other.untagged) : [])]
+  return models.some((one) => one.labelsHash === labelsHash || (labels !== undefined && keepsGuards(one, labels)))
+}
 
 /** How a member differs from its baseline; null if it does not. It may lose an attachment only to a member that is in the progress. */
 export const memberChange = (
@@ -157,9 +165,8 @@ export const memberChange = (
   read: MemberRead & { kind: 'present' },
   facts: Pick<GroupFacts, 'members' | 'progress'>,
 ): string | null => {
-  const { labelsHash } = read
-  const isAsBound = labelsHash === undefined || member.labelsHash === null || labelsHash === member.labelsHash
-  if (!isAsBound && !gainedItsTags(member, labelsHash, facts)) return `the labels of ${named(member)} have changed`
+  if (!hasBoundLabels(member, read, facts.members))
+    return `the labels of ${named(member)} have changed${read.labels ? ' in ownership or protection' : ''}`
   const isGone = (id: string): boolean => facts.members.some((one) => one.nativeId === id && facts.progress.includes(nameIn(facts)(one)))
   for (const [now, then, relation] of [
     [read.attachedTo, member.attachedTo, 'attached to'],

@@ -3,8 +3,8 @@ import { absenceCountsFrom } from '../absence.ts'
 import { decideDirect } from '../direct/table.ts'
 import { changedSince, protectedNow } from './fresh-protection.ts'
 import { identityKey, memberNames, type Member } from './identity.ts'
-import { isUntagged, preflight, type Found } from './ownership.ts'
-import { goesWithMachine, isMachine, type Removal } from './parse.ts'
+import { isUntagged, lacksOwnershipTags, preflight, type Found } from './ownership.ts'
+import { comparesAllLabels, goesWithMachine, isMachine, type Removal } from './parse.ts'
 import { withBaseline } from './record.ts'
 
 /** Another resource that the read showed, and that disagrees with the records. */
@@ -74,9 +74,10 @@ export const classifyRead = (removal: Removal, member: Member, read: ReadResult)
   if (read.kind === 'replaced') return replaced(read.why)
   const { found } = read
   const { attempt, ref } = removal
-  // A member that was bound without tags may stay so. Tags that it has gained are checked like any others.
+  // A member that was bound without tags may stay so. Ownership tags that it has gained are checked here, and other labels by `judgeGroup`.
   const wasUntagged = removal.baseline?.untagged?.includes(memberNames(removal.members)(member)) === true
-  const isStillUntagged = wasUntagged && (found.existence !== 'exists' || isUntagged(found))
+  const isStillUntagged =
+    wasUntagged && (found.existence !== 'exists' || (comparesAllLabels(removal) ? isUntagged : lacksOwnershipTags)(found))
   const gained = wasUntagged && !isStillUntagged ? 'it had no tags when the removal began, and has some now: ' : ''
   if (found.signatureError !== null && !isStillUntagged && !attempt.isAdopted) return replaced(gained + found.signatureError)
   if (removal.machineVanished && isMachine(removal, member))

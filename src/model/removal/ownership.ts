@@ -44,9 +44,13 @@ export const preflight = (bound: Bound, fresh: Pick<Found, 'resource' | 'tags'>,
     : { kind: 'go' }
 }
 
+/** The labels were read, and no ownership tag is among them. */
+export const lacksOwnershipTags = ({ tags, labels }: Pick<Found, 'tags' | 'labels'>): boolean =>
+  Object.values(tags).every((value) => value === null) && labels !== undefined && labels !== null
+
 /** The labels were read and are empty. Unreadable labels do not count. */
-export const isUntagged = ({ tags, labels }: Pick<Found, 'tags' | 'labels'>): boolean =>
-  Object.values(tags).every((value) => value === null) && labels !== undefined && labels !== null && Object.keys(labels).length === 0
+export const isUntagged = (found: Pick<Found, 'tags' | 'labels'>): boolean =>
+  lacksOwnershipTags(found) && Object.keys(found.labels ?? {}).length === 0
 
 /**
  * An untagged resource, such as a system disk, is a member only if it was created with a verified machine and is attached to nothing else.

@@ -11,13 +11,15 @@ import {
   objectIn,
   plannedOf,
   progressOf,
+  refusalOf,
   stoppedOf,
   whyUnreadable,
+  type Refused,
   type RemovalRecord,
 } from './record.ts'
 import { budgetSince, removalKind, type RemovalKind } from './retry.ts'
 import { isOverRemoval } from './state.ts'
-import type { Acknowledged } from './stopped.ts'
+import type { Acknowledged, MissingMember } from './stopped.ts'
 
 /** The create attempt whose resources are deleted. */
 export interface Attempt extends RemovalKey {
@@ -55,6 +57,9 @@ export type Removal = Phase &
     progress: readonly string[]
     baseline: Baseline | null
     acknowledged: readonly Acknowledged[]
+    /** The members that are gone without an explanation. */
+    missing: readonly MissingMember[]
+    refusal: Refused | null
     evidence: RemovalEvidence | null
     onMissingMember: MissingMemberPolicy
     /** The removal continues on the premise that its machine is gone. */
@@ -100,6 +105,8 @@ export const parseRemoval = (row: RemovalRecord, config: Readonly<Record<string,
     progress: progressOf(row),
     baseline,
     acknowledged: acknowledgedOf(row),
+    missing: stopped?.missing ?? [],
+    refusal: refusalOf(row),
     evidence: objectIn<RemovalEvidence>(row.evidence),
     onMissingMember: removalPolicy(isPartial ? {} : config, row.version, stopped),
     machineVanished: row.cause === 'vanished' || baseline?.vanished !== undefined,
@@ -111,6 +118,12 @@ export const parseRemoval = (row: RemovalRecord, config: Readonly<Record<string,
 
 export const isMachine = ({ attempt: { machine } }: Removal, member: MemberId): boolean =>
   machine !== null && isSameMember(machine, { ...member, scope: machine.scope })
+
+/**
+ * Whether any change of a member's labels stops the removal, and not only one of ownership or protection. A new label may be the only sign
+ * that someone has begun to use an orphan, or the disk of a machine that vanished for an unknown cause.
+ */
+export const comparesAllLabels = ({ kind, baseline }: Removal): boolean => kind === 'orphan' || baseline?.vanished?.disksUntil != null
 
 /** Whether the provider was known at creation to delete this member with the machine. */
 export const goesWithMachine = ({ attempt }: Removal, member: MemberId): boolean =>

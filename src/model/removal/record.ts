@@ -1,6 +1,7 @@
 /** Reads the JSON columns of a removal's row. A corrupt column reads as empty, so that lists still show the row: check `whyUnreadable` before acting. */
 import { sha256 } from '../../lib/sha256.ts'
 import { isSameMember, memberNames, memberText, type Identity, type Member, type MemberId } from './identity.ts'
+import type { LabelGuards } from './label-guards.ts'
 import type { Failing } from './retry.ts'
 import { isOverRemoval, type RemovalState } from './state.ts'
 import { isMissing, missingKeys, type Acknowledged, type Stopped } from './stopped.ts'
@@ -27,6 +28,8 @@ export interface RemovalRecord {
   evidence: string | null
   operation: string | null
   error: string | null
+  held_by: string | null
+  refusal: Refused | null
   failures: number
   polls: number
   tries: number
@@ -37,9 +40,17 @@ export interface RemovalRecord {
   due_at: number | null
 }
 
+/**
+ * Why only a person can let a removal continue. `protected`: a read showed a label or option that forbids the deletion. `blocked`: the
+ * provider refused the call, or the resource disagrees with the records. `denied`: the credentials lack a permission.
+ */
+export type Refused = 'protected' | 'blocked' | 'denied'
+
 /** A member as it was when it was bound. Null: the fact was not known then, and is not compared. */
 export interface BoundMember extends Identity {
   labelsHash: string | null
+  /** Missing if an older version bound it. */
+  guards?: LabelGuards
   attachedTo: readonly string[] | null
   /** The native ids of the resources that are deleted with it. */
   takesAlong: readonly string[] | null
@@ -57,7 +68,7 @@ export interface Baseline {
   vanished?: { disksUntil: number | null }
   /** Kinds that a complete group has and this one lacked when it was bound. */
   absentKinds?: readonly string[]
-  members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'attachedTo' | 'takesAlong'>[]
+  members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'guards' | 'attachedTo' | 'takesAlong'>[]
 }
 
 type Columns<K extends keyof RemovalRecord> = Pick<RemovalRecord, K>
@@ -120,6 +131,12 @@ export const failingOf = (row: Columns<'failures' | 'failed_at' | 'first_failed_
   firstFailedAt: row.first_failed_at,
 })
 
+/** Null once the block is lifted, or a later call was accepted. */
+export const refusalOf = (row: Columns<'refusal' | 'held_by' | 'failed_at' | 'state'>): Refused | null => {
+  if (isOverRemoval(row.state)) return null
+  return (row.refusal === 'protected' ? row.held_by !== null : row.failed_at !== null && row.state !== 'verifying') ? row.refusal : null
+}
+
 /** The bound members that are verified gone. */
 export const goneOf = (row: Columns<'identity' | 'progress'>): Member[] => {
   const [nameOf, gone] = [namesIn(row), new Set(progressOf(row))]
@@ -144,8 +161,9 @@ export const withBaseline = (members: readonly Member[], baseline: Baseline | nu
   const nameOf = memberNames(members)
   const recorded = new Map(baseline?.members.map((one) => [one.immutableId, one]))
   return members.map((member) => {
-    const { labelsHash = null, attachedTo = null, takesAlong = null } = recorded.get(nameOf(member)) ?? {}
-    return { ...member, labelsHash, attachedTo, takesAlong, ...(baseline?.untagged?.includes(nameOf(member)) ? { untagged: true } : {}) }
+    const { labelsHash = null, guards, attachedTo = null, takesAlong = null } = recorded.get(nameOf(member)) ?? {}
+    const untagged = baseline?.untagged?.includes(nameOf(member)) ? { untagged: true as const } : {}
+    return { ...member, labelsHash, ...(guards ? { guards } : {}), attachedTo, takesAlong, ...untagged }
   })
 }
 

@@ -7,7 +7,7 @@ export const stuckAfter = 3
 export const longFailingMs = 3_600_000
 export const blockedRecheckMs = 60_000
 const unleasedRetryMs = 30_000
-const retryBudgetMs = 900_000
+export const retryBudgetMs = 900_000
 
 export interface Failing {
   /** Consecutive failures. An accepted call does not reset the count. */

@@ -1,7 +1,7 @@
 /** The input and output of the removal state machine, and the steps that several of its parts return. */
 import type { HostPolicy } from '../host.ts'
 import type { SweepMode } from '../settings/sweep.ts'
-import type { Baseline } from './record.ts'
+import type { Baseline, Refused } from './record.ts'
 import { identityKey, named, resourceKey, type Identity, type Member } from './identity.ts'
 import type { Absent, Contradiction, MemberState, Present } from './member-state.ts'
 import { absenceCause } from './missing-member.ts'
@@ -54,6 +54,8 @@ export interface Facts {
   backendMissing: boolean
   mode: SweepMode
   hostPolicy: HostPolicy
+  /** Direct mode retries only while a command runs, and has no sweeps to hand over to, so it has no retry budget. */
+  isDirect?: boolean
   reads: Reads
   now: number
 }
@@ -83,24 +85,26 @@ export type RecordStep = { kind: 'record' } & (
 
 export type DeleteStep = { kind: 'delete'; member: Member; read: Present; isAlone: boolean; along: { nativeId: string; version: string }[] }
 
-export type WaitStep = { kind: 'wait' } & (
-  | { reason: 'blocked'; why: string; postponeBackstop?: Member }
-  | { reason: 'no-provider' | 'throttled' }
-  | { reason: 'unknown-account'; why: string }
-  | { reason: 'other-account'; why: string; reached: string }
-  | { reason: 'invisible'; until: number }
-  | { reason: 'verifying'; afterMs: number }
-  | { reason: 'postponed'; why: string; until: number }
-  /** Does not count as a failure. */
-  | { reason: 'quick-retry'; why: string; afterMs: number }
-  /** `contradiction` is the `resourceKey` of a resource that disagrees with the records. */
-  | { reason: 'failed'; why: string; contradiction: string | null; reappeared?: Member }
-  | { reason: 'exhausted'; readsRemaining: boolean }
-)
+export type WaitStep = { kind: 'wait' } &
+  /** `refusal` is set if a read showed the block. */
+  (
+    | { reason: 'blocked'; why: string; refusal?: 'protected' }
+    | { reason: 'no-provider' | 'throttled' }
+    | { reason: 'unknown-account'; why: string }
+    | { reason: 'other-account'; why: string; reached: string }
+    | { reason: 'invisible'; until: number }
+    | { reason: 'verifying'; afterMs: number }
+    | { reason: 'postponed'; why: string; until: number }
+    /** Does not count as a failure. */
+    | { reason: 'quick-retry'; why: string; afterMs: number }
+    /** `contradiction` is the `resourceKey` of a resource that disagrees with the records. */
+    | { reason: 'failed'; why: string; contradiction: string | null; refusal?: Refused; reappeared?: Member }
+    | { reason: 'exhausted'; readsRemaining: boolean }
+  )
 
 /** `recheckMs`: the row is tried again without an operator. */
 export type ReviewStep = { kind: 'review'; why: string; stopped?: Stopped; recheckMs?: number }
-export type GiveUpStep = { kind: 'give-up'; why: string; isContradicted: boolean; reappeared?: Member }
+export type GiveUpStep = { kind: 'give-up'; why: string; isContradicted: boolean; refusal?: Refused; reappeared?: Member }
 export type FinishStep = { kind: 'finish'; proofs: readonly [Proof, ...Proof[]]; contradictions: Contradiction[] }
 
 export type Step =
@@ -117,13 +121,15 @@ export type Step =
 
 export const read = (of: SimpleRead, members: readonly Member[] = []): Step => ({ kind: 'read', of, members })
 
-export const isOutOfRetries = ({ removal, now }: Facts): boolean => removal.budgetSince !== null && givesUp(removal.budgetSince, now)
+export const isOutOfRetries = ({ removal, isDirect, now }: Facts): boolean =>
+  !isDirect && removal.budgetSince !== null && givesUp(removal.budgetSince, now)
 
 /** @param contradicted the member that disagrees with the records, which opens a finding */
 export const fail = (facts: Facts, why: string, contradicted?: Identity | false): GiveUpStep | (WaitStep & { reason: 'failed' }) => {
   const contradiction = contradicted ? resourceKey(facts.removal.provider, contradicted.location, contradicted.nativeId) : null
-  if (isOutOfRetries(facts)) return { kind: 'give-up', why, isContradicted: contradiction !== null }
-  return { kind: 'wait', reason: 'failed', why, contradiction }
+  const refusal = contradiction === null ? {} : { refusal: 'blocked' as const }
+  if (isOutOfRetries(facts)) return { kind: 'give-up', why, isContradicted: contradiction !== null, ...refusal }
+  return { kind: 'wait', reason: 'failed', why, contradiction, ...refusal }
 }
 
 /** Stops unless the backend reaches the removal's account or the account is unknown, which the caller handles. */
@@ -142,7 +148,7 @@ export const waitIfInvisible = (states: MemberStates): Step | null => {
 export const waitIfProtected = (states: MemberStates): Step | null => {
   for (const { member, state } of states)
     if (state.kind === 'present' && state.protectedBy !== null)
-      return { kind: 'wait', reason: 'blocked', why: `${named(member)}: ${state.protectedBy}` }
+      return { kind: 'wait', reason: 'blocked', why: `${named(member)}: ${state.protectedBy}`, refusal: 'protected' }
   return null
 }
 

@@ -40,6 +40,8 @@ export interface RemovalView {
   /** It needs manual review, has failed three times in a row, or was accepted an hour ago and is not verified. */
   stuck: boolean
   nextStep: string
+  /** When a backstop that nothing postpones destroys the machine and its disk. */
+  destroyedAt?: string
   /** In deletion order; empty if none is bound yet. */
   members: RemovalMemberView[]
   /** Identifies exactly the state shown here. An operator passes it to acknowledge an absence or close the removal. */

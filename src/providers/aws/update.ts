@@ -1,7 +1,7 @@
 /** Changes to a running instance: its tags, which the guest reads, and its SSH access. */
 import type { Instance } from '@aws-sdk/client-ec2'
 import { isDirect } from '../../model/direct/labels.ts'
-import { backstopTags, grantTags, guardTags, supersededTags } from '../cloud/guest-tags.ts'
+import { backstopTags, grantTags, guardTags, isArmed, supersededTags } from '../cloud/guest-tags.ts'
 import type { Tags } from '../cloud/tags.ts'
 import type { CallContext, RearmContext, RefreshOutcome, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
@@ -38,6 +38,7 @@ export const rearm = async (
   const { ec2, instance } = await readInstance(account, resource, context)
   if (!isUp(instance)) throw new Error(`cannot move the backstop: ${stateText(resource.nativeId, instance)}`)
   if (!context.stands()) throw new Error(`the backstop of ${resource.nativeId} was not moved: the caller may no longer own it`)
+  if (context.onlyIfArmed && !isArmed(tagMap(instance?.Tags))) return
   await writeTags(ec2, resource, backstopTags(lifetimeSeconds, context.order), context)
   const old = supersededTags(tagMap(instance?.Tags), context.order).map((Key) => ({ Key }))
   // The guest ignores superseded tags, and the next call deletes any that remain.

@@ -1,6 +1,6 @@
 /** Changes to a running VM: its tags, which the guest reads, and its SSH access. */
 import { isDirect } from '../../model/direct/labels.ts'
-import { backstopTags, grantTags, guardTags, supersededTags } from '../cloud/guest-tags.ts'
+import { backstopTags, grantTags, guardTags, isArmed, supersededTags } from '../cloud/guest-tags.ts'
 import type { Tags } from '../cloud/tags.ts'
 import type { RearmContext, RefreshOutcome, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import { getExact, type Arm } from './client.ts'
@@ -23,8 +23,9 @@ const runningVm = async (arm: Arm, identity: ResourceIdentity): Promise<Exact & 
 export const rearm = async (arm: Arm, identity: ResourceIdentity, lifetimeSeconds: number, context: RearmContext): Promise<void> => {
   const { id, resource } = await runningVm(arm, identity)
   if (!context.stands()) throw new Error(`the backstop of ${identity.nativeId} was not moved: the caller may no longer own it`)
-  await mergeTags(arm, id, backstopTags(lifetimeSeconds, context.order))
   const tags = tagsOf(resource)
+  if (context.onlyIfArmed && !isArmed(tags)) return
+  await mergeTags(arm, id, backstopTags(lifetimeSeconds, context.order))
   const old = supersededTags(tags, context.order).map((key) => [key, tags[key] ?? ''] as const)
   // The guest ignores superseded tags, and the next call deletes any that remain.
   if (old.length > 0) await mergeTags(arm, id, Object.fromEntries(old), 'Delete').catch(() => {})

@@ -24,6 +24,9 @@ export const backstopTags = (lifetimeSeconds: number, order = 0): Tags => ({
 export const supersededTags = (tags: Readonly<Tags>, order: number): string[] =>
   Object.keys(tags).filter((key) => key.startsWith(guestTag.backstop) && Number(key.slice(guestTag.backstop.length)) < order)
 
+/** Whether the machine has a backstop tag. Without one it never ends itself. */
+export const isArmed = (tags: Readonly<Tags>): boolean => Object.keys(tags).some((key) => key.startsWith(guestTag.backstop))
+
 /** Authorizes the holder's key on a fleet's box. A key that is too long for one tag is split. */
 export const grantTags = (publicKey: string): Tags => {
   const parts =

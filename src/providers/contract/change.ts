@@ -64,6 +64,8 @@ export interface RearmContext extends WipeContext {
    * or store the order beside the deadline and let the box obey the highest.
    */
   order: number
+  /** Change nothing if the box has no backstop: whoever removed it may have taken the box over. */
+  onlyIfArmed?: boolean | undefined
 }
 
 /** After `failed` the box is deleted instead of reused. */

@@ -16,12 +16,13 @@ const setTtl = async ({ send, config }: Daytona, { id }: Described, minutes: num
 }
 
 /** Daytona has no conditional write, so this only ever postpones the TTL: a late call then cannot shorten a later holder's time. */
-export const rearm = async (daytona: Daytona, resource: ResourceIdentity, seconds: number, { stands }: RearmContext): Promise<void> => {
+export const rearm = async (daytona: Daytona, resource: ResourceIdentity, seconds: number, context: RearmContext): Promise<void> => {
   const seen = await locate(daytona, resource)
   if (seen.kind !== 'read') throw new Error(seen.kind === 'replaced' ? seen.why : `sandbox ${resource.nativeId} was not found`)
-  if (!stands()) throw new Error(`the caller no longer owns sandbox ${resource.nativeId}`)
+  if (!context.stands()) throw new Error(`the caller no longer owns sandbox ${resource.nativeId}`)
   const at = destroyedAt(seen.sandbox)
-  if (at === Infinity || at < Date.now() + seconds * 1000) await setTtl(daytona, seen.sandbox, Math.max(1, Math.ceil(seconds / 60)))
+  if (at === Infinity ? !context.onlyIfArmed : at < Date.now() + seconds * 1000)
+    await setTtl(daytona, seen.sandbox, Math.max(1, Math.ceil(seconds / 60)))
 }
 
 export const relabel = async (daytona: Daytona, resource: ResourceIdentity, request: RelabelRequest): Promise<RelabelOutcome> => {

@@ -98,7 +98,8 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
   if (!id || !name || !zone) throw new Error(`Compute Engine described a ${kind} without an id, name or zone`)
   const createdAt = Date.parse(item.creationTimestamp) || null
   const runMs = scheduling?.instanceTerminationAction === 'DELETE' ? 1000 * Number(scheduling.maxRunDuration?.seconds ?? 0) : 0
-  const facts = { zone, ...(runMs && createdAt ? { destroyedAt: new Date(createdAt + runMs).toISOString() } : {}) }
+  // Google clears the deadline of an instance that is stopped or suspended.
+  const facts = { zone, ...(runMs && createdAt && isUp(item) ? { destroyedAt: new Date(createdAt + runMs).toISOString() } : {}) }
   const fixedAttemptToken = tokenIn(kind, name, zone)
   return {
     resource: { scope: gcp.scope, location: regionOf(zone), kind, nativeId: name, immutableId: id, facts },

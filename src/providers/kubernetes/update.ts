@@ -1,6 +1,6 @@
 /** Changes to the labels of a running pod, which its first process reads. */
 import { isDirect } from '../../model/direct/labels.ts'
-import { backstopTags, guardTags, supersededTags } from '../cloud/guest-tags.ts'
+import { backstopTags, guardTags, isArmed, supersededTags } from '../cloud/guest-tags.ts'
 import type { RearmContext, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import type { Cluster } from './client.ts'
 import { readExact } from './read.ts'
@@ -27,6 +27,7 @@ export const rearm = async (
 ): Promise<void> => {
   const { metadata } = await livePod(cluster, identity)
   if (!context.stands()) throw new Error(`the backstop of ${identity.nativeId} was not moved: the caller may no longer own it`)
+  if (context.onlyIfArmed && !isArmed(metadata.labels ?? {})) return
   const removed = Object.fromEntries(supersededTags(metadata.labels ?? {}, context.order).map((key) => [key, null]))
   await patchMetadata(cluster, identity, { labels: { ...removed, ...backstopTags(lifetimeSeconds, context.order) } })
 }

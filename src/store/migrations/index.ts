@@ -34,6 +34,7 @@ import { oidc } from './0029-oidc.ts'
 import { removalShare } from './0030-removal-share.ts'
 import { setup } from './0031-setup.ts'
 import { limits } from './0032-limits.ts'
+import { backstop } from './0033-backstop.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -69,4 +70,5 @@ export const migrations: readonly Migration[] = [
   removalShare,
   setup,
   limits,
+  backstop,
 ]

@@ -52,6 +52,13 @@ export interface AttemptsTable {
   price_source: Generated<'cloud' | 'table' | null>
   /** When to look up a price; null once that is settled. */
   price_due_at: Generated<number | null>
+  /**
+   * The result of the last change to a backstop that destroys its machine; null: none was tried. `fixed`: it could not be postponed.
+   * `off`: the machine was stopped, so it had none.
+   */
+  backstop: Generated<'moved' | 'fixed' | 'off' | null>
+  /** When that backstop fires. */
+  backstop_at: Generated<number | null>
 }
 export interface RemovalsTable extends Due {
   /** The provider's handle for the delete that it accepted last. */
@@ -88,6 +95,8 @@ export interface RemovalsTable extends Due {
   failed_at: number | null
   retry_at: number | null
   held_by: string | null
+  /** Describes the last block or failure. Read it with `refusalOf`, which knows whether it still applies. */
+  refusal: Generated<'protected' | 'blocked' | 'denied' | null>
   /** Verification polls since the delete call was accepted. */
   polls: number
   /** JSON of `RemovalEvidence`, written when the removal opens; null: an older version opened it. */

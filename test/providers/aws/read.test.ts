@@ -113,6 +113,16 @@ withAws('reading and changing EC2 resources', () => {
     expect(await world.provider.remove(resource, world.config, context())).toMatchObject({ kind: 'blocked' })
   })
 
+  it('with onlyIfArmed, moves a backstop but does not restore one that was removed', async () => {
+    const { resource } = await world.make()
+    const backstops = () => Object.keys(world.proxy.instances.get(resource.nativeId).tags).filter((key) => key.includes('backstop'))
+    await world.provider.rearm(resource, 7200, world.config, { ...rearming(5), onlyIfArmed: true })
+    expect(backstops()).toEqual(['leasehold_backstop_5'])
+    await world.ec2.deleteTags({ Resources: [resource.nativeId], Tags: [{ Key: 'leasehold_backstop_5' }] })
+    await world.provider.rearm(resource, 7200, world.config, { ...rearming(6), onlyIfArmed: true })
+    expect(backstops()).toEqual([])
+  })
+
   it('moves the backstop and grants a key through tags that are not labels', async () => {
     const { resource } = await world.make()
     const { labels } = (await read(resource)).found

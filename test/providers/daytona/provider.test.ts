@@ -148,6 +148,14 @@ describe('the TTL', () => {
     expect(ttls()).toEqual([120])
   })
 
+  it('with onlyIfArmed, is postponed but not set again once it was disabled', async () => {
+    const resource = await make()
+    await provider.rearm(resource, 7200, config, { ...rearming(), onlyIfArmed: true })
+    daytona.change(sandboxOf(resource), { autoDestroyAt: undefined })
+    await provider.rearm(resource, 9000, config, { ...rearming(), onlyIfArmed: true })
+    expect(ttls()).toEqual([120])
+  })
+
   it("fails to move beyond the organization's maximum lifespan", async () => {
     const resource = await make()
     daytona.longestMinutes = 60

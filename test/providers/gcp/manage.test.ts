@@ -84,7 +84,10 @@ describe('deleting on GCP', () => {
   it('keeps a stopped instance, respects deletion protection, and marks one with a kept disk report-only', async () => {
     const { provider, config, make } = await testWorld()
     const { instance, resource } = await make()
+    const destroyedAt = async () => (await provider.read(resource, config, context())).found.resource.facts.destroyedAt
+    expect(await destroyedAt()).toBeDefined()
     Object.assign(instance, { status: 'TERMINATED', deletionProtection: true })
+    expect(await destroyedAt()).toBeUndefined()
     instance.disks.push({ source: 'zones/us-central1-a/disks/data', autoDelete: false })
     const found = { existence: 'exists', readiness: 'failed', reportOnly: expect.stringContaining('disk data') }
     expect(await provider.read(resource, config, context())).toMatchObject({ found })

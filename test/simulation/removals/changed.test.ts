@@ -12,7 +12,7 @@ eachStore('a removal whose resource changes right before the call', (open) => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { lease, ids } = await groupOn(one)
     one.hooks.remove = async (resource, real) => {
-      if (resource.kind === 'disk') one.cloud.setTags(ids.disk, { ...one.cloud.get(ids.disk)?.tags, team: 'theirs' })
+      if (resource.kind === 'disk') one.cloud.setTags(ids.disk, { ...one.cloud.get(ids.disk)?.tags, owner: 'bob' })
       return real()
     }
     await release(one, lease)
@@ -56,7 +56,7 @@ eachStore('a removal whose resource changes right before the call', (open) => {
     await one.advanceUntil(async () => (await removalOf(one)).failures === 2, 'it is read again', 300)
     expect(one.running()).toEqual([lease.cloudID])
     expect(one.count('remove')).toBe(1)
-    expect(await one.told()).toEqual([`contradiction ${lease.cloudID}`])
+    expect(await one.told()).toEqual([`contradiction ${lease.cloudID}`, `removal-needs-person ${lease.instanceID}`])
     expect((await removalOf(one)).state).toBe('removing')
   })
 

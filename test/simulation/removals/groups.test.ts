@@ -146,12 +146,12 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
-  it('changed labels on a later member stop it before the next call, and it resumes when they are restored', async () => {
+  it('a changed owner label on a later member stop it before the next call, and it resumes when they are restored', async () => {
     const one = await world()
     let tags: Record<string, string> = {}
     const ids = await afterMachine(one, ({ disk }) => {
       tags = one.cloud.get(disk)?.tags ?? {}
-      one.cloud.setTags(disk, { ...tags, team: 'theirs' })
+      one.cloud.setTags(disk, { ...tags, owner: 'bob' })
     })
     const failed = await removalWhen(one, 'it fails', (row) => row.failures === 1)
     expect(failed.error).toContain(`the labels of disk ${ids.disk} have changed`)

@@ -73,7 +73,7 @@ eachStore('an untagged disk of a released machine', (open) => {
 
   it.each([
     ['an attachment', ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }), /now attached to/],
-    ['a tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /had no tags .* has some now/],
+    ['an ownership tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { leasehold_ref: 'aaaaaaaaaaaa' }), /had no tags .* has some now/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
     'that got %s between binding and the fresh read before the first call stops the whole removal',
     async (_, change, error) => {
@@ -96,13 +96,13 @@ eachStore('an untagged disk of a released machine', (open) => {
   )
 
   it.each([true, false])(
-    "that is tagged during the removal is deleted only if the tags are exactly its group's (%s); otherwise the removal stops until closed",
+    "that is tagged during the removal is deleted only if the tags name its group's owner (%s); otherwise the removal stops until closed",
     async (exactly) => {
       const { one, ids, release: go } = await untagged()
       const tags = one.cloud.get(ids.machine)?.tags ?? {}
       one.hooks.remove = async (resource, real) => {
         const answer = await real()
-        if (resource.kind === 'ip') one.cloud.setTags(ids.disk, exactly ? tags : { ...tags, team: 'theirs' })
+        if (resource.kind === 'ip') one.cloud.setTags(ids.disk, exactly ? tags : { ...tags, owner: 'bob' })
         return answer
       }
       await go()

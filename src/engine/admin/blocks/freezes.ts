@@ -10,6 +10,7 @@ import { requireFull, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { auditOperator } from '../../operator-audit.ts'
+import { spareStalled } from '../../remove/backstop.ts'
 import { requireScope, scopesOfProject } from '../access/scopes.ts'
 
 export const freezeView = (row: FreezeRow): FreezeView => ({
@@ -46,6 +47,7 @@ export const addFreeze = async (context: EngineContext, actor: Actor, input: { s
     await auditOperator(tx, actor, { project: actor.project, scope }, { action: 'freeze', scope, reason })
     return frozen
   })
+  await spareStalled(context, 'freeze')
   return freezeView(row)
 }
 

@@ -15,6 +15,7 @@ import { postponeForHold } from '../../backstop.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveLease } from '../../leases/index.ts'
 import { event, type Target } from '../../record.ts'
+import { spareStalled } from '../../remove/backstop.ts'
 import { ownersOf } from './hold-owner.ts'
 import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -133,7 +134,9 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
     )
     return { row: hold, seen: name === null || exists || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
   })
-  const warning = seen ? await postponeForHold(context, holdView(row)) : notSeenYet(row.target_id)
+  const warning = seen
+    ? await postponeForHold(context, holdView(row), await spareStalled(context, `hold ${row.id}`))
+    : notSeenYet(row.target_id)
   return { ...holdView(row), ...(warning === null ? {} : { warning }) }
 }
 

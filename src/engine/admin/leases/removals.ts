@@ -2,6 +2,7 @@
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { contradictedRemovals } from '../../remove/findings.ts'
 import { manualSteps } from '../../remove/remaining.ts'
+import { backstopText } from '../../../model/backstop.ts'
 import { isStuck, operatorAdvice, type RemovalStatus } from '../../../model/removal/advice.ts'
 import { isSameMember, type Member } from '../../../model/removal/identity.ts'
 import {
@@ -10,6 +11,7 @@ import {
   goneOf,
   identitiesOf,
   plannedOf,
+  refusalOf,
   remainingOf,
   remainingTexts,
   stoppedOf,
@@ -23,7 +25,7 @@ import type { RemovalView } from '../../../model/wire/removals.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../../store/installation.ts'
-import { recordedMachine, type AttemptRow } from '../../../store/attempts.ts'
+import { fixedBackstopAt, recordedMachine, type AttemptRow } from '../../../store/attempts.ts'
 import type { LeaseRow } from '../../../store/leases.ts'
 import type { Session } from '../../../store/store.ts'
 import { waitsUntil } from '../../../store/due.ts'
@@ -47,6 +49,7 @@ const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted
   unlisted: unlistedOf(row).length > 0,
   unreached: stoppedOf(row)?.unreached === undefined ? null : row.scope,
   contradicted,
+  refusal: refusalOf(row),
   leftTo: leftByFork(own, row.opened_at) ?? (isLeftByFork(row.held_by ?? '') ? leftByFork(own, 0) : null),
   fingerprint: fingerprintOf(row),
   byHand: isOverRemoval(row.state)
@@ -111,6 +114,11 @@ const loadRelated = async (session: Session, rows: readonly RemovalRow[]): Promi
 const view = (context: EngineContext, row: RemovalRow, related: Related, now: number): RemovalView => {
   const { lease, attempt } = related
   const standing = standingOf(context, row, related)
+  const machine = remainingOf(row, recordedMachine(attempt)).find((one) => one.immutableId === attempt?.immutable_id)
+  // Closing a removal ends the postponement.
+  const postponedTo = row.state === 'closed' && attempt?.backstop === 'moved' ? (attempt.backstop_at ?? 0) : 0
+  const destroyedAt = postponedTo > now ? postponedTo : fixedBackstopAt(attempt)
+  const warning = machine && destroyedAt !== null ? [backstopText(machine.nativeId, iso(destroyedAt))] : []
   return {
     id: row.id,
     state: row.state,
@@ -134,7 +142,8 @@ const view = (context: EngineContext, row: RemovalRow, related: Related, now: nu
     heldBy: row.held_by,
     waitsUntil: isoOrNull(waitsUntil(row)),
     stuck: isStuck(standing, now),
-    nextStep: operatorAdvice(standing, context.sweepSettings(row.provider).mode.value),
+    nextStep: [operatorAdvice(standing, context.sweepSettings(row.provider).mode.value), ...warning].join('; '),
+    ...(machine && destroyedAt !== null ? { destroyedAt: iso(destroyedAt) } : {}),
     members: membersOf(row),
     fingerprint: standing.fingerprint,
     left: remainingTexts(row, recordedMachine(attempt)),
