@@ -9,7 +9,7 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
-import { blockedText, describeLease, directRetry } from './output/lease-text.ts'
+import { backstopWarning, blockedText, describeLease, directRetry, personText, remainingText, retryText } from './output/lease-text.ts'
 import { getLease, hasFailed, waitForRemoval } from './leasing/get-lease.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs, releaseOptions } from './leasing/release-after-run.ts'
@@ -41,11 +41,12 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   const keeper = keepClaims(cli, session)
   const body = { delete: !flags['retain'], ...(session.direct && flags['reclaim'] ? { reclaim: true } : {}) }
   let id: string
+  let before: LeaseView
   let released: LeaseView
   try {
-    const found = await getLease(client, identifier, keeper.store)
-    id = found.id
-    const answer = await releaseLease(client, id, body, releaseOptions(found, flags['wait'] !== false && !flags['waitTimeout']))
+    before = await getLease(client, identifier, keeper.store)
+    id = before.id
+    const answer = await releaseLease(client, id, body, releaseOptions(before, flags['wait'] !== false && !flags['waitTimeout']))
     for (const warning of answer.warnings ?? []) cli.warn(warning)
     released = answer.lease
   } catch (error) {
@@ -61,33 +62,36 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
     return
   }
   const limitMs = flags['wait'] === false ? 0 : ((flags['waitTimeout'] as number | undefined) ?? proofMs(released.provider))
-  const { lease, final, held, over } = await cli.waiting(flags, `Deleting the box of ${id}`, waitForRemoval(client, released, limitMs))
-  cli.show(flags, lease, () =>
-    final ? `Lease ${lease.id} (${lease.slug}) ${lease.state}. Deletion verified.\n` : describeLease(cli, lease),
-  )
+  const removal = waitForRemoval(client, released, limitMs, undefined, undefined, { before, onError: (one) => cli.warn(retryText(one)) })
+  const { lease, final, held, over } = await cli.waiting(flags, `Deleting the box of ${id}`, removal)
+  const remaining = remainingText(lease)
+  const result = remaining === '' ? 'Deletion verified.' : `Its box was deleted.${remaining} See "leasehold explain ${lease.id}".`
+  cli.show(flags, lease, () => (final ? `Lease ${lease.id} (${lease.slug}) ${lease.state}. ${result}\n` : describeLease(cli, lease)))
   if (final) {
     await keeper.settle(lease)
     return
   }
   if (lease.cleanup.state === 'closed' && over) throw new CliError(closedText(lease), exitCodes.failure)
-  const failed = session.direct ? hasFailed(lease) : lease.cleanup.state === 'failed'
+  const failed = over || (session.direct ? hasFailed(lease) : lease.cleanup.state === 'failed')
   if (flags['wait'] === false && !(session.direct && failed)) return
-  const { removalID, retryAt, state } = lease.cleanup
-  // Without a retry time, only an operator can resume the removal.
+  const { retryAt, state, needsPerson } = lease.cleanup
+  const retry = session.direct ? directRetry(lease) : `The coordinator will retry; check with "leasehold status ${lease.id}"`
   const look =
-    state === 'failed' && retryAt === null
-      ? `It needs manual review and will not be retried: see "leasehold admin removals show ${removalID ?? ''}"`
-      : session.direct
-        ? directRetry(lease)
-        : `The coordinator will retry; check with "leasehold status ${lease.id}"`
+    over || (state === 'failed' && (retryAt === null || needsPerson))
+      ? `${personText(lease)}${session.direct ? '. Its claim is kept' : ''}`
+      : retry
+  const warning = backstopWarning(lease)
+  if (warning !== null) cli.warn(warning)
+  if (session.direct && needsPerson && !lease.keep && lease.retainedAt === null)
+    cli.warn(`the box's guard, if it has one, still ends it after ${lease.expiresAt}, whatever blocks the deletion`)
   if (failed)
     throw new CliError(
-      `failed to delete the box of ${lease.id}: ${lease.cleanup.error ?? 'no reason given'}. ${look}`,
+      `failed to delete the box of ${lease.id}: ${lease.cleanup.error ?? 'no reason given'}.${remaining} ${look}`,
       exitCodes.removalFailed,
     )
   if (held) throw new CliError(blockedText(lease, session.direct !== undefined), exitCodes.removalFailed)
   throw new CliError(
-    `${lease.id} is ${lease.state}, but its deletion was not verified within ${limitMs / 1000} s. ${look}`,
+    `${lease.id} is ${lease.state}, but its deletion was not verified within ${limitMs / 1000} s.${remaining} ${look}`,
     exitCodes.waitTimeout,
   )
 }

@@ -26,7 +26,7 @@ export interface RemovalWait {
   final: boolean
   /** A hold or a freeze blocks the removal. */
   held: boolean
-  /** The removal will not be retried: it was closed, needs manual review, or belongs to another installation. */
+  /** Waiting does not help: the removal was closed, needs a person, has exhausted its retries, or belongs to another installation. */
   over: boolean
 }
 
@@ -35,7 +35,15 @@ const isClosed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'closed'
 
 /** @param tries the failure count at the time of the request; earlier failures are not its result */
 const waitsForPerson = ({ cleanup }: LeaseView, tries: number): boolean =>
-  cleanup.state === 'failed' && cleanup.retryAt === null && cleanup.attempts > tries
+  cleanup.state === 'gave-up' ||
+  (cleanup.state === 'failed' && (cleanup.retryAt === null || cleanup.needsPerson === true) && cleanup.attempts > tries)
+
+export interface Watch {
+  /** The lease before the request. The answer to the request may already show its first failure. */
+  before?: LeaseView
+  /** Called with each new error after which the wait continues. */
+  onError?: (lease: LeaseView) => void
+}
 
 /** The last try failed, or the account is unreachable. */
 export const hasFailed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'failed' || (cleanup.stuck && cleanup.state !== 'verifying')
@@ -50,14 +58,18 @@ export const waitForRemoval = async (
   limitMs: number,
   signal?: AbortSignal,
   enough?: (latest: LeaseView) => boolean,
+  { before = lease, onError }: Watch = {},
 ): Promise<RemovalWait> => {
   const start = performance.now()
   const deadline = start + limitMs
   let latest = lease
-  let tries = lease.cleanup.attempts
+  let { attempts: tries, removalID } = before.cleanup
+  let reported: string | null = null
   for (let pauseMs = 50; ; pauseMs = Math.min(pauseMs * 1.5, 1000)) {
     if (await removalIsFinal(client, latest)) return { lease: latest, final: true, held: false, over: false }
-    tries = Math.min(tries, latest.cleanup.attempts)
+    // The wait passes on to the removal of an earlier create attempt.
+    tries = latest.cleanup.removalID === removalID ? Math.min(tries, latest.cleanup.attempts) : 0
+    removalID = latest.cleanup.removalID
     if (isClosed(latest) || waitsForPerson(latest, tries)) return { lease: latest, final: false, held: false, over: true }
     const held = latest.cleanup.state === 'held'
     if (held && performance.now() - start >= heldAfterMs) return { lease: latest, final: false, held, over: false }
@@ -65,6 +77,11 @@ export const waitForRemoval = async (
     if (client.url === directAddress && hasFailed(latest)) return { lease: latest, final: false, held, over: false }
     const left = deadline - performance.now()
     if (left <= 0 || signal?.aborted || enough?.(latest)) return { lease: latest, final: false, held, over: false }
+    const { error, attempts } = latest.cleanup
+    if (hasFailed(latest) && (attempts > tries || attempts === 0) && error !== reported) {
+      reported = error
+      onError?.(latest)
+    }
     await sleep(Math.min(pauseMs, left), undefined, signal ? { signal } : {}).catch(() => {})
     if (signal?.aborted) return { lease: latest, final: false, held, over: false }
     latest = await pollLease(client, latest, signal).catch((error: unknown) => {

@@ -49,6 +49,20 @@ export const newestLeaseBySlug = (session: Session, slug: string, project: strin
     .limit(1)
     .executeTakeFirst()
 
+/** The ended or expired leases with this slug whose box is retained, or was ordered deleted and may still exist. Newest first. */
+export const lingeringLeasesBySlug = (session: Session, slug: string, project: string | null, now: number): Promise<LeaseRow[]> =>
+  session.db
+    .selectFrom('leases')
+    .innerJoin('instances', (join) => join.onRef('instances.id', '=', 'leases.instance_id').onRef('instances.lease_id', '=', 'leases.id'))
+    .selectAll('leases')
+    .where('leases.slug', '=', slug)
+    .$if(project !== null, (query) => query.where('leases.project', '=', project as string))
+    .where(sql<boolean>`(leases.state not in ('provisioning', 'active') or leases.expires_at <= ${now})`)
+    .where(sql<boolean>`(instances.state = 'terminating' or (leases.release_deletes is not null and instances.state <> 'terminated'))`)
+    .orderBy('leases.created_at', 'desc')
+    .orderBy('leases.id', 'desc')
+    .execute()
+
 export const slugIsLive = async (session: Session, project: string, slug: string): Promise<boolean> =>
   (await session.db
     .selectFrom('leases')

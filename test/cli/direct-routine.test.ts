@@ -22,6 +22,14 @@ it('resumes a removal whose delete call had no answer', async () => {
   expect((await world.run(`receipt ${lease.id}`)).out).toContain('had no answer')
 })
 
+it('does not count the time between two commands against the retries of a rollback', async () => {
+  const { world, lease } = await afterLostAnswer()
+  world.sql("update removals set cause = 'create-interrupted'; update clock set offset_ms = 1200000")
+  world.fault('delete', 'error-before', { count: 1 })
+  const { status, out, err } = await world.run(`stop ${lease.id} --json`)
+  expect([status, JSON.parse(out).cleanup.state, err]).toEqual([7, 'failed', expect.stringMatching(/Not deleted: ip .*disk /)])
+})
+
 it('keeps a survivor that was retagged meanwhile', async () => {
   const { world, left } = await afterLostAnswer()
   world.cloud.addTags(world.cloud.all()[0]?.id ?? '', { leasehold_ref: 'aaaaaaaaaaaa' })

@@ -119,6 +119,39 @@ describe('lease release and stop', () => {
     expect(looks).toBe(3)
   })
 
+  const failing = (...states) => {
+    const ended = leaseView({ state: 'released', endedAt: '2030-01-01T00:00:00.000Z' })
+    coordinator.override = () => ({ status: 200, body: { lease: { ...ended, cleanup: states.length > 1 ? states.shift() : states[0] } } })
+    return box.run(['stop', id])
+  }
+  const failure = { removalID: 'rm_1', attempts: 1, retryAt: '2030-01-01T00:05:00.000Z', remaining: ['ip ip-3 in sim-a'] }
+
+  it('stop returns at once with what remains if only a person can lift the failure, even one in the answer to the release', async () => {
+    const { status, err } = await failing(
+      cleanup('none'),
+      cleanup('failed', { ...failure, error: 'blocked by protection', needsPerson: true }),
+    )
+    expect([status, err]).toEqual([
+      7,
+      expect.stringMatching(/blocked by protection. Not deleted: ip ip-3 in sim-a. Retries will fail until/),
+    ])
+  })
+
+  it('stop prints any other failure once, and keeps waiting', async () => {
+    const failed = cleanup('failed', { ...failure, error: 'internal error' })
+    const { status, out, err } = await failing(cleanup('none'), cleanup('removing'), failed, failed, cleanup('gone'))
+    expect([status, out, err.match(/internal error. Waiting for the retry/g)?.length]).toEqual([
+      0,
+      expect.stringContaining('Deletion verified'),
+      1,
+    ])
+  })
+
+  it('stop does not call a deletion verified while a sweep reports a resource of the lease', async () => {
+    const { out } = await failing(cleanup('gone', { foundAgain: ['simulated/sim-a/i-7'] }))
+    expect([out.includes('verified'), out]).toEqual([false, expect.stringContaining('Not deleted: simulated/sim-a/i-7')])
+  })
+
   it('a box left to another installation by a fork is reported neither gone nor present: list and status name that installation', async () => {
     const left = leaseView({
       id,

@@ -52,6 +52,12 @@ export const Cleanup = closed({
   leftTo: textOrNull({
     description: 'The installation that kept the resource when this database was forked, and may still use it; null: none.',
   }),
+  needsPerson: may(
+    Type.Literal(true, { description: 'Retries fail until a person lifts a protection, resolves a conflict or grants a permission.' }),
+  ),
+  remaining: may(
+    Type.Array(text(), { description: 'The resources of any create attempt whose deletion was requested and is not verified.' }),
+  ),
 })
 
 const choice = (description: string) =>
@@ -104,6 +110,7 @@ export const Lease = component(
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
     machine: may(Machine),
     cleanup: Cleanup,
+    destroyedAt: may({ ...time(), description: 'When a backstop that could not be postponed destroys the box and its disk.' }),
     progress: may(text({ description: 'What a provisioning lease is waiting for, such as an image pull.' })),
     waitsUntil: may(time()),
     unknown: unknowns(),

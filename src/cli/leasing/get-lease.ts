@@ -9,11 +9,11 @@ import { ApiError, patiently, type Client } from '../support/http.ts'
 export { leasePath, pollLease } from '../../client/leases.ts'
 export { hasFailed, removalIsFinal, waitForRemoval } from '../../client/removal.ts'
 
-const slugAdvice = '(slugs only match live leases; for ended ones, use "leasehold list --all" or "leasehold explain")'
+const slugAdvice = '(to find an ended lease, use "leasehold list --all" or "leasehold explain")'
 
 /**
- * By id or slug. The API resolves only the slugs of live leases, but a local claim may still know an ended one's id. An id is never looked
- * up as a slug.
+ * By id or slug. The API resolves the slug of a lease that is live or being deleted, and a local claim may know the id of another. An id is
+ * never looked up as a slug.
  */
 export const getLease = async (client: Client, identifier: string, claims?: ClaimStore, signal?: AbortSignal): Promise<LeaseView> => {
   const options = { ...patiently, signal }

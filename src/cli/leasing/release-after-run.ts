@@ -7,7 +7,7 @@ import type { Cli } from '../support/cli.ts'
 import { messageOf } from '../support/errors.ts'
 import { patiently, type CallOptions } from '../support/http.ts'
 import { inAMoment, onceMore, type Interrupts } from '../support/interrupts.ts'
-import { blockedText, directRetry } from '../output/lease-text.ts'
+import { blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
 import { waitForRemoval } from './get-lease.ts'
 import type { Session } from '../support/session.ts'
 
@@ -84,7 +84,10 @@ export const releaseAfterRun = async ({
     const handsOver = !session.direct && isCloud(released.provider)
     const accepted = ({ cleanup }: LeaseView): boolean => handsOver && cleanup.state === 'verifying'
     const limitMs = handsOver ? acceptMs : proofMs(released.provider)
-    const removal = waitForRemoval(session.client, released, limitMs, signal, accepted)
+    const removal = waitForRemoval(session.client, released, limitMs, signal, accepted, {
+      before: lease,
+      onError: (one) => cli.warn(retryText(one)),
+    })
     const { lease: latest, final, held, over } = await cli.waiting({ quiet }, `Deleting the box of ${lease.id}`, removal)
     if (final) {
       await keeper.settle(latest)
@@ -99,6 +102,10 @@ export const releaseAfterRun = async ({
       cli.warn(blockedText(latest, session.direct !== undefined))
       return
     }
+    if (over && (latest.cleanup.needsPerson || latest.cleanup.state === 'gave-up'))
+      return cli.warn(
+        `released lease ${lease.id}, but its deletion failed: ${latest.cleanup.error}.${remainingText(latest)} ${personText(latest)}`,
+      )
     if (over) {
       cli.warn(
         `released lease ${lease.id}, but its deletion will not be retried${latest.cleanup.error === null ? '' : `: ${latest.cleanup.error}`}. See "leasehold admin removals show ${latest.cleanup.removalID ?? ''}"`,
@@ -107,7 +114,7 @@ export const releaseAfterRun = async ({
     }
     const next = session.direct ? directRetry(lease) : `Deletion continues in the background; check with "leasehold status ${lease.id}"`
     const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `timed out after ${limitMs / 1000} s`)
-    cli.warn(`released lease ${lease.id}, but its deletion is not verified: ${why}. ${next}`)
+    cli.warn(`released lease ${lease.id}, but its deletion is not verified: ${why}.${remainingText(latest)} ${next}`)
   } catch (error) {
     // The box stays, and this may have been its last command. If the touch fails too, the warning below covers it.
     await session.direct?.touch(lease.id, { state: 'ready' }).catch(() => {})

@@ -1,5 +1,6 @@
 import { hasEnded } from '../../client/leases.ts'
 import { formatDuration } from '../../lib/duration.ts'
+import { backstopText } from '../../model/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -72,6 +73,25 @@ export const summarizeLease = (cli: Cli, lease: LeaseView): string =>
     ['access warning', lease.accessWarning],
   ])
 
+export const backstopWarning = ({ destroyedAt, cloudID }: LeaseView): string | null =>
+  destroyedAt === undefined ? null : backstopText(cloudID ?? 'the box', destroyedAt)
+
+/** The resources of the lease that are not verified as deleted, as a sentence to append. */
+export const remainingText = ({ cleanup }: LeaseView): string => {
+  const all = [...(cleanup.remaining ?? []), ...cleanup.foundAgain]
+  return all.length === 0 ? '' : ` Not deleted: ${all.join(', ')}.`
+}
+
+export const retryText = ({ id, cleanup: { error, retryAt } }: LeaseView): string =>
+  `failed to delete the box of ${id}: ${error ?? 'no reason given'}. Waiting for the retry${retryAt === null ? '' : ` at ${retryAt}`}`
+
+/** The next step for a removal that waiting does not finish. */
+export const personText = ({ id, cleanup: { state, retryAt, removalID } }: LeaseView): string => {
+  if (state === 'gave-up') return `Its retries are exhausted; fix the cause, then run "leasehold stop ${id}"`
+  if (retryAt === null) return `It needs manual review and will not be retried: see "leasehold admin removals show ${removalID ?? ''}"`
+  return `Retries will fail until you fix that at the provider; then run "leasehold stop ${id}"`
+}
+
 export const describeLease = (cli: Cli, lease: LeaseView): string => {
   const now = cli.io.now()
   const { cleanup } = lease
@@ -84,7 +104,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['provider', `${lease.provider} (backend ${lease.backend})`],
     ['fleet', lease.fleet],
     ['scope', lease.scope],
-    ['instance', `${lease.instanceID} (ref ${lease.ref})`],
+    ['box record', `${lease.instanceID} (ref ${lease.ref})`],
     ['resource', lease.cloudID],
     ['location', lease.location],
     [
@@ -113,6 +133,8 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ['cleanup attempts', cleanup.attempts > 0 ? cleanup.attempts : null],
     ['cleanup error', cleanup.error],
     ['cleanup retry', time(cleanup.retryAt, now)],
+    ['not deleted yet', cleanup.remaining?.join(', ') ?? null],
+    ['warning', backstopWarning(lease)],
     ['gone', time(cleanup.goneAt, now)],
   ])
 }

@@ -10,7 +10,15 @@ import { leaseStates, type AccessAnswer, type LeaseState, type LeaseView } from 
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
-import { leaseById, listLeaseColumns, listLeases as list, liveLeasesBySlug, type LeaseFilter, type LeaseRow } from '../../store/leases.ts'
+import {
+  leaseById,
+  lingeringLeasesBySlug,
+  listLeaseColumns,
+  listLeases as list,
+  liveLeasesBySlug,
+  type LeaseFilter,
+  type LeaseRow,
+} from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
 import { mayManageLease, maySeeLease, notManageable, ownerOf, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
@@ -53,6 +61,22 @@ export const resolveLease = async (session: Session, actor: Actor, key: string, 
   )
 }
 
+/**
+ * As `resolveLease`. Without a live lease, a slug also matches the only lease whose deletion was requested and is not finished. It never
+ * matches a retained box, which a script that reuses the slug must not delete.
+ * @throws LeaseholdError not_found, with the ids of the leases that the slug may mean
+ */
+export const resolveEnding = (session: Session, actor: Actor, key: string, now: number): Promise<LeaseRow> =>
+  resolveLease(session, actor, key, now).catch(async (error: unknown) => {
+    if (isLeaseId(key) || !(error instanceof LeaseholdError) || error.code !== 'not_found') throw error
+    const rows = (await lingeringLeasesBySlug(session, key, actor.project, now)).filter((row) => maySeeLease(actor, row))
+    const [only] = rows
+    if (only === undefined) throw error
+    if (rows.length === 1 && only.release_deletes !== 0) return only
+    const ids = rows.map((row) => `${row.id} (${row.release_deletes === 0 ? 'retained' : 'being deleted'})`)
+    throw new LeaseholdError('not_found', `no live lease has the slug "${key}"; specify one of these by id: ${ids.join(', ')}`)
+  })
+
 /** @throws LeaseholdError forbidden */
 export const requireManage = (actor: Actor, lease: LeaseRow): void => {
   if (!mayManageLease(actor, lease)) throw notManageable(actor, lease, 'manage')
@@ -65,7 +89,7 @@ export const getLease = async (context: EngineContext, actor: Actor, key: string
   const now = await context.store.now()
   return context.store.read(async (session) => {
     for (let read = 1; ; read++) {
-      const row = await resolveLease(session, actor, key, now)
+      const row = await resolveEnding(session, actor, key, now)
       const [view] = await leaseViews(session, [row])
       if (read === mostReads || (await leaseById(session, row.id))?.state === row.state) return view as LeaseView
     }

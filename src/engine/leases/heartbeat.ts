@@ -101,6 +101,6 @@ export const createHeartbeat = (context: EngineContext): ((actor: Actor, key: st
       answer,
       attempts.find((attempt) => attempt.id === instance?.attempt_id),
     )
-    return leaseView(answer, instance, attempts, undefined)
+    return leaseView(answer, instance, attempts, [])
   }
 }

@@ -6,14 +6,14 @@ import { decideRelease, isLive, retainRefusal } from '../../model/lease.ts'
 import type { RemovalCause } from '../remove/request.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
-import { removalsOfLeases, type RemovalRow } from '../../store/removals.ts'
+import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { recheckBox } from '../../store/fleets.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
-import { lockInstances } from '../../store/instances.ts'
+import { instancesByIds, lockInstances } from '../../store/instances.ts'
 import { cancelCreateRequest, createRequest, leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
 import { findProject } from '../../store/projects.ts'
 import type { LeasesTable } from '../../store/schema/index.ts'
@@ -25,8 +25,8 @@ import { beginReturn, stopReturn, wouldReturn } from '../fleet/return.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { openRemovals } from '../remove/open.ts'
 import { event, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
-import { leaseViews } from './views.ts'
-import { leaseNotFound, requireManage, resolveLease } from './find.ts'
+import { leaseViews, unfinishedOf } from './views.ts'
+import { leaseNotFound, requireManage, resolveEnding } from './find.ts'
 
 const locked = async (tx: Tx, id: LeaseId): Promise<LeaseRow> => {
   const [lease] = await lockLeases(tx, [id])
@@ -63,6 +63,13 @@ const tryNow = async (tx: Tx, removal: RemovalRow): Promise<void> => {
   await retryGivenUp(tx, removal)
 }
 
+/** Retries the removals of what the lease's earlier create attempts left. */
+const retryLeftovers = async (tx: Tx, lease: LeaseRow, removals: readonly RemovalRow[]): Promise<void> => {
+  if (removals.length === 0) return
+  const [instance] = await instancesByIds(tx, [lease.instance_id])
+  for (const removal of unfinishedOf(lease, instance, removals)) await tryNow(tx, removal)
+}
+
 export interface ReleaseInput {
   delete?: boolean
   expectedProvider?: string
@@ -89,8 +96,10 @@ const release = async (
   remove: boolean | undefined,
   cause: RemovalCause,
 ): Promise<void> => {
-  const removals = await removalsOfLeases(tx, [lease.id])
+  const all = await removalsOfInstances(tx, [lease.instance_id])
+  const removals = all.filter((row) => row.lease_id === lease.id)
   const open = removals.find((row) => !isOverRemoval(row.state))
+  const others = all.filter((row) => row !== open)
   const fleetTakes = remove === undefined && lease.fleet !== null && (await wouldReturn(context, tx, lease))
   const decision = decideRelease(leaseFacts(lease), open ? 'open' : removals.length > 0 ? 'gone' : 'none', remove, fleetTakes)
   const about = {
@@ -107,6 +116,7 @@ const release = async (
         await requireOwn(tx, lease)
         if (open) await tryNow(tx, open)
         else await stopReturn(tx, lease, actor.name)
+        await retryLeftovers(tx, lease, others)
       }
       return
     case 'return':
@@ -140,6 +150,7 @@ const release = async (
       // Retry an earlier, failed removal at once.
       if (open) await tryNow(tx, open)
       else await orderRemoval(tx, lease, cause, actor.name)
+      await retryLeftovers(tx, lease, others)
       await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
       // A lease ends only once, so that consumers of the feed do not count it twice.
       return appendEvents(tx, [
@@ -162,7 +173,7 @@ const wakeAll = (context: EngineContext, leaseId: string): void => {
  */
 export const releaseLease = async (context: EngineContext, actor: Actor, key: string, input: ReleaseInput): Promise<LeaseView> => {
   const now = await context.store.now()
-  const { id } = await context.store.read((session) => resolveLease(session, actor, key, now))
+  const { id } = await context.store.read((session) => resolveEnding(session, actor, key, now))
   const view = await context.store.write(async (tx) => {
     const lease = await locked(tx, id)
     requireManage(actor, lease)

@@ -1,19 +1,19 @@
 /** API views of leases and instances. */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
-import { failingOf, isInOtherAccount, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
+import { failingOf, goneOf, isInOtherAccount, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
 import { keepsFailing } from '../../model/removal/retry.ts'
-import { cleanupState } from '../../model/removal/state.ts'
+import { cleanupState, isOrphanCause, isOverRemoval } from '../../model/removal/state.ts'
 import { isLive } from '../../model/lease.ts'
 import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../../model/wire/index.ts'
-import { recordedMachine, attemptsOf, type AttemptRow } from '../../store/attempts.ts'
+import { recordedMachine, attemptsOf, fixedBackstopAt, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { waitsUntil } from '../../store/due.ts'
 import { openUnderRefs } from '../../store/findings.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../store/installation.ts'
 import { instancesByIds, machineOf, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
-import { removalsOfLeases, type RemovalRow } from '../../store/removals.ts'
+import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 
 const noCleanup: CleanupView = {
@@ -45,6 +45,29 @@ const mayBeLeft = (removal: RemovalRow, attempt: AttemptRow | undefined): string
   return left.length === 0 && stoppedOf(removal)?.seen !== undefined ? null : left
 }
 
+/**
+ * The removals of a lease's box that are not over, including those of its earlier create attempts. A fleet's box may have passed to another
+ * lease, and orphans belong to the sweeps.
+ */
+export const unfinishedOf = (lease: LeaseRow, instance: InstanceRow | undefined, removals: readonly RemovalRow[]): RemovalRow[] =>
+  removals.filter(
+    (row) => !isOverRemoval(row.state) && (row.lease_id === lease.id || (instance?.lease_id === lease.id && !isOrphanCause(row.cause))),
+  )
+
+/** A lease's cleanup is not `gone` while any of its create attempts has a removal that is not over. */
+const shownRemoval = (lease: LeaseRow, instance: InstanceRow | undefined, removals: readonly RemovalRow[]): RemovalRow | undefined => {
+  const own = removals.findLast((row) => row.lease_id === lease.id)
+  const isBoxGone = own ? own.state === 'gone' : instance?.state === 'terminating' && !isLive(lease.state)
+  return isBoxGone ? (unfinishedOf(lease, instance, removals)[0] ?? own) : own
+}
+
+const remainingIn = (removals: readonly RemovalRow[], attempts: readonly AttemptRow[]): string[] =>
+  removals.flatMap((row) => {
+    const attempt = attempts.find((one) => one.id === row.attempt_id && one.outcome !== 'absent')
+    const isUnverified = !isOverRemoval(row.state) || (row.state === 'closed' && attempt?.outcome === 'abandoned')
+    return isUnverified ? remainingTexts(row, recordedMachine(attempt)) : []
+  })
+
 const cleanupOf = (
   lease: LeaseRow,
   instance: InstanceRow | undefined,
@@ -72,6 +95,7 @@ const cleanupOf = (
       ),
       foundAgain: [],
       leftTo: null,
+      ...(refusalOf(removal) === null ? {} : { needsPerson: true }),
     }
   if (lease.returned_at !== null) return { ...noCleanup, state: 'returned' }
   if (lease.state === 'released' && instance?.lease_id === lease.id && instance.wiping_since !== null)
@@ -112,11 +136,15 @@ export const leaseView = (
   lease: LeaseRow,
   instance: InstanceRow | undefined,
   attempts: readonly AttemptRow[],
-  removal: RemovalRow | undefined,
+  removals: readonly RemovalRow[],
   own?: InstallationRow,
 ): LeaseView => {
+  const removal = shownRemoval(lease, instance, removals)
   const attempt = attempts.find((one) => one.id === instance?.attempt_id) ?? attempts.at(-1)
   const cleanup = withForkOwner(lease, attempts, cleanupOf(lease, instance, attempts, removal), own)
+  const remaining = removal && cleanup.leftTo === null ? [...new Set(remainingIn(removals, attempts))] : []
+  const isMachineGone = removals.some((row) => goneOf(row).some((one) => one.immutableId === attempt?.immutable_id))
+  const destroyedAt = instance?.lease_id === lease.id && !isMachineGone ? fixedBackstopAt(attempt) : null
   const making = lease.state === 'provisioning' ? instance : undefined
   const waiting = removal ?? making
   const waits = waiting === undefined ? null : waitsUntil(waiting)
@@ -156,7 +184,8 @@ export const leaseView = (
     ...(lease.state === 'provisioning' && lease.progress !== null ? { progress: lease.progress } : {}),
     fleet: lease.fleet,
     ...(instance?.machine ? { machine: machineOf(instance) } : {}),
-    cleanup,
+    cleanup: remaining.length === 0 ? cleanup : { ...cleanup, remaining },
+    ...(destroyedAt === null ? {} : { destroyedAt: iso(destroyedAt) }),
     ...flat(cleanup),
     ...(waits === null ? {} : { waitsUntil: iso(waits) }),
   }
@@ -173,14 +202,8 @@ export const leaseViews = async (session: Session, leases: readonly LeaseRow[]):
     ).map((row) => [row.id, row]),
   )
   const attempts = Map.groupBy(await attemptsOf(session, [...instances.keys()]), (row) => row.instance_id)
-  const removals = new Map(
-    (
-      await removalsOfLeases(
-        session,
-        leases.map((lease) => lease.id),
-      )
-    ).map((row) => [row.lease_id, row]),
-  )
+  const instanceIds = [...new Set(leases.map((lease) => lease.instance_id))]
+  const removals = Map.groupBy(await removalsOfInstances(session, instanceIds), (row) => row.instance_id)
   // A fork ends all live leases, so a live lease always belongs to this installation.
   const own = leases.every((lease) => isLive(lease.state)) ? undefined : await readInstallation(session)
   const ended = leases.flatMap((lease) => (isLive(lease.state) ? [] : (instances.get(lease.instance_id) ?? [])))
@@ -189,7 +212,7 @@ export const leaseViews = async (session: Session, leases: readonly LeaseRow[]):
   const again = await openUnderRefs(session, refs)
   return leases.map((lease) => {
     const instance = instances.get(lease.instance_id)
-    const view = leaseView(lease, instance, attempts.get(lease.instance_id) ?? [], removals.get(lease.id), own)
+    const view = leaseView(lease, instance, attempts.get(lease.instance_id) ?? [], removals.get(lease.instance_id) ?? [], own)
     const found = instance?.state === 'terminated' && !isLive(lease.state) ? again.get(instance.ref) : undefined
     return found === undefined ? view : { ...view, cleanup: { ...view.cleanup, foundAgain: found } }
   })

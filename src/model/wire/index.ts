@@ -52,6 +52,10 @@ export interface CleanupView {
    * The installation that owns it after a fork of this database, so that this one must not delete it. Null if this installation owns it.
    */
   leftTo: string | null
+  /** The last try failed, and retries will too until a person lifts a protection, resolves a conflict or grants a permission. */
+  needsPerson?: true
+  /** The resources of any create attempt of the lease whose deletion was requested and is not verified. */
+  remaining?: string[]
 }
 
 export interface LeaseView {
@@ -96,6 +100,8 @@ export interface LeaseView {
   /** Present if the lease or its fleet chose a machine. */
   machine?: MachineSpec
   cleanup: CleanupView
+  /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
+  destroyedAt?: string
   /** Present only while its create or removal waits for the account's rate limit, until this time. */
   waitsUntil?: string
   /** The requested filters that cannot be evaluated for it. Present only in a filtered list, and only if there are any. */

@@ -46,7 +46,10 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
   const commands = endedAt
     ? [`explain ${id}`, `receipt ${id}`]
     : [`ssh ${id}`, `run --id ${id} -- make test`, `heartbeat ${id}`, `stop ${id}`]
-  const problems = [lease.failureError, cleanup.error, lease.accessWarning].flatMap((text) => text ?? [])
+  const backstop =
+    lease.destroyedAt &&
+    `The backstop is not being postponed: the box and its disk will be destroyed at ${new Date(lease.destroyedAt).toLocaleString()}, if it keeps running`
+  const problems = [lease.failureError, cleanup.error, backstop, lease.accessWarning].flatMap((text) => text ?? [])
   return (
     <Page
       title={lease.slug}
