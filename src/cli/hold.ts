@@ -72,7 +72,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
   command
     .summary('Protect a resource from deletion')
     .description('Protect a lease, instance, resource, project or scope from deletion.')
-    .argument('<target>', 'lease ID or slug, instance ID, or provider/location/native-id; other targets need --type')
+    .argument('<target>', 'lease ID or slug, box record ID (in_...), or provider/location/native-id; other targets need --type')
     .option('--type <type>', types.join(', '))
     .option('--reason <text>', 'reason, shown on every blocked deletion (required)')
     .option('--for <duration>', 'duration (default: until the hold is removed)', wholeSeconds)

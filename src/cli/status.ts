@@ -128,7 +128,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ],
     ['expiry', status.expiryPaused === null ? null : `paused: ${status.expiryPaused}`],
     ['leases', counts(status.counts.leases)],
-    ['instances', counts(status.counts.instances)],
+    ['box records', counts(status.counts.instances)],
     ['removals', counts(status.counts.removals)],
     ['next', url === directAddress && unfinished ? 'run "leasehold cleanup" to resume unfinished deletions' : null],
     ['open findings', status.counts.findings],

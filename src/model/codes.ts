@@ -22,7 +22,7 @@ interface GaveUp {
 }
 const sentence = (text: string): string => `${`${text}`.trim().replace(/\.+$/, '')}.`
 const gaveUp = (p: GaveUp): string =>
-  `Gave up terminating instance ${p.name} (${p.id}) on ${p.backend} after ${p.minutes} min: ${sentence(p.error)}`
+  `Gave up terminating box ${p.name} (${p.id}) on ${p.backend} after ${p.minutes} min: ${sentence(p.error)}`
 
 interface Ran {
   program: string
@@ -128,7 +128,7 @@ export const eventCodes = {
   ),
   'removal.dropped': entry<{ why: string }>('warning', (p) => `Removal cancelled, resource to be re-evaluated: ${p.why}`),
   'removal.needs-person': entry<{ error: string }>('error', (p) => `Removal stopped for manual review: ${p.error}`),
-  // These two name their instance, because they are read without context.
+  // These two name their box, because they are read without context.
   'terminate.gave-up.cleanup-retries': entry<GaveUp>('warning', (p) => `${gaveUp(p)} Orphan cleanup will retry deleting it.`),
   'terminate.gave-up.manual': entry<GaveUp & { how: string }>('error', (p) => `${gaveUp(p)} Terminate it manually: ${sentence(p.how)}`),
   'finding.opened': entry<{ code: string; message: string }>('warning', (p) => `Finding ${p.code}: ${p.message}`),
@@ -313,7 +313,7 @@ export const findingCodes = {
   'swarm-stranded': 'A configured Swarm name now points to a different cluster, and releases remain on the previous one.',
   'bad-signature': 'A release record on a Swarm cannot be verified by its signature. It is ignored, and its release is not pruned.',
   'malformed-ref': 'A resource has a ref tag with an invalid value.',
-  stuck: 'An instance has been pending far longer than an attempt may take, or it is unknown whether its attempt created a resource.',
+  stuck: 'A create has been pending far longer than an attempt may take, or it is unknown whether an attempt created a resource.',
   protected: 'A resource would be an orphan but is protected from deletion.',
   'left-behind': 'A manually closed removal left resources behind. They are not deleted automatically.',
   'not-seen': 'An expected box was absent from a complete inventory. Lookups by id will confirm whether it is missing.',

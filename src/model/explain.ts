@@ -47,7 +47,7 @@ const quarantineNode = (quarantine: Quarantine, input: ExplainInput): Explanatio
 
 /** For each verdict other than orphan, the general rule that prevents deletion. The verdict's own text gives the specifics. */
 const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
-  tracked: 'use by an active instance',
+  tracked: 'use by a lease or a fleet',
   held: 'a lease or another project that owns the resource',
   inFlight: 'an operation in progress',
   settling: 'a recent change that the listing may not reflect',
@@ -61,11 +61,15 @@ const rules: Record<Exclude<VerdictKind, 'orphan'>, string> = {
 /** The blockers, in the order in which they must be cleared. */
 const blockersOf = (input: ExplainInput, blocks: readonly Blocker[]): readonly Blocker[] => {
   const { verdict, quarantine, plan } = input
-  if (verdict.reason === 'protected.hold' && input.stops?.length) return blocks
+  if (verdict.reason === 'protected.hold' && input.stops !== undefined) return blocks
   // The last fact names the label and the member that has it.
   if (verdict.reason === 'protected.keep') return [{ what: `keep label (${verdict.facts.at(-1)?.fact})`, until: verdict.until }]
+  if (verdict.reason === 'protected.expiry' && (verdict.until ?? Infinity) <= input.now) return blocks
+  const cause = verdict.kind === 'protected' ? verdict.facts.slice(1).find(({ source }) => source !== 'instance') : undefined
+  const gaps = verdict.reason === 'protected.report-only' ? (input.sweeps?.problems ?? []) : []
+  if (cause) return [{ what: cause.fact, until: verdict.until }, ...gaps]
   if (verdict.kind !== 'orphan') return [{ what: rules[verdict.kind], until: verdict.until }]
-  const blockers = [...blocks]
+  const blockers = [...blocks, ...(input.sweeps?.problems ?? [])]
   if (input.mode !== 'delete') blockers.push({ what: `sweep mode "${input.mode}", which deletes nothing`, until: null })
   if (quarantine === null) blockers.push({ what: 'quarantine: not started, because no complete sweep has seen the resource', until: null })
   else if (!isEligible(quarantine, input.graceMs, input.now)) {
@@ -76,7 +80,8 @@ const blockersOf = (input: ExplainInput, blocks: readonly Blocker[]): readonly B
       until: end > input.now ? end : null,
     })
   }
-  if (plan?.kind === 'wait')
+  if (plan?.kind === 'wait' && plan.id === '') blockers.push({ what: `the deletion limits: ${plan.why}`, until: null })
+  else if (plan?.kind === 'wait')
     blockers.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}; ${plan.whatToDo}`, until: null })
   if (plan?.kind === 'begin' && plan.why !== null && plan.later.length > 0)
     blockers.push({ what: `plan ${shortPlanId(plan.id)}: ${plan.why}`, until: null })
@@ -89,12 +94,14 @@ export const explain = (input: ExplainInput): Explanation => {
   const facts = verdict.facts.map((fact: Fact) => node(fact.source, fact.at, fact.fact))
   const children = input.quarantine === null ? facts : [...facts, quarantineNode(input.quarantine, input)]
   const blocks = input.stops?.length ? input.stops : input.stoppedBy === null ? [] : [{ what: input.stoppedBy, until: null }]
+  const hasHoldEnded = verdict.reason === 'protected.hold' && input.stops?.every(({ kind }) => kind !== 'hold') === true
+  const text = hasHoldEnded ? 'A hold protected the resource at the last sweep, and has ended since.' : (verdict.text ?? reason.text)
   const heldBack = blockersOf(input, blocks)
   const free = verdict.kind === 'orphan' && heldBack.length === 0
   const change = free ? `${reason.change}; otherwise the next sweep deletes the resource` : reason.change
   return {
     subject: input.subject,
-    tree: node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${reason.text}`, children),
+    tree: node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${text}`, children),
     heldBack,
     change,
     outlook: verdictOutlook(input, blocks),

@@ -41,6 +41,8 @@ interface Joined {
   mac_key: string | null
   members: string | null
   lease_id: string | null
+  slug: string | null
+  lease_owner: string | null
   lease_state: LeaseState | null
   release_deletes: number | null
   fleet: string | null
@@ -63,7 +65,7 @@ interface Joined {
 const text = (among: string): string => `select l.ref, l.project, l.owner_id, l.owner_name, l.issued_at, l.owner_closed_at,
   i.id as instance_id, i.state as instance_state, i.changed_at, i.terminated_at, i.gave_up_at, i.attempt_id as bound_attempt_id,
   a.id as attempt_id, a.number, a.token, a.scope, a.location, a.outcome, a.opened_at, a.deadline_at, a.ended_at, a.kind, a.native_id, a.immutable_id, a.mac_key, a.members,
-  s.id as lease_id, s.state as lease_state, s.release_deletes, i.fleet, s.keep as lease_keep, s.labels as lease_labels,
+  s.id as lease_id, s.slug, s.owner as lease_owner, s.state as lease_state, s.release_deletes, i.fleet, s.keep as lease_keep, s.labels as lease_labels,
   r.id as removal_id, r.state as removal_state, r.cause as removal_cause, r.held_by, r.version, r.identity, r.planned, r.progress, r.baseline,
   r.closed_at, r.closed_by, r.closed_reason
   from ledger l
@@ -145,6 +147,7 @@ const begin = (row: Joined, readAt: number): Growing => ({
       ? null
       : {
           id: row.lease_id,
+          label: `${row.slug} (owner ${row.lease_owner})`,
           state: row.lease_state as LeaseState,
           retained: row.lease_state === 'released' && row.release_deletes === 0,
           // Other boxes carry the keep flag in their own labels, where a user can change it.

@@ -116,7 +116,7 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
       return released(w, await leaseOn(w.engine, long), 'failed')
     },
     /^Will be deleted .*retry at .*12:05:00/,
-    /fix the cause.*admin removals show rm_/s,
+    /grant the permission.*stop lh_.*admin removals show rm_/s,
   ],
 ]
 

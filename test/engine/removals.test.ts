@@ -348,7 +348,7 @@ eachStore('the removal of a box', (_open, database) => {
       expect(row.error).toMatch(new RegExp(`version ${version} is not supported`))
       expect((await getLease(context, ann, leases[i as 0 | 1].id)).cleanup.state).toBe('failed')
     }
-    expect(provider.calls).toHaveLength(calls)
+    expect(provider.calls.slice(calls).map(({ op }) => op)).toEqual(['rearm', 'rearm'])
     expect((await findings(store)).map((one) => one.code)).toEqual(['removal-needs-person', 'removal-needs-person'])
     expect(provider.boxes.size).toBe(2)
     // It stays due, so a replica that knows the version can resume it.

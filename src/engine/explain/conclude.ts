@@ -1,18 +1,18 @@
 /** Explains an instance, its lease or one of its attempts from their stored state, without a sweep's verdict. */
 import { stuckAt } from '../../model/sweep/evidence.ts'
-import type { Blocker } from '../../model/explain.ts'
 import { outlooks, stamp, step, whileBlocked, type Outlook } from '../../model/explain-outlook.ts'
+import { capSeconds } from '../../model/clocks.ts'
 import { isLive } from '../../model/lease.ts'
-import type { SweepMode } from '../../model/settings/sweep.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { CompactedRow } from '../../store/compacted.ts'
 import type { LeaseRow } from '../../store/leases.ts'
-import { isOpenRemoval } from '../../model/removal/state.ts'
+import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { concludeRemoval, deleted, final, waiting } from './conclude-removal.ts'
 import type { Owner } from './owner.ts'
 import { absentText, endOfLife } from './owner-tree.ts'
+import { blocksOfAttempt, boundAttemptOf, withBackstopOf, type Scene } from './scene.ts'
 import type { Conclusion } from './types.ts'
 
 /** After a fork, the resource belongs to the other installation, and no record in this database justifies deleting it. */
@@ -25,7 +25,10 @@ export const concludeForked = (leftTo: string): Conclusion => ({
   outlook: { ...outlooks.foreign, next: [`Manage the resource through the coordinator of installation ${leftTo}.`] },
 })
 
-const concludeLive = (lease: LeaseRow): Pick<Conclusion, 'heldBack' | 'change' | 'outlook'> => {
+const canExtend = (lease: LeaseRow, provider: Scene['provider']): boolean =>
+  lease.ttl_seconds < capSeconds && (provider?.rearm !== undefined || provider?.backstop === 'none')
+
+const concludeLive = (lease: LeaseRow, provider: Scene['provider']): Pick<Conclusion, 'heldBack' | 'change' | 'outlook'> => {
   const end = endOfLife(lease)
   const heldBack = [{ what: `active lease ${lease.id} of ${lease.owner}`, until: lease.expires_at }]
   const renewable = lease.expires_at < end
@@ -33,9 +36,11 @@ const concludeLive = (lease: LeaseRow): Pick<Conclusion, 'heldBack' | 'change' |
     result: `Will be deleted when the lease expires at ${stamp(lease.expires_at)}. ${renewable ? `Heartbeats can postpone this until ${stamp(end)}` : 'This is its TTL, which heartbeats cannot extend'}.`,
     next: [
       renewable ? step(`heartbeat ${lease.id}`, 'renew the lease') : step(`hold add ${lease.id} --reason TEXT`, 'block the deletion'),
+      ...(!renewable && canExtend(lease, provider) ? [step(`extend ${lease.id} --by 1h`, 'or extend the TTL')] : []),
       step(`stop ${lease.id}`, 'delete the box now'),
       ...(lease.keep === 1 ? [step(`stop ${lease.id} --retain`, 'keep the box indefinitely; --keep does not prevent expiry')] : []),
     ],
+    at: lease.expires_at,
   }
   if (!renewable) return { heldBack, outlook, change: `releasing the lease, or its TTL at ${stamp(end)}, which heartbeats cannot extend` }
   return {
@@ -62,7 +67,7 @@ const retained = (lease: LeaseRow): Conclusion => ({
   },
 })
 
-const concludeActive = (owner: Owner): Conclusion => {
+const concludeActive = ({ owner, provider }: Scene): Conclusion => {
   const { lease, instance } = owner
   if (lease !== null && lease.state === 'released' && lease.release_deletes === 0) return retained(lease)
   const tracked = { verdict: 'tracked', reason: 'tracked.bound', text: 'The box is in active use.' }
@@ -103,20 +108,63 @@ const concludeActive = (owner: Owner): Conclusion => {
     return {
       ...tracked,
       heldBack: [],
-      change: 'the end of its instance',
-      outlook: { result: 'Will not be deleted while its instance is active.', next: [] },
+      change: 'the end of its use',
+      outlook: { result: 'Will not be deleted while it is in use.', next: [] },
     }
   const kept = lease.keep === 1 ? ' Its lease was created with --keep.' : ''
-  if (isLive(lease.state)) return { ...tracked, text: `${tracked.text}${kept}`, ...concludeLive(lease) }
+  if (isLive(lease.state)) return { ...tracked, text: `${tracked.text}${kept}`, ...concludeLive(lease, provider) }
   return {
     ...tracked,
     heldBack: [],
     change: `the deletion that follows the end of lease ${lease.id}`,
     outlook: {
       result: 'Will be deleted shortly: its lease has ended.',
+      at: owner.readAt,
       next: [step(`status ${lease.id} --wait`, 'wait for the deletion')],
     },
   }
+}
+
+/** A check or a complete sweep has missed the machine, and a second check decides. */
+const withAbsence = ({ owner: { instance, lease, findings } }: Scene, active: Conclusion): Conclusion => {
+  const since = instance?.not_found_since ?? findings.find((row) => row.code === 'not-seen')?.first_seen_at
+  if (since === undefined) return active
+  const then = lease === null ? 'its' : 'the lease fails and its'
+  return {
+    ...active,
+    text: `The provider did not show the machine at ${stamp(since)}. It was probably deleted outside Leasehold.`,
+    outlook: {
+      result: `Probably gone already. Once another check confirms that, ${then} remaining resources are cleaned up.`,
+      next: [step('sweep', 'check again now'), ...(lease ? [step(`stop ${lease.id}`, 'or end the lease now')] : [])],
+    },
+  }
+}
+
+/** Adds what would block or fail the deletion of a box that is in use, and its backstop. */
+const withObstacles = (scene: Scene, active: Conclusion): Conclusion => {
+  const { owner, now } = scene
+  const attempt = boundAttemptOf(owner)
+  const blocks = blocksOfAttempt(scene, attempt)
+  let { outlook } = active
+  const known = scene.problems.length > 0 ? scene.problems : scene.otherFailure ? [scene.otherFailure] : []
+  const problems = outlook?.at === undefined ? [] : known
+  if (outlook && problems[0]?.lift)
+    outlook = {
+      ...outlook,
+      result: `${outlook.result} If the account problem below persists, the deletion will fail and be retried.`,
+      next: [problems[0].lift, ...outlook.next],
+      mayFail: true,
+    }
+  if (outlook && blocks.length > 0) {
+    const blocked = whileBlocked(blocks, outlook, now)
+    const expiry =
+      owner.lease && isLive(owner.lease.state) && !blocked.result.includes(stamp(owner.lease.expires_at)) ? owner.lease.expires_at : null
+    outlook =
+      expiry === null ? blocked : { ...blocked, result: `${blocked.result} This assumes that the lease expires at ${stamp(expiry)}.` }
+  }
+  const concluded = { ...active, outlook, heldBack: [...blocks, ...problems, ...active.heldBack] }
+  if (owner.lease === null || owner.instance?.wiping_since != null) return concluded
+  return withBackstopOf(scene, concluded, { attempt, isPostponed: blocks.length > 0 || active.reason === 'held.retained' })
 }
 
 const newestOpen = (owner: Owner): AttemptRow | undefined => owner.attempts.filter((one) => one.outcome === 'open').at(-1)
@@ -151,7 +199,7 @@ const concludePending = (owner: Owner, now: number): Conclusion => {
 /** Only instances whose deletion was verified are compacted. */
 const concludeCompacted = (row: CompactedRow): Conclusion => {
   const what =
-    row.lease_id === null ? `instance ${row.instance_id}` : `lease ${row.lease_id} (${row.slug}) of ${row.owner ?? 'an unknown owner'}`
+    row.lease_id === null ? `box ${row.instance_id}` : `lease ${row.lease_id} (${row.slug}) of ${row.owner ?? 'an unknown owner'}`
   return {
     verdict: 'gone',
     reason: null,
@@ -162,17 +210,20 @@ const concludeCompacted = (row: CompactedRow): Conclusion => {
   }
 }
 
-/** @param stops the holds, freezes and stops that block its removals */
-export const concludeOwner = (owner: Owner, stops: readonly Blocker[], mode: SweepMode, now: number): Conclusion => {
+export const concludeOwner = (scene: Scene): Conclusion => {
+  const { owner, now } = scene
   const { instance, lease } = owner
-  const open = owner.removals.findLast((one) => isOpenRemoval(one.state)) ?? owner.removals.findLast((one) => one.state === 'gave-up')
+  // The box's own removal comes before those of earlier attempts.
+  const unfinished = owner.removals.filter((one) => !isOverRemoval(one.state))
+  const own = unfinished.filter((one) => one.attempt_id === instance?.attempt_id)
+  const open = [own, unfinished].flatMap((some) => some.findLast((one) => isOpenRemoval(one.state)) ?? some.at(-1) ?? [])[0]
   const closed = owner.removals.findLast((one) => one.state === 'closed' && one.closed_at !== null)
   if (instance === null && owner.compacted !== null && !open) return concludeCompacted(owner.compacted)
   if (instance === null)
     return {
       verdict: 'unknown',
       reason: null,
-      text: 'The instance record is missing, and no sweep has evaluated any remaining resources.',
+      text: 'The box record is missing, and no sweep has evaluated any remaining resources.',
       heldBack: [],
       change: 'a sweep: leasehold sweep, or leasehold sweep --dry-run',
       outlook: outlooks.undecided,
@@ -184,16 +235,14 @@ export const concludeOwner = (owner: Owner, stops: readonly Blocker[], mode: Swe
     case 'idle':
     case 'busy': {
       const booting = lease?.state === 'provisioning' && lease.progress !== null ? { text: `The box is booting: ${lease.progress}.` } : {}
-      const active = { ...concludeActive(owner), ...booting }
-      const outlook = active.outlook && stops.length > 0 ? whileBlocked(stops, active.outlook) : active.outlook
-      return { ...active, outlook, heldBack: [...active.heldBack, ...stops] }
+      return withAbsence(scene, withObstacles(scene, { ...concludeActive(scene), ...booting }))
     }
     case 'terminating':
-      if (open) return concludeRemoval(open, stops, mode)
+      if (open) return concludeRemoval(scene, open)
       return {
         verdict: 'inFlight',
         reason: 'inFlight.terminating',
-        text: 'The instance has ended. Leasehold is checking for resources that its create attempts may have left.',
+        text: 'The box is no longer wanted. Leasehold is checking for resources that its create attempts may have left.',
         heldBack: owner.attempts
           .filter((one) => one.outcome !== 'absent')
           .map((one) => ({ what: `attempt ${one.number} is ${one.outcome} and may have created a resource`, until: instance.due_at })),
@@ -204,19 +253,19 @@ export const concludeOwner = (owner: Owner, stops: readonly Blocker[], mode: Swe
         },
       }
     case 'terminated':
-      if (open) return concludeRemoval(open, stops, mode)
-      if (closed && owner.attempts.some((one) => one.outcome === 'abandoned')) return concludeRemoval(closed, stops, mode)
+      if (open) return concludeRemoval(scene, open)
+      if (closed && owner.attempts.some((one) => one.outcome === 'abandoned')) return concludeRemoval(scene, closed)
       if (lease !== null && isLive(lease.state))
         return {
           verdict: 'held',
           reason: 'held.live-lease',
-          text: 'The lease is still live, although its instance has ended.',
-          ...concludeLive(lease),
+          text: 'The lease is still live, although its box is recorded as ended.',
+          ...concludeLive(lease, scene.provider),
         }
       return {
         verdict: 'gone',
         reason: null,
-        text: 'The instance has ended, and the provider confirmed that its resources are gone.',
+        text: 'The provider confirmed that the box and its resources are gone.',
         heldBack: [],
         change: final,
         outlook: deleted(lease?.id ?? owner.ref, instance.terminated_at),
@@ -225,15 +274,10 @@ export const concludeOwner = (owner: Owner, stops: readonly Blocker[], mode: Swe
 }
 
 /** Explains one attempt. Null: the attempt is bound, so the instance's conclusion applies. */
-export const concludeAttempt = (
-  owner: Owner,
-  attempt: AttemptRow,
-  stops: readonly Blocker[],
-  mode: SweepMode,
-  now: number,
-): Conclusion | null => {
+export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion | null => {
+  const { owner, now } = scene
   const removal = owner.removals.findLast((one) => one.attempt_id === attempt.id)
-  if (removal) return concludeRemoval(removal, stops, mode)
+  if (removal) return concludeRemoval(scene, removal)
   switch (attempt.outcome) {
     case 'bound':
       return null

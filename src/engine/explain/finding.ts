@@ -1,17 +1,18 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
 import type { ExplanationNode, Blocker } from '../../model/explain.ts'
 import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain-outlook.ts'
-import { isOpenRemoval } from '../../model/removal/state.ts'
-import type { SweepMode } from '../../model/settings/sweep.ts'
+import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
 import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { concludeRemoval, deleted, obstacles } from './conclude-removal.ts'
+import { concludeRemoval, deleted } from './conclude-removal.ts'
+import { forecast } from './forecast.ts'
+import { blocksOfAttempt, loadScene, withBackstopOf, type Scene } from './scene.ts'
 import { explainStatus, providerOfTarget, statusesOf, subjectsOf } from './verdicts.ts'
 import { withMembers } from './member.ts'
-import { loadOwner, type Owner } from './owner.ts'
+import { loadOwner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
 import type { MemberSnapshot } from '../member-snapshot.ts'
 import { inventoryNodes, settingsNode } from './coverage.ts'
@@ -30,7 +31,7 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   'prune-unfinished': { verdict: 'orphan', change: 'clearing the blocker; see leasehold prune explain RELEASE' },
   'bad-signature': { verdict: 'contradiction', change: 'restoring the record, or removing it with docker config rm' },
   'malformed-ref': { verdict: 'foreign', change: 'nothing: unmanaged resources are never deleted' },
-  stuck: { verdict: 'inFlight', change: 'the instance becoming active or ending' },
+  stuck: { verdict: 'inFlight', change: 'the create finishing or failing' },
   protected: { verdict: 'protected', change: 'removal of the protection' },
   'left-behind': { verdict: 'protected', change: 'manual deletion; leasehold explain RESOURCE lists the remaining resources' },
   'not-seen': {
@@ -98,7 +99,7 @@ const sightings = (row: FindingRow): ExplanationNode =>
   ])
 
 const subjectText = (row: FindingRow): string =>
-  `${row.target_type === 'resource' ? '' : `finding ${row.id} (${row.code}) on `}${row.target_type} ${row.target_id}${row.target_name === row.target_id ? '' : ` (${row.target_name})`}`
+  `${row.target_type === 'resource' ? '' : `finding ${row.id} (${row.code}) on `}${row.target_type === 'instance' ? 'box record' : row.target_type} ${row.target_id}${row.target_name === row.target_id ? '' : ` (${row.target_name})`}`
 
 const absenceNode = (row: FindingRow): ExplanationNode | null =>
   row.code !== 'not-seen' || row.standing_since === null
@@ -110,9 +111,10 @@ const absenceNode = (row: FindingRow): ExplanationNode | null =>
 /** The codes that can lead to a removal. Other findings are over once resolved, whatever happens to the resource. */
 const ofRemovals: readonly string[] = ['orphan', 'protected', 'left-behind'] satisfies FindingCode[]
 
-const concludeResolved = (row: FindingRow, owner: Owner | undefined, stops: readonly Blocker[], mode: SweepMode): Conclusion => {
+const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion => {
+  const owner = scene?.owner
   const open = owner?.removals.findLast((one) => one.attempt_id === row.attempt_id && isOpenRemoval(one.state))
-  if (open && ofRemovals.includes(row.code)) return concludeRemoval(open, stops, mode)
+  if (scene && open && ofRemovals.includes(row.code)) return concludeRemoval(scene, open)
   const gone = owner?.removals.some((one) => one.state === 'gone' && one.attempt_id === row.attempt_id) === true
   return gone
     ? {
@@ -180,18 +182,31 @@ const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: reado
   return explanationOf(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row), verdict, reason: null })
 }
 
+/** A finding that a removal opened has that removal's outlook. */
+const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undefined): Explained => {
+  const { removal: id } = JSON.parse(row.evidence) as { removal?: string }
+  const removal = scene?.owner.removals.find((one) => one.id === id && !isOverRemoval(one.state))
+  if (!scene || !removal) return explained
+  const { heldBack, outlook } = concludeRemoval(scene, removal)
+  return { ...explained, heldBack, outlook }
+}
+
 export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Explained> => {
-  const owner = row.ref === null ? undefined : await loadOwner(session, row.ref, now)
+  const evidence = JSON.parse(row.evidence) as { ref?: string; removal?: string }
+  const ref = row.ref ?? (evidence.removal === undefined ? undefined : evidence.ref)
+  const owner = ref === undefined ? undefined : await loadOwner(session, ref, now)
   const mine = owner?.project === row.project ? owner : undefined
+  const scene = mine && (await loadScene(session, context, mine, now))
   const rest = mine ? ownerNodes({ ...mine, findings: mine.findings.filter((one) => one.id !== row.id) }) : []
-  const stops = mine ? obstacles(mine.holds, mine.freezes, mine.stops) : []
-  const provider = row.target_type === 'resource' ? providerOfTarget(row.target_id) : ''
   if (row.state === 'resolved') {
-    const end = concludeResolved(row, mine, stops, context.sweepSettings(provider).mode.value)
+    const end = concludeResolved(row, scene)
     const tree = conclusionNode(end, row.resolved_at ?? row.last_seen_at, [sightings(row), ...rest])
     return explanationOf(row, { ...end, tree })
   }
-  const attempts = mine?.attempts ?? []
+  const [attempts, members] = [mine?.attempts ?? [], membersOf(row)]
+  const attempt = attempts.find((one) => one.id === row.attempt_id)
+  const stops = scene ? blocksOfAttempt(scene, attempt ?? attempts.at(-1), members.length > 0 ? members : undefined) : []
+  const provider = row.target_type === 'resource' ? providerOfTarget(row.target_id) : ''
   const around = [
     sightings(row),
     ...(await inventoryNodes(session, row)),
@@ -199,16 +214,22 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     ...rest,
   ]
   const [status] = await statusesOf(session, context, await subjectsOf(session, [row]), now)
-  if (!status) return fromRow(row, around, stops)
-  const explained = explainStatus(status, subjectText(row), now, stops)
-  const { removal, verdict } = status
-  const verdictTree = withMembers(explained.tree, membersOf(row), attempts)
-  if (removal !== null) {
-    const conclusion = concludeRemoval(removal, stops, context.sweepSettings(provider).mode.value)
+  if (!status) return withRemoval(fromRow(row, around, stops), row, scene)
+  const explained = explainStatus(status, subjectText(row), now, scene ? { stops, ...(await forecast(session, scene, row, status)) } : {})
+  const { verdict } = status
+  const verdictTree = withMembers(explained.tree, members, attempts)
+  const removal = mine?.removals.find((one) => one.id === status.removal?.id)
+  // A clone only has the tags of the attempt that is being deleted.
+  const isOwn =
+    verdict.kind === 'orphan' || verdict.kind === 'protected' || members.some((one) => one.immutableId === attempt?.immutable_id)
+  if (scene && removal && isOwn) {
+    const conclusion = concludeRemoval(scene, removal)
     const tree = conclusionNode(conclusion, now, [verdictTree, ...around])
     return explanationOf(row, { ...conclusion, tree })
   }
   const kept = verdict.reason === 'protected.keep' && mine?.lease?.keep === 1 ? ` Lease ${mine.lease.id} was created with --keep.` : ''
   const tree = { ...verdictTree, fact: `${verdictTree.fact}${kept}`, children: [...verdictTree.children, ...around] }
-  return explanationOf(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
+  const answer = explanationOf(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
+  const hasMachine = scene && isOwn && members.some(({ kind }) => kind === scene.provider?.ownerKind)
+  return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed: false, seenAt: row.last_seen_at }) : answer
 }

@@ -17,7 +17,7 @@ const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | unde
   const ready = blocked === undefined && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
   const state = row.wiping_since === null ? row.state : 'being wiped'
   const leaseText = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
-  return node('instance', row.changed_at, `instance ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${leaseText}`, [
+  return node('instance', row.changed_at, `box record ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${leaseText}`, [
     blocked === undefined ? null : node('instance', row.changed_at, `Set aside, so neither leased nor counted: ${blocked}`),
     retained ? node('instance', row.changed_at, `Retained until "leasehold stop ${row.lease_id}"`) : null,
     // A retained box's backstop is postponed without updating `dead_at`.

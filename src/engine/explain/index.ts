@@ -6,13 +6,14 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { isOpenRemoval } from '../../model/removal/state.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { concludeAttempt, concludeForked, concludeOwner } from './conclude.ts'
-import { concludeRemoval, obstacles } from './conclude-removal.ts'
+import { concludeRemoval } from './conclude-removal.ts'
 import { explainFleet, explainReturned } from './fleet.ts'
 import { explainFinding } from './finding.ts'
 import { readLive } from './live-read.ts'
@@ -23,6 +24,7 @@ import { resolveEndedSlug, resolveKey, type Named } from './resolve.ts'
 import { explainProject, explainScope } from './project-scope.ts'
 import { ownerSeenNode } from './coverage.ts'
 import { explainBackend, explainEvent, explainHold, explainSweep } from './records.ts'
+import { blocksOfAttempt, boundAttemptOf, loadScene, type Scene } from './scene.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
 
 const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
@@ -58,7 +60,9 @@ const view = (key: string, explained: Explained, now: number): ExplanationView =
 const weight: Record<string, number> = { orphan: 0, protected: 1, stuck: 2 }
 const decisive = (owner: Owner) => {
   const active = owner.instance !== null && ['provisioning', 'idle', 'busy'].includes(owner.instance.state)
-  if (active) return undefined
+  const isEnding =
+    owner.instance?.state === 'terminating' && owner.removals.some((row) => row.lease_id !== null && isOpenRemoval(row.state))
+  if (active || isEnding) return undefined
   return owner.findings
     .filter((row) => row.code in weight && row.ref === owner.ref)
     .toSorted((a, b) => (weight[a.code] ?? 9) - (weight[b.code] ?? 9))[0]
@@ -66,18 +70,16 @@ const decisive = (owner: Owner) => {
 
 type OfOwner = Extract<Named, { kind: 'owner' }>
 
-const conclude = (named: OfOwner, owner: Owner, context: EngineContext, now: number): Conclusion => {
+const conclude = (named: OfOwner, scene: Scene): Conclusion => {
+  const { owner, mode } = scene
   if (owner.leftTo !== null) return concludeForked(owner.leftTo)
-  const provider = owner.instance?.provider ?? owner.lease?.provider ?? ''
-  const mode = context.sweepSettings(provider).mode.value
-  const stops = obstacles(owner.holds, owner.freezes, owner.stops)
   const removal = owner.removals.find((row) => row.id === named.removalId)
-  if (removal) return concludeRemoval(removal, stops, mode)
+  if (removal) return concludeRemoval(scene, removal)
   const attempt = owner.attempts.find((row) => row.id === named.attemptId)
-  const ofAttempt = attempt && attempt.id !== owner.instance?.attempt_id ? concludeAttempt(owner, attempt, stops, mode, now) : null
+  const ofAttempt = attempt && attempt.id !== owner.instance?.attempt_id ? concludeAttempt(scene, attempt) : null
   if (ofAttempt) return ofAttempt
-  const concluded = concludeOwner(owner, stops, mode, now)
-  return concluded.verdict === 'gone' ? withUnswept(concluded, owner, mode, stops) : concluded
+  const concluded = concludeOwner(scene)
+  return concluded.verdict === 'gone' ? withUnswept(concluded, owner, mode, blocksOfAttempt(scene, boundAttemptOf(owner))) : concluded
 }
 
 const explainOwner = async (session: Session, context: EngineContext, named: OfOwner, now: number): Promise<Explained | undefined> => {
@@ -85,7 +87,7 @@ const explainOwner = async (session: Session, context: EngineContext, named: OfO
   if (!owner) return undefined
   const finding = named.removalId === undefined && owner.leftTo === null ? decisive(owner) : undefined
   const ofAttempt = named.attemptId === undefined || finding?.attempt_id === named.attemptId
-  const concluded = conclude(named, owner, context, now)
+  const concluded = conclude(named, await loadScene(session, context, owner, now))
   if (finding && ofAttempt) {
     const explained = await explainFinding(session, context, finding, now)
     if (concluded.verdict !== 'gone' || showsRecorded(finding, owner)) return { ...explained, type: named.type, subject: named.subject }
@@ -151,7 +153,7 @@ export const explainKey = async (context: EngineContext, actor: Actor, key: stri
   const now = await context.store.now()
   const explained = await context.store.read(async (session) => {
     const named = await resolveKey(session, actor, key, now)
-    return explainNamed(session, context, actor, named.kind === 'nothing' ? await resolveEndedSlug(session, actor, key) : named, now)
+    return explainNamed(session, context, actor, named.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : named, now)
   })
   if (explained) {
     if (!visible(actor, explained)) throw notFound(key, '')

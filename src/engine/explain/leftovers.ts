@@ -5,20 +5,19 @@ import type { FindingRow } from '../../store/findings.ts'
 import { goneOf, identitiesOf } from '../../model/removal/record.ts'
 import { membersOf, type MemberSnapshot } from '../member-snapshot.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
+import { providerNameOf } from './scene.ts'
 import { node, type Conclusion, type Explained } from './types.ts'
 
 const nameOf = ({ kind, nativeId }: Partial<Pick<MemberSnapshot, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
 
 const remain = (names: readonly string[]): string => `The machine is gone, but resources remain: ${names.join(', ')}.`
 
-const providerOf = (owner: Owner): string => owner.instance?.provider ?? owner.lease?.provider ?? ''
-
 /** Whether the finding includes the resource that an attempt recorded, and not only its companions. */
 export const showsRecorded = (finding: FindingRow, owner: Owner): boolean => {
   const members = (JSON.parse(finding.evidence) as { members?: MemberSnapshot[] }).members ?? []
   return owner.attempts.some(
     (attempt) =>
-      keyOfAttempt(providerOf(owner), attempt) === finding.target_id ||
+      keyOfAttempt(providerNameOf(owner), attempt) === finding.target_id ||
       members.some((one) => one.nativeId === attempt.native_id && one.location === attempt.location),
   )
 }
@@ -43,7 +42,7 @@ export const withLeftovers = (gone: Conclusion, owner: Owner, finding: FindingRo
     .map(nameOf)
   return {
     ...gone,
-    text: `The instance has ended.${proofText(owner)} A resource created with it remains: ${finding.target_id} (${leftover.verdict}).`,
+    text: `The machine is gone.${proofText(owner)} A resource created with it remains: ${finding.target_id} (${leftover.verdict}).`,
     heldBack: leftover.heldBack.map(({ what, until }) => ({ what: `leftover resource: ${what}`, until })),
     change: `for the leftover (leasehold explain ${finding.target_id}): ${leftover.change}`,
     outlook: {
@@ -73,7 +72,7 @@ export const withUnswept = (gone: Conclusion, owner: Owner, mode: SweepMode, sto
     mode === 'delete'
       ? { result: 'Sweeps will delete them after a quarantine.', next: [step('sweep', 'start the quarantine now')] }
       : { result: `Sweeps will not delete them while the sweep mode is "${mode}".`, next: [enableDeleteMode] }
-  const swept = tagged.length === 0 ? null : stops.length > 0 ? whileBlocked(stops, bySweep) : bySweep
+  const swept = tagged.length === 0 ? null : stops.length > 0 ? whileBlocked(stops, bySweep, owner.readAt) : bySweep
   const manual = untagged.length > 0 && `Sweeps never delete the untagged ones: ${untagged.join(', ')}.`
   return {
     ...base,

@@ -5,21 +5,25 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { explain, type ExplanationNode } from '../../model/explain.ts'
-import { outlooks } from '../../model/explain-outlook.ts'
+import { outlooks, step, type Outlook } from '../../model/explain-outlook.ts'
 import { cellsNot } from '../../model/sweep/inventory.ts'
+import { isVerifiedManaged } from '../../model/sweep/verdict-case.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { ScopeId } from '../../model/ids.ts'
-import type { FoundResource, ListedResource } from '../../providers/contract.ts'
+import type { FoundResource, ListedResource, ResourceIdentity } from '../../providers/contract.ts'
 import { listBackends } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { isOperator, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
+import { manualSteps } from '../remove/remaining.ts'
 import { classifyAll, seal, type Classified } from '../sweep/classify.ts'
 import { listScope } from '../sweep/listing.ts'
 import { policyOf, unenrolledWork, type SweepWork } from '../sweep/load.ts'
 import { memberSnapshot } from '../member-snapshot.ts'
 import { withMembers, type Tokens } from './member.ts'
 import { settingsNode } from './coverage.ts'
+import { loadOwner } from './owner.ts'
+import { blocksOfAttempt, checkAccount, loadScene, withBackstopOf, type Scene } from './scene.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 
 const deadlineMs = 45_000
@@ -54,8 +58,16 @@ const watched = (work: SweepWork, key: Key, seen: (one: ListedResource) => void)
 const placeNode = (work: SweepWork, now: number): ExplanationNode =>
   node('listing', now, `Listed the location through backend ${work.backend.project}/${work.backend.name} (read-only)`)
 
-const explainClassified = (work: SweepWork, classified: Classified, attempts: Tokens, key: string, now: number): Explained => {
-  const { verdict } = classified
+const explainClassified = (
+  work: SweepWork,
+  classified: Classified,
+  { attempts, scene }: { attempts: Tokens; scene: Scene | undefined },
+  key: string,
+  now: number,
+): Explained => {
+  const { verdict, group } = classified
+  const members = group.members.map(({ resource }) => resource)
+  const attempt = scene?.owner.attempts.find((one) => one.token === group.token)
   const { mode, graceMs } = work.settings
   const explained = explain({
     subject: `resource ${key}`,
@@ -67,6 +79,8 @@ const explainClassified = (work: SweepWork, classified: Classified, attempts: To
     graceMs: graceMs.value,
     plan: null,
     stoppedBy: null,
+    ...(scene ? { stops: blocksOfAttempt(scene, attempt, members) } : {}),
+    manual: manualSteps(members as ResourceIdentity[], work.provider, work.config),
     now,
   })
   const verdictTree = withMembers(explained.tree, classified.group.members.map(memberSnapshot), attempts)
@@ -74,7 +88,10 @@ const explainClassified = (work: SweepWork, classified: Classified, attempts: To
     ...verdictTree,
     children: [...verdictTree.children, settingsNode(work.backend.provider, work.settings, now), placeNode(work, now)],
   }
-  return { ...explained, tree, type: 'resource', project: work.backend.project, verdict: verdict.kind, reason: verdict.reason }
+  const answer = { ...explained, tree, type: 'resource', project: work.backend.project, verdict: verdict.kind, reason: verdict.reason }
+  return scene && group.owner && verdict.kind !== 'tracked'
+    ? withBackstopOf(scene, answer, { attempt, isPostponed: false, seenAt: now })
+    : answer
 }
 
 const explainContradiction = (work: SweepWork, key: string, why: string, now: number): Explained => {
@@ -103,17 +120,23 @@ const exactRead = async (work: SweepWork, key: Key, scope: ScopeId, signal: Abor
   return null
 }
 
+const unlistable: Outlook = {
+  result: 'Sweeps cannot evaluate or delete the resource until the problem below is fixed.',
+  next: [checkAccount, step('sweep', 'retry once it is fixed')],
+}
+
 const explainUnlisted = (
   work: SweepWork,
   { resource, providerState, tags }: FoundResource,
   key: string,
-  incomplete: boolean,
+  /** Why the listing of its location was incomplete; null if it was complete. */
+  failure: string | null,
   now: number,
 ): Explained => {
   const text =
     tags.ref === null
       ? 'Unmanaged: the resource has no Leasehold ref tag.'
-      : 'The resource has a ref tag, but was missing from the listing of its location.'
+      : `The resource has a ref tag, but ${failure === null ? 'was missing from the listing of its location' : 'its location cannot be listed'}.`
   const base = tags.ref === null ? { verdict: 'foreign', reason: null, text } : { verdict: 'unseen', reason: null, text }
   const tree = conclusionNode(base, now, [
     node(
@@ -121,10 +144,15 @@ const explainUnlisted = (
       now,
       `${resource.kind} ${resource.nativeId} in ${resource.location} is ${providerState}, ${tags.ref === null ? 'no ref' : `ref ${tags.ref}`}`,
     ),
-    incomplete ? node('coverage', now, `the listing of ${resource.location} was incomplete`) : null,
+    failure === null ? null : node('coverage', now, `the listing of ${resource.location} was incomplete: ${failure}`),
     placeNode(work, now),
   ])
-  const what = tags.ref === null ? 'ownership: unmanaged resources are never deleted' : 'an incomplete or inconsistent listing'
+  const what =
+    tags.ref === null
+      ? 'ownership: unmanaged resources are never deleted'
+      : failure === null
+        ? 'an inconsistent listing'
+        : `account problem: ${failure}`
   const change =
     tags.ref === null
       ? 'nothing: unmanaged resources are never deleted, even with Leasehold tags'
@@ -134,7 +162,7 @@ const explainUnlisted = (
     tree,
     heldBack: [{ what, until: null }],
     change,
-    outlook: tags.ref === null ? outlooks.foreign : outlooks.undecided,
+    outlook: tags.ref === null ? outlooks.foreign : failure === null ? outlooks.undecided : unlistable,
     type: 'resource',
     project: work.backend.project,
     subject: `resource ${key}`,
@@ -164,7 +192,12 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   if (classified) {
     const { ref } = classified.group
     const attempts = ref === null ? [] : await context.store.read((session) => rowsIn(session, 'attempts', 'ref', [ref]))
-    return { kind: 'judged', explained: explainClassified(work, classified, attempts, name, await context.store.now()), ref }
+    const at = await context.store.now()
+    const scene = await context.store.read(async (session) => {
+      const owner = ref !== null && isVerifiedManaged(classified.verdict) ? await loadOwner(session, ref, at) : undefined
+      return owner && loadScene(session, context, owner, at)
+    })
+    return { kind: 'judged', explained: explainClassified(work, classified, { attempts, scene }, name, at), ref }
   }
   const [seen] = found
   if (seen && seen.tags.ref !== null) {
@@ -176,21 +209,23 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   const contradiction = listing.contradictions.find((one) => one.location === key.location && one.nativeId === key.nativeId)
   if (contradiction)
     return { kind: 'judged', explained: explainContradiction(work, name, contradiction.why, await context.store.now()), ref: null }
-  const incomplete = cellsNot(inventory, 'complete').length > 0
+  const [gap] = cellsNot(inventory, 'complete').map(({ state }) => state)
+  const failure = gap?.kind === 'denied' ? `permission ${gap.permission} is missing` : gap?.kind === 'partial' ? gap.why : null
   const unlisted = await exactRead(work, key, account.scope, signal)
   // A resource with a ref may belong to another project.
   if (unlisted !== null && (unlisted.tags.ref === null || actor.project === null))
     return {
       kind: 'judged',
-      explained: explainUnlisted(work, unlisted, name, incomplete, await context.store.now()),
+      explained: explainUnlisted(work, unlisted, name, failure, await context.store.now()),
       ref: unlisted.tags.ref,
       token: unlisted.fixedAttemptToken,
     }
   return {
     kind: 'unknown',
-    why: incomplete
-      ? `the listing of ${key.location} was incomplete and did not include it`
-      : `${key.location} has no resource with that ID and a ref tag: it does not exist there, or it is unmanaged and never deleted`,
+    why:
+      failure !== null
+        ? `the listing of ${key.location} was incomplete and did not include it: ${failure}`
+        : `${key.location} has no resource with that ID and a ref tag: it does not exist there, or it is unmanaged and never deleted`,
   }
 }
 

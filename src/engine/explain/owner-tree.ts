@@ -49,7 +49,7 @@ export const attemptNode = (attempt: AttemptRow, bound: boolean): ExplanationNod
   node(
     'attempt',
     attempt.ended_at ?? attempt.opened_at,
-    `attempt ${attempt.number} (${attempt.id}) ${attempt.outcome === 'absent' ? `has ended: ${absentText(attempt)}` : outcomeTexts[attempt.outcome]}${bound ? '; the instance uses its resource' : ''}`,
+    `attempt ${attempt.number} (${attempt.id}) ${attempt.outcome === 'absent' ? `has ended: ${absentText(attempt)}` : outcomeTexts[attempt.outcome]}${bound ? '; its resource is the box' : ''}`,
     [
       node('attempt', attempt.opened_at, 'Started'),
       attempt.called_at === null ? null : node('attempt', attempt.called_at, 'Called the provider'),
@@ -136,11 +136,11 @@ export const ownerNodes = (owner: Owner): ExplanationNode[] => {
       'ledger',
       ledger.issued_at,
       `ref ${owner.ref} was issued to ${ledger.owner_name} (${ledger.owner_id}) of project ${ledger.project}`,
-      [ledger.owner_closed_at === null ? null : node('ledger', ledger.owner_closed_at, 'The instance that owned this ref ended')],
+      [ledger.owner_closed_at === null ? null : node('ledger', ledger.owner_closed_at, 'The box that owned this ref ended')],
     ),
     instance === null
-      ? node('instance', owner.readAt, `The record of instance ${ledger.owner_id} is missing`)
-      : node('instance', instance.changed_at, `instance ${instance.id} is ${instance.state}`, [
+      ? node('instance', owner.readAt, `Box record ${ledger.owner_id} is missing`)
+      : node('instance', instance.changed_at, `box record ${instance.id} is ${instance.state}`, [
           instance.terminated_at === null
             ? null
             : node('instance', instance.terminated_at, 'Terminated: no resource was found at the last check'),

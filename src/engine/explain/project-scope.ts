@@ -12,8 +12,8 @@ import { listSweeps } from '../../store/sweeps.ts'
 import type { Session } from '../../store/store.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { obstacles } from './conclude-removal.ts'
 import { freezeNode, holdNode } from './owner-tree.ts'
+import { obstacles } from './scene.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 
 interface Place {
@@ -80,7 +80,7 @@ const commonNodes = async (
   now: number,
 ): Promise<ExplanationNode[]> => [
   ...(await Promise.all(place.backends.map((row) => backendNode(session, context, row, now)))),
-  node('instance', now, countsText(await instancesIn(session, column, value, project), 'instances', 'no instances')),
+  node('instance', now, countsText(await instancesIn(session, column, value, project), 'box records', 'no box records')),
   node('finding', now, countsText(await findingsIn(session, column, value, project), 'open findings', 'no open findings')),
   ...place.holds.map(holdNode),
   ...place.freezes.map(freezeNode),

@@ -14,7 +14,7 @@ import { findingById, findingsAbout, type FindingRow } from '../../store/finding
 import { fleetById, listFleets, type FleetRow } from '../../store/fleets.ts'
 import { holdById, type HoldRow } from '../../store/holds.ts'
 import { findInstance } from '../../store/instances.ts'
-import { leaseById, liveLeasesBySlug, newestLeaseBySlug, type LeaseRow } from '../../store/leases.ts'
+import { leaseById, lingeringLeasesBySlug, liveLeasesBySlug, newestLeaseBySlug, type LeaseRow } from '../../store/leases.ts'
 import { ledgerByRef } from '../../store/ledger.ts'
 import { findProject, type ProjectRow } from '../../store/projects.ts'
 import { sweepById, type SweepRow } from '../../store/sweeps.ts'
@@ -55,15 +55,15 @@ const ofCompacted = (row: CompactedRow | undefined): Named =>
         kind: 'owner',
         type: 'lease',
         ref: row.ref,
-        subject: row.lease_id === null ? `instance ${row.instance_id}` : `lease ${row.lease_id} (${row.slug})`,
+        subject: row.lease_id === null ? `box record ${row.instance_id}` : `lease ${row.lease_id} (${row.slug})`,
       }
 
 const ofInstance = async (session: Session, id: string): Promise<Named> => {
   const instance = await findInstance(session, id)
-  if (instance) return { kind: 'owner', type: 'instance', ref: instance.ref, subject: `instance ${instance.id} (${instance.name})` }
+  if (instance) return { kind: 'owner', type: 'instance', ref: instance.ref, subject: `box record ${instance.id} (${instance.name})` }
   // The instance may have been compacted, but the ledger keeps its ref.
   const row = await session.db.selectFrom('ledger').selectAll().where('owner_id', '=', id).executeTakeFirst()
-  return row ? { kind: 'owner', type: 'instance', ref: row.ref, subject: `instance ${id} (${row.owner_name})` } : nothing
+  return row ? { kind: 'owner', type: 'instance', ref: row.ref, subject: `box record ${id} (${row.owner_name})` } : nothing
 }
 
 const ofAttempt = async (session: Session, id: string): Promise<Named> => {
@@ -185,7 +185,11 @@ export const withMember = async (session: Session, nativeId: string): Promise<{ 
 }
 
 /** Two accounts of one provider can use the same id, and their resources must not be confused. */
-export const requireOneAccount = (key: string, met: readonly { scope: string | null; id: string }[], by = 'instance or finding'): void => {
+export const requireOneAccount = (
+  key: string,
+  met: readonly { scope: string | null; id: string }[],
+  by = 'box record or finding',
+): void => {
   const names = new Map<string, string>()
   for (const { scope, id } of met) if (scope !== null) names.set(scope, id)
   if (names.size < 2) return
@@ -245,9 +249,10 @@ const ofSlug = async (session: Session, actor: Actor, slug: string, now: number)
   return leases[0] ? ofLease(session, leases[0]) : nothing
 }
 
-/** The last resort: the newest lease that ever had this slug. Receipts do not use it, because they cover all such leases. */
-export const resolveEndedSlug = async (session: Session, actor: Actor, slug: string): Promise<Named> => {
-  const ended = await newestLeaseBySlug(session, slug, actor.project)
+/** The last resort: the newest lease with this slug that may still have a box, or else the newest. Receipts do not use it, because they cover all such leases. */
+export const resolveEndedSlug = async (session: Session, actor: Actor, slug: string, now: number): Promise<Named> => {
+  const [lingering] = await lingeringLeasesBySlug(session, slug, actor.project, now)
+  const ended = lingering ?? (await newestLeaseBySlug(session, slug, actor.project))
   return ended ? ofLease(session, ended) : ofCompacted(await compactedBySlug(session, actor.project, slug))
 }
 

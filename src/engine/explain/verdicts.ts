@@ -1,6 +1,6 @@
 /** The sweep verdicts stored in findings, with everything that blocks the deletion. Shared by `explain`, `sweep` and `orphans`. */
 import type { PlanDecision } from '../../model/sweep/limits.ts'
-import { explain, type Explanation, type Blocker } from '../../model/explain.ts'
+import { explain, type Explanation, type ExplainInput } from '../../model/explain.ts'
 import { isEligible, type Quarantine } from '../../model/sweep/quarantine.ts'
 import { blockedBy, type HoldFacts } from '../../model/removal/blocks.ts'
 import type { SweepSettings } from '../../model/settings/sweep.ts'
@@ -149,12 +149,11 @@ export const explainStatus = (
   one: OrphanStatus,
   subject: string,
   now: number,
-  stops: readonly Blocker[] = [],
+  current: Partial<ExplainInput> = {},
 ): Explanation & { reason: VerdictReason } => ({
   ...explain({
     subject,
     target: one.target,
-    stops,
     verdict: one.verdict,
     judgedAt: one.judgedAt,
     quarantine: one.quarantine,
@@ -163,6 +162,7 @@ export const explainStatus = (
     plan: one.plan,
     stoppedBy: one.stoppedBy,
     now,
+    ...current,
   }),
   reason: one.verdict.reason,
 })

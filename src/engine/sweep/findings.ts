@@ -41,7 +41,7 @@ const codeOf = (verdict: Verdict): FindingCode | null => {
 
 /** For a closed or blocked removal, the message also says who closed or blocked it, and why. */
 const messageOf = (verdict: Verdict): string => {
-  const { text } = reasonOf(verdict.reason)
+  const text = verdict.text ?? reasonOf(verdict.reason).text
   const isBlocked = verdict.reason === 'protected.removal-held'
   if (verdict.reason !== 'protected.removal-closed' && !isBlocked) return text
   return `${text} ${verdict.facts
@@ -138,10 +138,11 @@ const recordOne = async (
     alsoTargets: ownerTarget(classified),
     message: messageOf(verdict),
     evidence: {
-      verdict: { kind: verdict.kind, reason: verdict.reason, facts, until: verdict.until },
+      verdict: { kind: verdict.kind, reason: verdict.reason, text: verdict.text, facts, until: verdict.until },
       judgedAt: tx.now,
       members,
       token: group.token,
+      lease: classified.evidence?.lease?.id,
     },
     // An incomplete inventory neither advances nor resets the quarantine, so the fingerprint is kept.
     fingerprint:

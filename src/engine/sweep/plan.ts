@@ -79,7 +79,7 @@ const wasFound = sql<boolean>`substr(cause, 1, 7) = 'orphan.'`
 const begunAt = sql<number>`coalesce(continued_at, begun_at, opened_at)`
 
 /** The recent orphan removals in this scope, for the daily limit and the canaries. */
-const history = async (
+export const removalHistory = async (
   session: Session,
   scope: string,
   ownerKind: string,
@@ -162,7 +162,7 @@ export interface PlanInput {
 }
 
 export const planSweep = async (session: Session, input: PlanInput, now: number): Promise<Planned> => {
-  const { failing, inProgress, ...past } = await history(session, input.scope, input.ownerKind, now)
+  const { failing, inProgress, ...past } = await removalHistory(session, input.scope, input.ownerKind, now)
   const { oursInScope, limits } = input
   const eligible = await withDropped(session, input.eligible)
   const plan = planWith(eligible, input.approved, input.counts, now, { ...past, oursInScope, hash: sha256 }, limits)

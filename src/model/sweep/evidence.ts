@@ -47,6 +47,8 @@ export interface AttemptEvidence {
 
 export interface LeaseEvidence {
   id: string
+  /** Its slug and owner, for messages. */
+  label?: string
   state: LeaseState
   /** The lease was released with its box retained. */
   retained: boolean

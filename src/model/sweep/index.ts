@@ -52,7 +52,7 @@ const triggerTexts: Record<string, string> = {
   requested: 'manual request',
   'never-cleaned': 'no clean sweep yet',
   'mode-changed': 'sweep mode changed',
-  'instance-activity': 'recent instance activity',
+  'instance-activity': 'recent changes to boxes',
   'job-activity': 'recent job activity',
   'last-not-clean': 'follow-up to the last sweep',
   'orphan-open': 'orphans await deletion',

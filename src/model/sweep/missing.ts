@@ -58,7 +58,7 @@ export type MissingDecision =
   | { kind: 'missing'; verdict: Verdict & { kind: 'missing' } }
 
 export const missing = (bound: BoundResource, absence: Absence | null, read: ExactRead, policy: AbsencePolicy): MissingDecision => {
-  if (!isActive(bound.instance)) return { kind: 'nothing', why: `its instance is ${bound.instance.state}` }
+  if (!isActive(bound.instance)) return { kind: 'nothing', why: `its box record is ${bound.instance.state}` }
   if (absence === null) return { kind: 'nothing', why: 'it was listed, or no complete inventory has lacked it yet' }
   if (absence.count < 2 || absence.lastAt - absence.firstAt < policy.visibilityMs)
     return { kind: 'nothing', why: 'it must be absent from two complete inventories, one visibility window apart' }
@@ -74,7 +74,7 @@ export const missing = (bound: BoundResource, absence: Absence | null, read: Exa
     case 'absent': {
       const facts: Fact[] = [
         {
-          fact: `instance ${bound.instance.id} is ${bound.instance.state}, bound to ${bound.kind} ${bound.nativeId} (${bound.immutableId})`,
+          fact: `box record ${bound.instance.id} is ${bound.instance.state}, bound to ${bound.kind} ${bound.nativeId} (${bound.immutableId})`,
           source: 'instance',
           at: bound.boundAt,
         },

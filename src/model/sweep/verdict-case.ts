@@ -8,6 +8,8 @@ import type { ReasonOf, VerdictKind } from './verdict-reasons.ts'
 interface VerdictOf<K extends VerdictKind> {
   kind: K
   reason: ReasonOf<K>
+  /** Replaces the reason's general text, with the names of this case. */
+  text?: string
   facts: readonly Fact[]
   /** The earliest time at which it may change by itself, in ms; null if time alone does not change it. */
   until: number | null

@@ -35,8 +35,8 @@ const unsettled = { settled: false } as const
 const withFinding = { finding: true } as const
 
 export const verdictReasons = {
-  'tracked.bound': entry('info', 'The resource belongs to an active instance.', 'the instance ending'),
-  'tracked.attached': entry('info', 'The resource is attached to the machine of an active instance.', 'that instance ending'),
+  'tracked.bound': entry('info', 'A lease or a fleet uses the resource.', 'the end of that use'),
+  'tracked.attached': entry('info', 'The resource is attached to a machine that a lease or a fleet uses.', 'the end of that use'),
 
   'held.other-project': entry(
     'info',
@@ -44,22 +44,27 @@ export const verdictReasons = {
     'nothing in this project: the owning project evaluates it',
   ),
   'held.retained': entry('info', 'The box was retained when its lease was released.', 'releasing the lease with delete'),
-  'held.live-lease': entry('warning', 'A live lease uses the resource, although its instance has ended.', 'the lease ending', withFinding),
+  'held.live-lease': entry(
+    'warning',
+    'A live lease uses the resource, although its box is recorded as ended.',
+    'the lease ending',
+    withFinding,
+  ),
 
   'inFlight.pending': entry(
     'info',
-    'The instance is still being created, and this resource may belong to it.',
+    'A box is still being created, and this resource may belong to it.',
     'the create attempt ending',
     unsettled,
   ),
   'inFlight.stuck': entry(
     'error',
-    'The instance has been pending for more than twice the create deadline.',
-    'the instance becoming active or ending',
+    'The create of the box has been pending for more than twice the create deadline.',
+    'the create finishing or failing',
     { ...unsettled, ...withFinding },
   ),
   'inFlight.attempt-open': entry('info', 'The create attempt is still in progress.', 'that attempt ending', unsettled),
-  'inFlight.terminating': entry('info', 'The instance is being terminated.', 'the removal finishing or exhausting its retries', unsettled),
+  'inFlight.terminating': entry('info', 'The box is being deleted.', 'the removal finishing or exhausting its retries', unsettled),
   'inFlight.removal-open': entry('info', 'A removal of the resource is in progress.', 'that removal finishing', unsettled),
   'inFlight.going': entry(
     'info',
@@ -70,41 +75,41 @@ export const verdictReasons = {
 
   'settling.changed': entry(
     'info',
-    'Too young to be classified: the resource or its instance was created or changed just before the listing.',
+    'Too young to be classified: the resource or its box record was created or changed just before the listing.',
     'a listing that starts after the change and the safety margin',
     unsettled,
   ),
 
   'orphan.owner-gone': entry(
     'warning',
-    'This installation issued the ref, and the instance record no longer exists.',
+    'Left over from a box that this installation created and no longer has a record of.',
     'a hold or a keep label',
     withFinding,
   ),
-  'orphan.owner-ended': entry('warning', 'The instance that owned the resource has ended.', 'a hold or a keep label', withFinding),
-  'orphan.gave-up': entry(
-    'warning',
-    'The instance has ended, and its removal exhausted its retries.',
-    'a hold or a keep label',
-    withFinding,
-  ),
+  'orphan.owner-ended': entry('warning', 'Left over from a lease or fleet box that has ended.', 'a hold or a keep label', withFinding),
+  'orphan.gave-up': entry('warning', 'Left over from a deletion whose retries are exhausted.', 'a hold or a keep label', withFinding),
   'orphan.not-the-bound-one': entry(
     'warning',
-    'The instance is active but uses a different resource.',
-    'a hold, a keep label, or the instance using this resource',
+    'Duplicate left by a failed create. The box that is in use is a different one, and is not affected.',
+    'a hold or a keep label',
     withFinding,
   ),
-  'orphan.lives-elsewhere': entry('warning', 'The instance is active in a different account.', 'a hold or a keep label', withFinding),
+  'orphan.lives-elsewhere': entry(
+    'warning',
+    'Duplicate left by a failed create. The box that is in use is in another account, and is not affected.',
+    'a hold or a keep label',
+    withFinding,
+  ),
 
   'missing.proved': entry(
     'error',
-    'The resource of an active instance was absent from two complete inventories and a lookup by id.',
+    'The machine of a lease or fleet was absent from two complete inventories and a lookup by id.',
     'nothing: its lease fails with resource_missing',
     { ...unsettled, ...withFinding },
   ),
   'missing.owner': entry(
     'warning',
-    'The resource was created with the machine of an active instance, and that machine is not listed.',
+    'The resource was created with a machine that is in use, and that machine is not listed.',
     'the machine being listed again, or verified missing',
     unsettled,
   ),
@@ -163,8 +168,8 @@ export const verdictReasons = {
   ),
   'contradiction.no-provisioning-data': entry(
     'error',
-    'The instance is active but has no recorded resource.',
-    'the record being completed, or the instance ending',
+    'A box with this ref is recorded as active, but without a resource id.',
+    'the record being completed, or the box ending',
     { ...unsettled, ...withFinding },
   ),
   'contradiction.other-scope': entry(

@@ -104,7 +104,7 @@ const classifyEpoch = (group: Group, clock: SweepClock, { own }: SweepPolicy): V
 }
 
 const describeInstance = (instance: InstanceEvidence, readAt: number): Fact =>
-  fact('instance', readAt, `instance ${instance.id} is ${instance.state}${instance.gaveUpAt === null ? '' : ', retries exhausted'}`)
+  fact('instance', readAt, `box record ${instance.id} is ${instance.state}${instance.gaveUpAt === null ? '' : ', retries exhausted'}`)
 
 const describeBound = (attempt: AttemptEvidence, readAt: number): Fact =>
   fact(
@@ -201,11 +201,11 @@ const changesOf = (one: Case): Change[] => {
   const add = (what: string, source: FactSource, at: number | null | undefined): void => {
     if (at !== null && at !== undefined) changes.push({ what, source, at })
   }
-  add('its instance ended', 'ledger', ledger.ownerClosedAt)
+  add('its box record ended', 'ledger', ledger.ownerClosedAt)
   // A manually deleted row leaves no end time, so only the ref's issue time is known.
   if (instance === null && ledger.ownerClosedAt === null) add('its ref was issued', 'ledger', ledger.issuedAt)
-  add('its instance changed', 'instance', instance?.changedAt)
-  add('its instance was terminated', 'instance', instance?.terminatedAt)
+  add('its box record changed', 'instance', instance?.changedAt)
+  add('its box was recorded as terminated', 'instance', instance?.terminatedAt)
   add('its removal exhausted its retries', 'instance', instance?.gaveUpAt)
   for (const attempt of evidence.attempts) {
     add(`attempt ${attempt.number} was opened`, 'attempt', attempt.openedAt)
@@ -230,6 +230,17 @@ const orphanReason = (instance: InstanceEvidence | null, bound: AttemptEvidence 
   if (instance.gaveUpAt !== null) return 'orphan.gave-up'
   if (!isActive(instance)) return 'orphan.owner-ended'
   return bound !== undefined && bound.scope !== policy.scope ? 'orphan.lives-elsewhere' : 'orphan.not-the-bound-one'
+}
+
+/** Names the lease, which a reader may otherwise take for the resource that is deleted. */
+const orphanText = (reason: ReasonOf<'orphan'>, { lease }: RefEvidence, bound: AttemptEvidence | undefined): { text?: string } => {
+  if (lease?.label === undefined || reason === 'orphan.owner-gone') return {}
+  if (reason === 'orphan.owner-ended') return { text: `Left over from lease ${lease.label}, which has ended.` }
+  if (reason === 'orphan.gave-up') return { text: `Left over from lease ${lease.label}, whose deletion retries are exhausted.` }
+  const where = reason === 'orphan.lives-elsewhere' ? ' in another account' : ''
+  return {
+    text: `Duplicate left by a failed create. Lease ${lease.label} uses ${bound?.nativeId ?? 'another box'}${where}, which is not affected.`,
+  }
 }
 
 /** Checks every reason not to call the group an orphan, in order, ending with ownership and protection. */
@@ -283,7 +294,8 @@ const classifyCandidate = (one: Case): Verdict => {
   if (bound) facts.push(describeBound(bound, evidence.readAt))
   for (const proof of proofs)
     facts.push(fact('attempt', evidence.readAt, `ownership of ${proof.kind} ${proof.immutableId} is verified by ${proofTexts[proof.by]}`))
-  return { kind: 'orphan', reason: orphanReason(instance, bound, policy), facts, until: null, proofs }
+  const reason = orphanReason(instance, bound, policy)
+  return { kind: 'orphan', reason, ...orphanText(reason, evidence, bound), facts, until: null, proofs }
 }
 
 /**

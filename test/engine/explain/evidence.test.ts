@@ -62,7 +62,7 @@ eachStore('the evidence of an explanation', (open) => {
     partial(w, 'page 2 failed')
     const second = await w.sweep()
     const view = await ask(w, key)
-    expect(view).toMatchObject({ verdict: 'orphan', heldBack: before })
+    expect(view).toMatchObject({ verdict: 'orphan', heldBack: [{ what: expect.stringContaining('page 2 failed') }, ...before] })
     expect(facts(view)).toContain(`classified by sweep ${first.id} (unsettled)`)
     expect(facts(view)).toContain(`${second.id} (unsettled) did not classify the resource\nbox in here was partially listed: page 2 failed`)
     w.provider.onList = () => {
@@ -123,7 +123,7 @@ eachStore('the evidence of an explanation', (open) => {
       durationSeconds: 3600,
     })
     expect((await ask(w, key)).heldBack[0]).toEqual({
-      what: `hold ${hold.id} on instance ${lease.instanceID}: looking`,
+      what: `hold ${hold.id} on box record ${lease.instanceID}: looking (by root)`,
       until: hold.until,
     })
     await w.sweep()
@@ -174,16 +174,16 @@ eachStore('the evidence of an explanation', (open) => {
       const project = await ask(w, 'default')
       expect(project).toMatchObject({ type: 'project', verdict: 'tracked', project: 'default', heldBack: [] })
       expect(facts(project)).toMatch(/backend default\/local of process .*\n.*report \(test\)\n.*sw_\w+ ended clean/)
-      expect(facts(project)).toContain('instances: 1 busy')
+      expect(facts(project)).toContain('box records: 1 busy')
       const scope = await ask(w, testScope)
       expect(scope).toMatchObject({ type: 'scope', verdict: 'tracked', subject: `scope ${testScope}` })
-      expect(facts(scope)).toContain('instances: 1 busy')
+      expect(facts(scope)).toContain('box records: 1 busy')
       const hold = await addHold(w.engine.context, root, { targetType: 'project', targetID: 'default', reason: 'moving house' })
       await addFreeze(w.engine.context, root, { reason: 'an outage' })
       const stopped = (await ask(w, 'default')).heldBack.map(({ what }) => what)
       expect(stopped).toEqual([mentions('freeze', 'all scopes', 'an outage'), mentions(hold.id, 'project default', 'moving house')])
       expect(await ask(w, testScope)).toMatchObject({ verdict: 'held' })
-      expect(await ask(w, lease.id)).toMatchObject({ heldBack: [{}, { what: stopped[0] }, { what: stopped[1] }] })
+      expect(await ask(w, lease.id)).toMatchObject({ heldBack: [{ what: stopped[0] }, { what: stopped[1] }, {}] })
     })
 
     it('a deleted project drains', async () => {
@@ -207,7 +207,7 @@ eachStore('the evidence of an explanation', (open) => {
       const shared = await ask(w, testScope, stranger)
       expect(facts(shared)).toContain('backend other/theirs')
       expect(facts(shared)).not.toContain('default')
-      expect(facts(shared)).toContain('no instances')
+      expect(facts(shared)).toContain('no box records')
       await refused(w, testScope, actor('operator', 'third'))
     })
   })

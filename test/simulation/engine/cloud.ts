@@ -37,6 +37,8 @@ export interface Nature {
   rescues?: boolean
   /** The engine may repeat an ambiguous create. */
   repeatable?: boolean
+  /** Machines destroy themselves after their lifetime. `fixed`: that time cannot be moved. */
+  backstop?: 'movable' | 'fixed'
 }
 
 export interface LyingCloud {
@@ -45,6 +47,8 @@ export interface LyingCloud {
   /** Stops all faults and delays. */
   calm(): void
   exists(thing: Thing): boolean
+  /** How many calls have misbehaved. */
+  lied(): number
   /** How many disks were changed that way. */
   rescued(): number
   byImmutableId(id: string): Thing | undefined
@@ -63,10 +67,27 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
   const hung: ((error: Error) => void)[] = []
   const hangs = (): Promise<never> => new Promise((_, reject) => hung.push(reject))
   const visibilityMs = nature.visibilitySeconds * 1000
-  const lies = (): boolean => !calmed && chance.chance(nature.lies)
+  let lied = 0
+  const lies = (): boolean => !calmed && chance.chance(nature.lies) && ++lied > 0
+  const backstops = new Map<Thing, NodeJS.Timeout>()
+  const arm = (machine: Thing, ms: number): void => {
+    clearTimeout(backstops.get(machine))
+    if (nature.backstop)
+      backstops.set(
+        machine,
+        setTimeout(() => machine.endsAt === null && end(machine, 0, 'backstop'), ms),
+      )
+  }
+  const rearm: Provider['rearm'] = async ({ immutableId }, seconds) => {
+    const machine = byImmutableId(immutableId)
+    if (machine) arm(machine, seconds * 1000)
+  }
   const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
-  const make = (request: CreateRequest, delayMs: number): Thing =>
-    account.make(request, delayMs, calmed ? 0 : chance.pick(visibilityMs + 1))
+  const make = (request: CreateRequest, delayMs: number): Thing => {
+    const machine = account.make(request, delayMs, calmed ? 0 : chance.pick(visibilityMs + 1))
+    if (!backstops.has(machine)) arm(machine, delayMs + request.maximumLifetimeSeconds * 1000)
+    return machine
+  }
   const created = (machine: Thing): CreateOutcome => ({ kind: 'created', resource: machine.resource, ready: true })
   const create = async (request: CreateRequest): Promise<CreateOutcome> => {
     if (!lies()) return created(make(request, 0))
@@ -146,6 +167,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
   const remove = async (resource: ResourceIdentity): Promise<RemoveOutcome> => {
     const same = living().find((thing) => thing.resource.immutableId === resource.immutableId)
     if (same === undefined) return { kind: 'gone', requestId: null }
+    if (same.locked) return { kind: 'blocked', by: 'termination protection' }
     if (!lies()) {
       end(same, 0, 'engine')
       return chance.chance(50) ? { kind: 'gone', requestId: null } : { kind: 'accepted', requestId: 'req' }
@@ -237,7 +259,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     createDeadlineSeconds: createDeadlineMs / 1000,
     callDeadlineSeconds: 30,
     marginSeconds: 5,
-    backstop: 'none',
+    backstop: nature.backstop ? 'destroys' : 'none',
     ...(nature.repeatable === true ? { createIsRepeatable: true } : {}),
     locations: ['here'],
     kinds: [ownerKind, memberKind],
@@ -263,7 +285,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
         }
     },
     ...(nature.disks === 'group' ? { topology: () => topology, inspect: ({ attemptToken }) => inspect(attemptToken) } : {}),
-    async rearm() {},
+    ...(nature.backstop === 'fixed' ? {} : { rearm }),
     access: (resource) => ({ kind: 'session', folder: `/nowhere/${resource.nativeId}`, machineID: 'none', bootID: 'none' }),
     doctor: async () => [],
   }
@@ -272,10 +294,11 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     things,
     calm() {
       calmed = true
-      for (const thing of things) thing.readable = true
+      for (const thing of things) Object.assign(thing, { readable: true, locked: false })
       for (const cut of hung.splice(0)) cut(new Error('connection reset'))
     },
     exists,
+    lied: () => lied,
     rescued: () => rescued,
     byImmutableId,
     meddle,

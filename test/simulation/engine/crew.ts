@@ -1,5 +1,5 @@
 /** The engines of a world: started on one store, killed, stalled and replaced. */
-import type { Log } from '../../../src/engine/context.ts'
+import type { EngineContext, Log } from '../../../src/engine/context.ts'
 import { createEngine, type Engine } from '../../../src/engine/engine.ts'
 import { createHeartbeat } from '../../../src/engine/leases/index.ts'
 import type { LimitPolicy } from '../../../src/model/sweep/limits.ts'
@@ -20,6 +20,8 @@ export interface Mutant {
   monotonic?: 'runs' | 'stands'
   /** Limits that the engine uses instead of the configured ones. */
   limits?: LimitPolicy
+  /** A defect in what `explain` alone sees. */
+  explain?: (context: EngineContext) => EngineContext
 }
 
 export interface Up {
@@ -39,6 +41,8 @@ export interface Crew {
   /** Starts another engine. It is up once its first transactions have committed. */
   start(): Promise<void>
   living(): Life[]
+  /** The context of an engine that is up, for reads that are no step of its life. */
+  context(): EngineContext | undefined
   /** Sends a request to a running engine, which may never respond. @param refused called if the request is refused */
   ask(request: (up: Up) => Promise<unknown>, refused: () => void): void
   /** Cleans up after dead engines. @returns how many died since the last call */
@@ -88,6 +92,7 @@ export const makeCrew = ({ database, universe, cloud, watch, chance, sweeps, lim
       await universe.drain()
     },
     living: () => living().map((one) => one.life),
+    context: () => living().find(({ up }) => up !== null)?.up?.engine.context,
     ask(request, refused) {
       const ready = living().flatMap(({ up, life }) => (up === null || life.stalled ? [] : [up]))
       const up = ready.length > 1 && chance.chance(50) ? ready[1] : ready[0]

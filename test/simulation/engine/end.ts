@@ -24,10 +24,11 @@ interface Open {
   removals: number
   orphans: number
 }
-/** A reported resource stays until an operator acts. */
+/** A reported resource stays until an operator acts. A calm cloud refuses no deletion, so such a finding is about to resolve. */
 const told = (target: string): string =>
   `exists (select 1 from removals h where h.ref = ${target}.ref and h.held_by is not null and h.state <> 'gone')
-  or exists (select 1 from findings f where f.state = 'open' and f.code in ('contradiction', 'removal-needs-person') and f.evidence like '%' || ${target}.ref || '%')`
+  or exists (select 1 from findings f where f.state = 'open' and f.code in ('contradiction', 'removal-needs-person') and f.evidence like '%' || ${target}.ref || '%'
+    and json_extract(f.evidence, '$.refusal') is null)`
 const openRows = `select
   (select count(*) from instances i where (state in ('pending', 'provisioning') or (state = 'terminating' and gave_up_at is null)) and not (${told('i')})) as instances,
   (select count(*) from removals r where state not in ('gone', 'gave-up', 'closed') and not (${told('r')})) as removals,
@@ -104,7 +105,7 @@ const wrongTimesIn = (database: World['database']): string =>
     // `held_since` is 0 where no fork was ever made.
     .filter(({ field }) => field !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(field))
     .map(({ name, field }) => {
-      const latest = /due|until|expires|retry|deadline/.test(field) ? '?3' : '?2'
+      const latest = /due|until|expires|retry|deadline|backstop/.test(field) ? '?3' : '?2'
       // A price that is due at once has the time 0.
       const value = field === 'price_due_at' ? `nullif(${field}, 0)` : field
       return `select '${name}.${field}' as field, ${field} as at from ${name} where ${value} not between ?1 and ${latest}`

@@ -94,7 +94,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I3',
     who: 'does not compare the fence',
-    seed: 80,
+    seed: 190,
     mutant: { store: between(withoutFence) },
   },
   {
@@ -188,6 +188,31 @@ export const mutants: readonly Named[] = [
     who: 'stops at a missing member',
     seed: 6,
     mutant: rowsAs(/from "backends"/, (row) => ('config' in row ? { ...row, config: '{"onMissingMember":"stop"}' } : row)),
+  },
+  {
+    breaks: 'explain',
+    who: 'explains a hold without its end',
+    seed: 36,
+    mutant: {
+      explain: (context) => ({ ...context, store: rowsAs(/from "holds"/, (row) => ({ ...row, until_at: null })).store!(context.store) }),
+    },
+  },
+  {
+    breaks: 'explain',
+    who: 'explains a machine without its backstop',
+    seed: 5,
+    mutant: {
+      explain: (context) => ({
+        ...context,
+        providers: new Map([...context.providers].map(([name, one]) => [name, { ...one, backstop: 'none' }])),
+      }),
+    },
+  },
+  {
+    breaks: 'explain',
+    who: 'leaves the backstop of a protected machine running',
+    seed: 245,
+    mutant: { provider: (provider) => (provider.rearm ? { ...provider, rearm: async () => {} } : provider) },
   },
 ]
 

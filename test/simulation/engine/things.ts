@@ -26,7 +26,9 @@ export interface Thing {
   /** Null: not deleted. */
   endsAt: number | null
   /** Who deleted it. */
-  endedBy: 'engine' | 'stranger' | null
+  endedBy: 'engine' | 'stranger' | 'backstop' | null
+  /** It has termination protection. */
+  locked?: boolean
 }
 
 /** Whether a machine has a disk, and how that is deleted: with the machine, by a later sweep, or as a member of its group. */

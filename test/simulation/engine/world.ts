@@ -12,6 +12,7 @@ import { lyingCloud, providerName, type Nature } from './cloud.ts'
 import { makeCrew, type Mutant } from './crew.ts'
 import { nextDueAt, type Violation, type WorldDatabase } from './database.ts'
 import { judgeEnd } from './end.ts'
+import { openPromises } from './promises.ts'
 import { chanceOf, type Chance } from './random.ts'
 import { openUniverse } from './universe.ts'
 import { makePeople } from './people.ts'
@@ -55,7 +56,14 @@ const unsweptNature = (nature: Nature): Nature => ({
 export const playWorld = async (database: WorldDatabase, seed: number, mutant: Mutant = {}, log: Log = silentLog): Promise<Told> => {
   const chance = chanceOf(seed)
   database.reset(t0)
-  const universe = openUniverse(seed, t0, (passed) => database.setClock(t0 + passed), mutant.monotonic)
+  const time = openUniverse(seed, t0, (passed) => database.setClock(t0 + passed), mutant.monotonic)
+  const universe = {
+    ...time,
+    async leap(ms: number) {
+      await time.leap(ms)
+      await promises.check(3)
+    },
+  }
   const now = (): number => t0 + universe.now()
   const counts: Record<string, number> = {}
   const count = (what: string, many = 1): void => void (counts[what] = (counts[what] ?? 0) + many)
@@ -70,6 +78,7 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     ...(grouped ? { disks: 'group' } : {}),
     rescues: grouped && !routine,
     repeatable: kind.chance(30),
+    ...(seed % 5 === 0 ? { backstop: seed % 3 === 0 ? 'fixed' : 'movable' } : {}),
   }
   const findsOrphans = routine ? mode === 'delete' : mode !== 'off'
   const cloud = lyingCloud(chanceOf(seed ^ 0xc10d), findsOrphans ? nature : unsweptNature(nature), now)
@@ -79,8 +88,13 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
   const bounded = !routine && limits.perSweep < ample.perSweep
   const reviewed = !routine && mode === 'delete' && more.chance(50)
   const crew = makeCrew({ database, universe, cloud, watch, chance, sweeps: sweepsAs(settings), limits, mutant, log })
+  const promises = openPromises({ chance: chanceOf(seed ^ 0xe791), cloud, crew, database, watch, mutant, settings, now, count })
+
+  const ask = crew.ask.bind(crew)
+  crew.ask = (...request) => (promises.intervene(), ask(...request))
 
   const wait = async (ms: number, asleep: boolean): Promise<void> => {
+    if (asleep) promises.intervene(true)
     for (let left = ms; left > 0;) {
       const dueIn = (nextDueAt(database) ?? Number.POSITIVE_INFINITY) - now()
       const calling = crew.living().some((life) => life.calls > 0)
@@ -171,14 +185,19 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     for (let left = (reviewed ? 8 : 12) + chance.pick(reviewed ? 16 : 24); left > 0 && watch.violations.length === 0; left--) {
       await users.act()
       if (!routine) people.meanwhile()
+      if (!routine && nature.backstop) promises.protect()
       await universe.drain()
       await universe.leap(momentMs)
       count('kills', crew.bury())
       if (crew.living().length === 0 && chance.chance(70)) await crew.start()
     }
     if (watch.violations.length === 0) {
+      await promises.check(100)
+      // Long enough for holds to end and backstops to fire.
+      if (nature.backstop) await wait(2_400_000, false)
       if (reviewed) await lookThrough()
       await calmDown()
+      await promises.check(100)
       await judgeEnd({ database, universe, cloud, watch, people, settings, routine, startedAt: t0, now })
     }
     const [rows] = database.rows<{ swept: number; removed: number; found: number; vanished: number; unanswered: number }>(

@@ -27,7 +27,7 @@ if (replayed !== undefined) {
     expect(told.violations, failureOf(told)).toEqual([])
   })
 } else {
-  describe('invariants with engine crashes, stalls and a faulty cloud (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness)', () => {
+  describe('invariants with engine crashes, stalls and a faulty cloud (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness; explain)', () => {
     it.each([
       [1779, 'a machine vanishes before its create is recorded'],
       [2696, 'the name of a deleted member is reused'],
@@ -49,6 +49,7 @@ if (replayed !== undefined) {
       for (const what of ['routine', 'vanished', 'unanswered', 'survivor changed'])
         expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 50)
       for (const what of ['kept', 'abandoned', 'bounded', 'found']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 10)
+      for (const what of ['promised: stays', 'kept its time']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 2)
       // Rare: these need an orphan past its quarantine in a faulty cloud.
       for (const what of ['planned', 'approved']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 100)
     })

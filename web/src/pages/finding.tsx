@@ -17,6 +17,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const { target, code, state, project, backend, quarantine, review } = finding
   const { type, id } = target
   const isMachine = type === 'resource' || type === 'instance' || type === 'lease'
+  const { lease } = finding.evidence
   const address = linkOfTarget(target)
   const actions = state === 'open' && (
     <>
@@ -43,6 +44,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
           of={{
             Message: sentence(withoutCommands(finding.message)),
             Subject: address ? <a href={address}>{id}</a> : id,
+            Lease: typeof lease === 'string' && <a href={link('leases', lease)}>{lease}</a>,
             Backend: project && backend && <a href={link('backends', project, backend)}>{backend}</a>,
             Cost: (code === 'orphan' || code === 'protected') && <Hourly of={finding} />,
             'First seen': <Time at={finding.firstSeenAt} />,

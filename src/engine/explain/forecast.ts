@@ -1,0 +1,102 @@
+/** What the backend's sweeps will do with a reported resource, by their own schedule, quarantine and plan. */
+import { sha256 } from '../../lib/sha256.ts'
+import { step, type Blocker, type ExplainInput } from '../../model/explain-outlook.ts'
+import type { PlanDecision, PlanEntry } from '../../model/sweep/limits.ts'
+import { planWith } from '../../model/sweep/plans.ts'
+import { eligibleAt } from '../../model/sweep/quarantine.ts'
+import { circuitOf } from '../../store/circuits.ts'
+import { findBackend } from '../../store/backends.ts'
+import type { FindingRow } from '../../store/findings.ts'
+import { unfinishedRemovalsOf } from '../../store/removals.ts'
+import type { Session } from '../../store/store.ts'
+import { listSweeps } from '../../store/sweeps.ts'
+import { membersOf } from '../member-snapshot.ts'
+import { manualSteps } from '../remove/remaining.ts'
+import { loadApproved } from '../sweep/approved.ts'
+import { openFindingsOf, quarantineOf } from '../sweep/findings.ts'
+import { sweepWork, type SweepWork } from '../sweep/load.ts'
+import { removalHistory } from '../sweep/plan.ts'
+import type { SweepReport } from '../sweep/report.ts'
+import { checkAccount, type Scene } from './scene.ts'
+import { storedVerdictOf, type OrphanStatus } from './verdicts.ts'
+
+/** Why the latest sweep does not count for this resource's quarantine. */
+const listingProblems = (report: SweepReport | null, { provider, backend }: SweepWork, row: FindingRow): Blocker[] => {
+  const problem = (why: string, lift = checkAccount): Blocker[] => [{ what: `account problem: ${why}`, until: null, lift }]
+  if (report === null) return []
+  if (report.cells.length === 0 && report.error !== null) return problem(`the last sweep failed: ${report.error}`)
+  // A group looks incomplete if any of its kinds was not listed.
+  const isAboutShape = storedVerdictOf(row)?.verdict.reason === 'protected.report-only'
+  const cell = report.cells.find(
+    (one) => one.state !== 'complete' && one.location === membersOf(row)[0]?.location && (isAboutShape || one.kind === provider.ownerKind),
+  )
+  if (cell)
+    return problem(
+      `the last sweep could not list ${cell.location}: ${cell.state === 'denied' ? `permission ${cell.why} is missing` : cell.why}`,
+    )
+  const override = step(`sweep --override ${backend.name} --reason TEXT`, 'if the missing resources are really gone')
+  return report.guard.startsWith('tripped') ? problem(`the inventory check ${report.guard}`, override) : []
+}
+
+/** The plan of the first sweep that may delete this orphan, with every orphan that is eligible by then. Null: nothing in it delays the orphan. */
+const planAt = async (
+  session: Session,
+  work: SweepWork,
+  row: FindingRow,
+  at: number,
+  oursInScope: number,
+): Promise<PlanDecision | null> => {
+  const scope = row.scope ?? ''
+  const orphans = (await openFindingsOf(session, work, scope)).filter(({ code }) => code === 'orphan')
+  const removals = await unfinishedRemovalsOf(
+    session,
+    orphans.flatMap((one) => one.attempt_id ?? []),
+  )
+  const stateOf = new Map(removals.map((one) => [one.attempt_id as string | null, one.state]))
+  const eligible = orphans.flatMap((one): PlanEntry[] => {
+    const [quarantine, rule, removal] = [quarantineOf(one), storedVerdictOf(one)?.verdict.reason, stateOf.get(one.attempt_id)]
+    if (!quarantine || !rule || (removal && removal !== 'gave-up') || eligibleAt(quarantine, work.settings.graceMs.value) > at) return []
+    return [
+      { target: one.target_id, provider: work.backend.provider, kind: membersOf(one)[0]?.kind ?? '', rule, fingerprint: one.fingerprint },
+    ]
+  })
+  // The answer assumes that nothing changes, so the machines' states are as approved.
+  const approved = (await loadApproved(session, work)).map((plan) => ({
+    ...plan,
+    pending: plan.pending.map(({ states: _states, ...entry }) => entry),
+  }))
+  const past = await removalHistory(session, scope, work.provider.ownerKind, at)
+  const { decision, granted } = planWith(eligible, approved, () => true, at, { ...past, oursInScope, hash: sha256 }, work.limits)
+  for (const { id, dropped } of granted) {
+    const later = dropped.filter(({ target }) => target === row.target_id)
+    if (later.length > 0)
+      return { kind: 'begin', id, entries: [], later, why: 'its approval has expired, or the resource has changed since' }
+  }
+  const delayed = decision.kind === 'empty' ? [] : decision.kind === 'wait' ? decision.entries : decision.later
+  return delayed.some(({ target }) => target === row.target_id) ? decision : null
+}
+
+export type Forecast = Partial<Pick<ExplainInput, 'sweeps' | 'plan' | 'manual'>>
+
+export const forecast = async (session: Session, scene: Scene, row: FindingRow, status: OrphanStatus): Promise<Forecast> => {
+  const [project, name, { context, now }] = [row.project ?? '', row.backend ?? '', scene]
+  const cleanup = await session.db.selectFrom('cleanups').selectAll().where('id', '=', `${project}/${name}`).executeTakeFirst()
+  const backend = await findBackend(session, project, name)
+  const work = cleanup && backend && sweepWork(context, cleanup, backend)
+  if (!cleanup || !work) return {}
+  const [newest] = await listSweeps(session, { project, backend: name, limit: 1 })
+  const report = JSON.parse(newest?.certificate ?? 'null') as SweepReport | null
+  const pausedUntil = (await circuitOf(session, work.backend.provider, row.scope ?? ''))?.open_until ?? 0
+  const nextAt = cleanup.lock_owner === null ? cleanup.due_at && Math.max(cleanup.due_at, pausedUntil, now) : now
+  const problems = scene.problems.length > 0 ? scene.problems : listingProblems(report, work, row)
+  const members = membersOf(row).map((one) => ({ facts: {}, scope: row.scope, ...one }) as Parameters<typeof manualSteps>[0][number])
+  const base = {
+    sweeps: { nextAt, intervalMs: work.settings.intervalMs.value, problems },
+    manual: members.every((one) => one.immutableId) ? manualSteps(members, work.provider, work.config) : '',
+  }
+  if (status.quarantine === null || row.code !== 'orphan' || scene.mode !== 'delete' || problems.length > 0) return base
+  const at = Math.max(nextAt ?? now, eligibleAt(status.quarantine, work.settings.graceMs.value))
+  const plan = await planAt(session, work, row, at, report?.counts.oursInScope ?? 0)
+  // Only a plan that a sweep has saved can be approved.
+  return { ...base, plan: plan?.kind !== 'wait' ? plan : status.plan?.kind === 'wait' ? status.plan : { ...plan, id: '' } }
+}

@@ -1,0 +1,157 @@
+/** What decides the fate of a ref's resources now, besides their own records: blocks, problems of the account, and the backstop. */
+import { stamp, step, withBackstop, type Blocker } from '../../model/explain-outlook.ts'
+import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
+import type { SweepMode } from '../../model/settings/sweep.ts'
+import { stopText } from '../../model/stop.ts'
+import type { Provider } from '../../providers/contract.ts'
+import { companionsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { circuitOf } from '../../store/circuits.ts'
+import { findingsAbout } from '../../store/findings.ts'
+import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
+import { isInState } from '../../store/removals.ts'
+import type { StopRow } from '../../store/stops.ts'
+import type { Session } from '../../store/store.ts'
+import { backstopAt } from '../backstop.ts'
+import type { EngineContext } from '../context.ts'
+import { readRemovals, type RemovalWork } from '../remove/load.ts'
+import type { Owner } from './owner.ts'
+import type { Conclusion } from './types.ts'
+
+export interface Scene {
+  context: EngineContext
+  owner: Owner
+  now: number
+  provider: Provider | undefined
+  mode: SweepMode
+  /** The engine's own input for each removal, by id. */
+  works: ReadonlyMap<string, RemovalWork>
+  /** Every stop, freeze and hold for which the engine would block this target. */
+  blocksOn: (target: RemovalTarget) => Blocker[]
+  /** Failures of the account's listings, or credentials that reach another account. */
+  problems: readonly Blocker[]
+  /** The newest failure of another ref's deletion in the account. */
+  otherFailure: Blocker | null
+}
+
+const adopt = step(
+  'admin installation adopt --original-is-stopped --reason TEXT',
+  'resume deletions, once no coordinator uses the other database',
+)
+
+/** Each with its author, its reason and the command that lifts it. */
+export const obstacles = (holds: readonly HoldRow[], freezes: readonly FreezeRow[], stops: readonly StopRow[] = []): Blocker[] => [
+  ...stops.map((one): Blocker => ({ kind: 'stop', what: stopText(one.code, one.scope), until: null, lift: adopt })),
+  ...freezes.map((one): Blocker => ({
+    kind: 'freeze',
+    what: `freeze of ${one.scope === '*' ? 'all scopes' : one.scope}: ${one.reason} (by ${one.created_by})`,
+    until: null,
+    lift: step(`freeze --lift${one.scope === '*' ? '' : ` --scope ${one.scope}`}`, 'resume deletions'),
+  })),
+  ...holds.map((one): Blocker => ({
+    kind: 'hold',
+    what: `hold ${one.id} on ${one.target_type === 'instance' ? 'box record' : one.target_type} ${one.target_id}: ${one.reason} (by ${one.created_by})`,
+    until: one.until_at,
+    lift: step(`hold remove ${one.id}`, 'allow deletion'),
+  })),
+]
+
+export const checkAccount = step('doctor', "check the backend's credentials and permissions")
+
+const accountProblems = async (session: Session, provider: string, attempt: AttemptRow, now: number): Promise<Blocker[]> => {
+  const findings = await findingsAbout(session, 'backend', `${attempt.project}/${attempt.backend}`)
+  const stranded = findings.filter((row) => row.code === 'scope-stranded' && row.state === 'open' && row.scope === attempt.scope)
+  const circuit = await circuitOf(session, provider, attempt.scope)
+  const pausedUntil = circuitOpenUntil(circuit && { openUntil: circuit.open_until }, now)
+  const failing = circuit ? [circuitText({ ...circuit, openUntil: pausedUntil === null ? null : stamp(pausedUntil) })] : []
+  return [...stranded.map((row) => row.message), ...failing].map((why) => ({
+    what: `account problem: ${why}`,
+    until: null,
+    lift: checkAccount,
+  }))
+}
+
+const otherFailureIn = async ({ db }: Session, { project, scope, ref }: AttemptRow): Promise<Blocker | null> => {
+  const row = await db
+    .selectFrom('removals')
+    .select(['name', 'error'])
+    .where(isInState('open'))
+    .where((where) => where.and({ project, scope }))
+    .where('ref', '<>', ref)
+    .where('retry_at', 'is not', null)
+    .where('failures', '>', 0)
+    .where((where) => where.or([where('refusal', 'is', null), where('refusal', '=', 'denied')]))
+    .orderBy('failed_at', 'desc')
+    .executeTakeFirst()
+  return row ? { what: `account problem: the deletion of ${row.name} is failing: ${row.error}`, until: null, lift: checkAccount } : null
+}
+
+export const providerNameOf = ({ instance, lease, compacted, removals, findings }: Owner): string =>
+  (instance ?? lease ?? compacted ?? removals[0])?.provider ?? findings[0]?.target_id.split('/')[0] ?? ''
+
+export const loadScene = async (session: Session, context: EngineContext, owner: Owner, now: number): Promise<Scene> => {
+  const [name, attempt, holds] = [providerNameOf(owner), owner.attempts.at(-1), await activeHolds(session, now)]
+  const ids = owner.removals.map((row) => row.id)
+  const works = (await readRemovals(session, ids, now)).filter((work) => work !== undefined)
+  const blocksOn = (target: RemovalTarget): Blocker[] =>
+    obstacles(
+      holds.filter((one) => blockedBy(target, [{ id: one.id, targetType: one.target_type, targetId: one.target_id }], []) !== null),
+      owner.freezes.filter((one) => blockedBy(target, [], [one.scope]) !== null),
+      owner.stops.filter((one) => blockedBy(target, [], [{ scope: one.scope, by: one.code, since: one.since_at }]) !== null),
+    )
+  return {
+    context,
+    owner,
+    now,
+    provider: context.providers.get(name),
+    mode: context.sweepSettings(name).mode.value,
+    works: new Map(works.map((work) => [work.removal.id, work])),
+    blocksOn,
+    problems: attempt ? await accountProblems(session, name, attempt, now) : [],
+    otherFailure: attempt ? await otherFailureIn(session, attempt) : null,
+  }
+}
+
+export const boundAttemptOf = ({ attempts, instance }: Owner): AttemptRow | undefined =>
+  attempts.find((one) => one.id === instance?.attempt_id) ?? attempts.at(-1)
+
+/**
+ * What would block a removal of this attempt that is not open yet.
+ * @param members its resources, if they are not the recorded ones
+ */
+export const blocksOfAttempt = (
+  { owner, blocksOn }: Scene,
+  attempt: AttemptRow | undefined,
+  members: readonly { location: string; nativeId: string }[] = attempt ? [identityOf(attempt) ?? [], companionsOf(attempt)].flat() : [],
+): Blocker[] =>
+  blocksOn({
+    resourceKeys: members.map(({ location, nativeId }) => resourceKey(providerNameOf(owner), location, nativeId)),
+    instanceId: owner.ledger.owner_id,
+    leaseId: owner.lease?.id ?? null,
+    project: owner.project,
+    scope: attempt?.scope ?? '',
+    issuedAt: owner.ledger.issued_at,
+  })
+
+/** A machine acts on its backstop a few minutes late. One that is seen after that has none. */
+const firesWithinMs = 600_000
+
+/**
+ * Adds when the backstop destroys the attempt's machine.
+ * @param isPostponed the engine keeps postponing it, where it can
+ * @param seenAt when a sweep last listed the machine
+ */
+export const withBackstopOf = <C extends Pick<Conclusion, 'outlook' | 'heldBack'>>(
+  scene: Scene,
+  conclusion: C,
+  { attempt, isPostponed, seenAt = 0 }: { attempt: AttemptRow | undefined; isPostponed: boolean; seenAt?: number },
+): C => {
+  const { provider, owner, now } = scene
+  if (provider?.backstop !== 'destroys' || !attempt || !conclusion.outlook || attempt.backstop === 'off') return conclusion
+  const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed' && conclusion.heldBack.every(({ kind }) => kind !== 'stop')
+  if (isPostponed && moves) return conclusion
+  const at = backstopAt(provider, { ...owner, attempt })
+  if (at === null || seenAt > at + firesWithinMs) return conclusion
+  return { ...conclusion, outlook: withBackstop(conclusion.outlook, at, now) }
+}
