@@ -1,5 +1,6 @@
 /** `leasehold extend ID --by 2h`. */
 import type { Command } from 'commander'
+import { formatDuration } from '../lib/duration.ts'
 import { iso } from '../lib/iso-time.ts'
 import { isLeaseId } from '../model/ids.ts'
 import type { LeaseView } from '../model/wire/index.ts'
@@ -22,7 +23,8 @@ export const define = (command: Command, cli: Cli): void => {
     const options = { body: { bySeconds: flags['by'] }, deadlineMs: 120_000 }
     const { lease } = (await client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/extend`, options)).body
     const end = iso(Date.parse(lease.createdAt) + lease.ttlSeconds * 1000)
+    const ttl = formatDuration(lease.ttlSeconds * 1000)
     const idle = lease.expiresAt < end ? `, or at ${lease.expiresAt} without a heartbeat` : ''
-    cli.show(flags, lease, () => `Extended lease ${lease.id} (${lease.slug}). It expires at ${end}${idle}.\n`)
+    cli.show(flags, lease, () => `Extended lease ${lease.id} (${lease.slug}). Its TTL is now ${ttl}: it expires at ${end}${idle}.\n`)
   })
 }

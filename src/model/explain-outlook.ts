@@ -65,10 +65,16 @@ export const whileBlocked = (blocks: readonly Blocker[], then: Outlook, now: num
   const until = end === null ? 'until the block below is lifted (no end time is set)' : `before ${stamp(end)}, when the hold expires`
   const lifts = blocks.map(({ lift }) => lift ?? step('hold list', 'find the hold; "leasehold status" shows freezes'))
   const isOverdue = then.at !== undefined && then.at <= (end ?? now)
+  // A hold that ends before the deletion is due does not delay it, but it would block a `stop` now.
+  if (end !== null && then.at !== undefined && !isOverdue)
+    return {
+      ...then,
+      result: `${then.result} The hold below expires earlier.`,
+      next: then.next.filter((line) => !line.startsWith('leasehold stop')),
+    }
   return {
     result: `Will not be deleted ${until}. After that, ${isOverdue ? 'deletion resumes within a minute.' : continued(then.result)}`,
-    // A hold that ends before the deletion is due does not delay it.
-    next: [...new Set([...(end !== null && then.at !== undefined && !isOverdue ? then.next : []), ...lifts])],
+    next: [...new Set(lifts)],
     at: end === null || then.at === undefined ? undefined : Math.max(end + blockedRecheckMs, then.at),
     mayFail: then.mayFail,
   }

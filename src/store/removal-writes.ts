@@ -206,8 +206,9 @@ export const closeGivenUp = async (tx: Tx, attemptIds: readonly string[]): Promi
 export const unlockRemoval = (tx: Tx, id: string, dueAt: number | null, error?: string): Promise<void> =>
   set(tx, { id }, { ...unlocked(dueAt), ...(error === undefined ? {} : { error }) })
 
-export const markBlocked = (tx: Tx, row: RemovalRow, { why, refusal = null }: Cause): Promise<void> =>
-  set(tx, row, { ...unlocked(tx.now + blockedRecheckMs), held_by: why, refusal })
+/** @param endsAt when the block expires; null if it does not */
+export const markBlocked = (tx: Tx, row: RemovalRow, { why, refusal = null }: Cause, endsAt: number | null): Promise<void> =>
+  set(tx, row, { ...unlocked(Math.min(tx.now + blockedRecheckMs, endsAt ?? Infinity)), held_by: why, refusal })
 
 export const markWaiting = (tx: Tx, row: RemovalRow, error: string | null, dueAt: number): Promise<void> =>
   set(tx, row, { ...unlocked(dueAt), error, held_by: null })

@@ -107,6 +107,7 @@ const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): A
   const fix =
     refusal === 'blocked' || refusal === 'denied' ? fixes[refusal] : 'If the error persists, fix the cause; retries need no action.'
   const ends = budgetSince === null ? '' : ` Retries end at ${stamp(budgetSince + retryBudgetMs)}, and sweeps take over.`
+  const needs = refusal === 'denied' ? ' That retry will fail unless the permission below is granted first.' : ''
   const next = [fix, ...retryNow(scene, row, removal), inspect(row)]
   return {
     text: 'Deletion failed and will be retried.',
@@ -116,7 +117,7 @@ const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): A
       refusal === 'blocked'
         ? { result: `Will not be deleted until the cause below is fixed. The next retry is at ${stamp(at)}.${ends}`, next }
         : {
-            result: `Will be deleted if the retry at ${stamp(at)} succeeds${removal.kind === 'orphan' ? ' and finds it unchanged' : ''}.${ends}`,
+            result: `Will be deleted if the retry at ${stamp(at)} succeeds${removal.kind === 'orphan' ? ' and finds it unchanged' : ''}.${needs}${ends}`,
             next,
             at,
             mayFail: true,

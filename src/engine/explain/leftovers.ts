@@ -10,7 +10,7 @@ import { node, type Conclusion, type Explained } from './types.ts'
 
 const nameOf = ({ kind, nativeId }: Partial<Pick<MemberSnapshot, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
 
-const remain = (names: readonly string[]): string => `The machine is gone, but resources remain: ${names.join(', ')}.`
+const remain = (names: readonly string[]): string => `The box's own machine is gone, but other resources remain: ${names.join(', ')}.`
 
 /** Whether the finding includes the resource that an attempt recorded, and not only its companions. */
 export const showsRecorded = (finding: FindingRow, owner: Owner): boolean => {

@@ -4,6 +4,7 @@ import { notVisibleYetText } from '../../model/absence.ts'
 import { hasFailedLong, nextTryMs } from '../../model/removal/retry.ts'
 import type { WaitStep } from '../../model/removal/steps.ts'
 import { appendEvents } from '../../store/events.ts'
+import { holdById } from '../../store/holds.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import * as writes from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
@@ -58,7 +59,9 @@ export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
   switch (step.reason) {
     case 'blocked':
       return withLease(pass, async (tx, lease) => {
-        await writes.markBlocked(tx, removal, step)
+        // Checked again when the hold expires, so that no view names a hold that has ended.
+        const hold = pass.holds.find(({ id }) => step.why === `hold ${id}`)
+        await writes.markBlocked(tx, removal, step, (hold && (await holdById(tx, hold.id))?.until_at) ?? null)
         if (removal.held_by !== step.why) await appendEvents(tx, [event(tx, 'removal.held', { by: step.why }, about(pass, lease))])
       })
     case 'no-provider':

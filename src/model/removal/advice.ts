@@ -76,6 +76,8 @@ export const operatorAdvice = (one: RemovalStatus, mode: SweepMode): string => {
     return `fix the ownership conflict before the retry at ${new Date(one.retryAt).toISOString()}; or ${close}`
   if (one.retryAt !== null && one.refusal === 'blocked' && !one.contradicted)
     return `lift the block at the provider before the retry at ${new Date(one.retryAt).toISOString()}; or ${manually}, which is detected automatically`
+  if (one.retryAt !== null && one.refusal === 'denied')
+    return `grant the missing permission before the retry at ${new Date(one.retryAt).toISOString()}; or ${manually}, which is detected automatically`
   const orByHand = keepsFailing(one) ? `; or ${manually}, which is detected automatically` : ''
   if (one.retryAt !== null) return `wait for the retry at ${new Date(one.retryAt).toISOString()}${orByHand}`
   if (one.state !== 'verifying') return `none: the removal is in progress${orByHand}`

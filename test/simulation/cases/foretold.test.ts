@@ -29,15 +29,26 @@ eachStore('explain', (open) => {
   afterEach(() => cases.close())
   const start = async (config = {}) => cases.open(await open(), { config })
 
-  it('gives the time of the deletion once a hold has expired', async () => {
+  it('gives the time of the deletion once a hold has expired, which is when the removal resumes', async () => {
     const one = await start()
     const lease = await one.lease()
     await hold(one, 'lease', lease.id, 12)
     await release(one, lease)
-    await one.advance(13)
+    await one.advance(11)
+    expect(one.isRunning(lease.cloudID)).toBe(true)
+    await one.moveClock(2)
+    expect(await ask(one, lease.slug)).toMatch(/^Result: +Will be deleted at .*12:00:13.*\nReason: .*hold hd_\w+, which has ended/m)
+    await one.advance(0)
+    expect(one.isRunning(lease.cloudID)).toBe(false)
+  })
+
+  it('leads with the expiry of a lease whose hold ends earlier, and does not offer a stop that the hold would block', async () => {
+    const one = await start()
+    const lease = await one.lease()
+    await hold(one, 'lease', lease.id, 12)
     const text = await ask(one, lease.slug)
-    expect(text).toMatch(/^Result: +Will be deleted at .*\nReason: .*hold hd_\w+, which has ended/m)
-    await expectDeletedAsSaid(one, text, lease.cloudID)
+    expect(text).toMatch(/^Result: +Will be deleted when the lease expires .* The hold below expires earlier/m)
+    expect(text).not.toContain('leasehold stop')
   })
 
   it('warns a lease of an account whose listings or deletions fail', async () => {

@@ -50,6 +50,8 @@ export interface Case {
   count(op: Call['op'], id?: string): number
   /** Moves the clock of the database and the cloud. A manual engine is drained before and after; a live one is woken. */
   advance(seconds: number): Promise<number>
+  /** Like `advance`, but runs nothing. */
+  moveClock(seconds: number): Promise<unknown>
   /** Advances repeatedly, finishing due work before and after each step. Do not use while a call hangs. */
   advanceInSteps(steps: number, stepSeconds: number): Promise<void>
   /** Advances the clock in steps until the condition is true. */
@@ -199,6 +201,7 @@ export const openCases = (): Cases => {
       settings,
       configure,
       count: (op, id) => calls.filter((call) => call.op === op && (id === undefined || call.id === id)).length,
+      moveClock,
       async advance(seconds) {
         await moveClock(seconds)
         await drainIfManual()
