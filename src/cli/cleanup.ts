@@ -1,5 +1,6 @@
 /** `leasehold cleanup`: deletes expired direct boxes. */
 import type { Command } from 'commander'
+import { counted } from '../lib/counted.ts'
 import type { Settings } from '../model/settings/config.ts'
 import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -13,9 +14,10 @@ export const define = (command: Command, cli: Cli): void => {
   command
     .description(
       'Delete direct boxes that have expired according to their labels, and finish interrupted creates and removals. ' +
-        'A box without a matching claim on this machine is only reported. Not available when a coordinator is configured.',
+        'A box without a matching claim on this machine is only reported, unless --adopt-expired is given. Not available when a coordinator is configured.',
     )
     .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
+    .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
     .option('--dry-run', 'print the decisions without changing anything')
     .option(
       '--wait-timeout <duration>',
@@ -23,10 +25,10 @@ export const define = (command: Command, cli: Cli): void => {
       positiveDuration,
     )
   withJson(withConnection(command))
-  examples(command, 'cleanup --dry-run', 'cleanup', 'cleanup --provider docker --json')
+  examples(command, 'cleanup --dry-run', 'cleanup', 'cleanup --provider docker --json', 'cleanup --provider hetzner --adopt-expired')
   command.addHelpText(
     'after',
-    '\nExit codes:\n  1  a box could not be read or does not match its claim\n  2  a coordinator is configured\n  5  a deletion was not verified in time\n  7  a deletion failed',
+    '\nExit codes:\n  1  a box could not be read or adopted, or does not match its claim\n  2  a coordinator is configured\n  5  a deletion was not verified in time\n  7  a deletion failed',
   )
   act(command, async (flags) => {
     const settings = await cli.settings(flags)
@@ -38,11 +40,19 @@ export const define = (command: Command, cli: Cli): void => {
       direct.cleanup({
         mode: flags['dryRun'] ? 'report' : 'delete',
         provider: flags['provider'] as string | undefined,
+        unclaimed: flags['adoptExpired'] ? 'adopt-expired' : 'report',
         waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
       }),
     )
     cli.exitCode = exitCodeOf(report)
     cli.show(flags, report, () => report.decisions.map(lineOf).join(''))
+    if (report.expiredUnclaimed)
+      cli.warn(
+        `${counted(report.expiredUnclaimed, 'expired box has', 'expired boxes have')} no claim on this machine and may still be billed; ` +
+          'to delete such boxes, add --adopt-expired',
+      )
+    if (flags['adoptExpired'] && flags['provider'] === undefined && report.decisions.length === 0)
+      cli.warn('only the providers used from this machine were checked; name a cloud with --provider')
     if (flags.json) return
     for (const problem of report.problems) cli.warn(problem)
     for (const { leaseID, reason, outcome, error } of report.decisions) {

@@ -44,6 +44,27 @@ it('changes nothing in doctor and a dry run, and needs no settings for a direct 
   expect([(await cli('cleanup --provider hetzner')).status, fake.left()]).toEqual([0, [0, 0, 0]])
 })
 
+it('deletes an expired server from a fresh machine with --adopt-expired, unless any read finds it renewed', async () => {
+  await setUp('direct')
+  await warmup()
+  const [server] = fake.servers.values()
+  const { expires_at: later } = server.labels
+  let [renewAt, reads] = [0, 0]
+  cloud.inject(({ method, path }) => {
+    const isRead = method === 'GET' && path.startsWith('servers') && !cloud.calls.some((one) => one.method === 'DELETE')
+    if (isRead && ++reads === renewAt) server.labels.expires_at = later
+  })
+  // Each round renews the server one read later, until a round deletes it.
+  while (fake.servers.size > 0 && ++renewAt < 20) {
+    const runner = cliInProcess(mkdtempSync(join(root, 'runner-')), cloud.env)
+    await runner(addBackend('hetzner', cloud.settings))
+    reads = 0
+    server.labels.expires_at = '1500000000'
+    await runner('cleanup --adopt-expired --wait-timeout 1m')
+  }
+  expect([server.labels.expires_at, fake.left()]).toEqual(['1500000000', [0, 0, 0]])
+})
+
 it('falls back over types and locations, also after a failed action, and deletes an IP that outlives its server', async () => {
   await setUp('brokered')
   cloud.inject((call) => isCreate(call) && call.body.location === 'nbg1' && refusal(412, 'resource_unavailable'))

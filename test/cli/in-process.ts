@@ -9,7 +9,7 @@ export const skipDirectWaits = (): void => {
   let skippedMs = 0
   const [sleep, wall, monotonic] = [timers.setTimeout, Date.now, performance.now.bind(performance)]
   const skip = (ms, value, options) => {
-    if (!new Error('caller').stack.includes('engine/direct/drive.ts')) return sleep(ms, value, options)
+    if (!new Error('caller').stack.includes('engine/direct/run-steps.ts')) return sleep(ms, value, options)
     skippedMs += ms
     return sleep(1, value, options)
   }

@@ -21,7 +21,7 @@ import { normalise, reserve } from '../leases/create.ts'
 import type { Place } from '../provision/placeholder.ts'
 import { bind } from '../provision/bound.ts'
 import { loadProvision } from '../provision/load.ts'
-import { ensureBackend, listDirect } from './backends.ts'
+import { ensureBackend, listDirect, type Listing } from './backends.ts'
 import { callProvider, readBox } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, type LeaseRecord } from './record.ts'
@@ -48,8 +48,13 @@ const fromRecord = async (runtime: DirectRuntime, record: LeaseRecord): Promise<
   }
 }
 
-const fromProvider = async (runtime: DirectRuntime, leaseID: string, only: string | undefined): Promise<Found> => {
-  const listings = await listDirect(runtime, only)
+const fromProvider = async (
+  runtime: DirectRuntime,
+  leaseID: string,
+  only: string | undefined,
+  listed?: readonly Listing[],
+): Promise<Found> => {
+  const listings = listed ?? (await listDirect(runtime, only))
   const [gap] = listings.flatMap((listing) => listing.gap ?? [])
   if (gap !== undefined) throw refusal(leaseID, `${gap}. Use --provider to check only one provider`)
   const [first, ...others] = listings.flatMap((listing) =>
@@ -89,7 +94,7 @@ const fromProvider = async (runtime: DirectRuntime, leaseID: string, only: strin
   return { evidence, unrecorded: { ...verdict, resource } }
 }
 
-const gather = async (runtime: DirectRuntime, leaseID: string, provider: string | undefined) => {
+const gather = async (runtime: DirectRuntime, leaseID: string, provider: string | undefined, listed?: readonly Listing[]) => {
   const read = runtime.claims.read(leaseID)
   if (read.kind === 'bad') throw refusal(leaseID, `${runtime.claims.folder}/${leaseID}.json ${read.problem}; move the file elsewhere first`)
   const old = read.kind === 'claim' ? read.claim : null
@@ -97,16 +102,23 @@ const gather = async (runtime: DirectRuntime, leaseID: string, provider: string 
   const record = await findRecord(runtime, leaseID)
   if (old && authorityOf(leaseID, read, record && recordedOf(record)).kind === 'claimed')
     throw refusal(leaseID, `it is already claimed from ${old.repoRoot}; use "leasehold run --id ${leaseID} --reclaim" to move the claim`)
-  const { evidence, unrecorded } = await (record ? fromRecord(runtime, record) : fromProvider(runtime, leaseID, provider ?? old?.provider))
+  const { evidence, unrecorded } = await (record
+    ? fromRecord(runtime, record)
+    : fromProvider(runtime, leaseID, provider ?? old?.provider, listed))
   return { old, unrecorded, evidence: { ...evidence, replaces: old?.revision ?? null } }
 }
 
 /**
  * Changes nothing.
+ * @param listed the provider's listings, if the caller has them
  * @throws LeaseholdError not_found, claim_refused
  */
-export const adoptionEvidence = async (runtime: DirectRuntime, leaseID: string, provider: string | undefined): Promise<AdoptionEvidence> =>
-  (await gather(runtime, leaseID, provider)).evidence
+export const adoptionEvidence = async (
+  runtime: DirectRuntime,
+  leaseID: string,
+  provider: string | undefined,
+  listed?: readonly Listing[],
+): Promise<AdoptionEvidence> => (await gather(runtime, leaseID, provider, listed)).evidence
 
 /** Inserts the rows that a create would have written, with the box's own ref, token and timeouts. */
 const insertAdopted = async (
@@ -147,10 +159,10 @@ const insertAdopted = async (
  * @param shown the evidence that the user confirmed
  * @throws LeaseholdError not_found, claim_refused
  */
-export const adoptDirect = (runtime: DirectRuntime, shown: AdoptionEvidence): Promise<Claim> =>
+export const adoptDirect = (runtime: DirectRuntime, shown: AdoptionEvidence, listed?: readonly Listing[]): Promise<Claim> =>
   withClaim(runtime, shown.leaseID, async (file) => {
     const { context, actor } = runtime
-    const { old, unrecorded, evidence } = await gather(runtime, shown.leaseID, shown.provider)
+    const { old, unrecorded, evidence } = await gather(runtime, shown.leaseID, shown.provider, listed)
     if (!isDeepStrictEqual(evidence, shown))
       throw refusal(shown.leaseID, 'it changed after it was shown and may be in use; review it again')
     if (unrecorded) await ensureBackend(runtime, shown.provider)

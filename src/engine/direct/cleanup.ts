@@ -8,6 +8,7 @@ import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
   changesSomething,
   decideCleanup,
+  decideUnclaimed,
   verdictOf,
   type CleanupFacts,
   type CleanupReport,
@@ -21,6 +22,7 @@ import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { progressOf } from '../../model/removal/record.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
+import { adoptExpired, type Unclaimed } from './adopt-expired.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
@@ -31,6 +33,8 @@ import { findRecord, deletionBlock, isGone, leaseOfRef, recordedOf, unfinishedLe
 export interface CleanupInput {
   mode: 'report' | 'delete'
   provider?: string | undefined
+  /** What happens to expired boxes that have no claim on this machine. Default: `report`. */
+  unclaimed?: 'report' | 'adopt-expired'
   /** How long to wait for each deletion to be verified. */
   waitMs: number | ((provider: string) => number)
 }
@@ -174,6 +178,43 @@ const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, report
   return rows
 }
 
+const eachAtOnce = async <T>(items: Iterable<T>, work: (item: T) => Promise<void>): Promise<void> => {
+  const queue = [...items].values()
+  const worker = async (): Promise<void> => {
+    for (const item of queue) await work(item)
+  }
+  await Promise.all(Array.from({ length: atOnce }, worker))
+}
+
+/** The unclaimed boxes whose listed labels show that they have expired, by their rows. */
+const expiredAmong = async ({ runtime, listings }: CleanupRun, rows: readonly CleanupRow[]): Promise<Map<CleanupRow, Unclaimed>> => {
+  const now = surelyReached(await timeOf(runtime))
+  const expired = new Map<CleanupRow, Unclaimed>()
+  const unclaimed = rows.filter(({ reason }) => reason === 'unclaimed')
+  for (const { provider, boxes } of listings)
+    for (const { head, members } of boxes) {
+      const [leaseID = '', cloudID] = [head.labels?.['lease'], head.resource.nativeId]
+      const row = unclaimed.find((one) => one.leaseID === leaseID && one.provider === provider.name && one.cloudID === cloudID)
+      if (row && decideUnclaimed(head.labels, now).action === 'delete')
+        expired.set(row, { leaseID, provider: provider.name, cloudID, members })
+    }
+  return expired
+}
+
+/** Updates the rows. Boxes with the same slug take turns, because only one live lease can have it. */
+const adoptAndClean = (run: CleanupRun, expired: ReadonlyMap<CleanupRow, Unclaimed>): Promise<void> =>
+  eachAtOnce(Map.groupBy(expired, ([row]) => row.slug).values(), async (alike) => {
+    for (const [row, box] of alike) {
+      const result = await adoptExpired(run.runtime, box, run.listings, run.mode)
+      if (!('claim' in result)) {
+        Object.assign(row, result)
+        continue
+      }
+      run.claims.set(box.leaseID, result.claim)
+      Object.assign(row, (await cleanOne(run, box.leaseID))[0], { adopted: true })
+    }
+  })
+
 /**
  * A failure on one lease does not stop the others. `report` mode changes no box, claim or lease.
  * @throws LeaseholdError bad_request for an unknown provider
@@ -185,16 +226,17 @@ export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput)
   const recorded = (await unfinishedLeases(runtime)).filter(wanted).map((lease) => lease.id)
   const listings = await listDirect(runtime, input.provider)
   const run: CleanupRun = { ...input, runtime, listings, claims: new Map(files.claims.map((claim) => [claim.leaseID, claim])) }
-  const queue = new Set([...claimed, ...recorded]).values()
   const rows: CleanupRow[] = []
-  const work = async (): Promise<void> => {
-    for (const leaseID of queue) rows.push(...(await cleanOne(run, leaseID)))
-  }
-  await Promise.all(Array.from({ length: atOnce }, work))
+  await eachAtOnce(new Set([...claimed, ...recorded]), async (leaseID) => void rows.push(...(await cleanOne(run, leaseID))))
+  rows.push(...(await unrecordedBoxes(run, rows)))
+  const expired = await expiredAmong(run, rows)
+  const adopts = input.unclaimed === 'adopt-expired'
+  if (adopts) await adoptAndClean(run, expired)
   return {
     version: 1,
     dryRun: input.mode === 'report',
-    decisions: [...rows, ...(await unrecordedBoxes(run, rows))].toSorted((a, b) => (a.leaseID ?? '').localeCompare(b.leaseID ?? '')),
+    ...(!adopts && expired.size > 0 ? { expiredUnclaimed: expired.size } : {}),
+    decisions: rows.toSorted((a, b) => (a.leaseID ?? '').localeCompare(b.leaseID ?? '')),
     problems: [
       ...clockProblems(await timeOf(runtime)),
       ...listings.flatMap(({ gap }) => gap ?? []),

@@ -1,4 +1,6 @@
 /** Decides what `cleanup` does with a lease that has a valid claim. Dry runs and real runs use the same function. */
+import { expiryLabel } from '../expiry-label.ts'
+import { keepLabel } from '../keep.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
 import { decideDirect, directReasons } from './table.ts'
@@ -21,6 +23,7 @@ export const cleanupReasons = {
   held: { action: 'skip', text: 'its deletion is blocked' },
   absence_unproved: { action: 'skip', text: 'it was not found, but its deletion is not verified yet' },
   unclaimed: { action: 'report', text: 'it has no claim on this machine' },
+  adoption_refused: { action: 'report', text: 'it has expired, but could not be adopted' },
   claim_unusable: { action: 'report', text: 'its claim file is invalid' },
   claim_disagrees: { action: 'report', text: 'its claim and the local database differ' },
   other_account: { action: 'report', text: 'the credentials are for another account' },
@@ -43,6 +46,15 @@ export interface CleanupVerdict {
 export const verdictOf = (reason: CleanupReason, detail?: string): CleanupVerdict => {
   const { action, text } = cleanupReasons[reason]
   return { action, reason, why: detail === undefined ? text : `${text}: ${detail}` }
+}
+
+/** The expiry rules for a box without a local claim. Its user was never asked, so every label that protects from sweeps protects it too. */
+export const decideUnclaimed = (labels: Readonly<Record<string, string>> | null, nowMs: number): CleanupVerdict => {
+  const decision = decideDirect(labels, nowMs)
+  if (labels === null || decision.action === 'skip') return decision
+  const createdAt = Number(labels['created_at']) * 1000 || null
+  const key = keepLabel(labels) ?? expiryLabel(labels, { createdAt, now: nowMs })?.label
+  return key === undefined ? decision : verdictOf('keep', key)
 }
 
 /** What a fresh read of a lease's box shows. */
@@ -111,6 +123,8 @@ export interface CleanupRow extends CleanupVerdict {
   /** Null: nothing was tried. `pending`: the deletion was not verified in time. */
   outcome: 'gone' | 'pending' | 'failed' | null
   error: string | null
+  /** Set if this cleanup adopted the box. */
+  adopted?: true
 }
 
 export interface CleanupReport {
@@ -119,4 +133,6 @@ export interface CleanupReport {
   decisions: CleanupRow[]
   /** Failed listings and reads, because of which the decisions may be incomplete. */
   problems: string[]
+  /** How many unclaimed boxes have expired and were left because `--adopt-expired` was not given. Missing: none. */
+  expiredUnclaimed?: number
 }
