@@ -5,6 +5,7 @@ import { oidcSchema } from '../src/model/oidc/schema.ts'
 import { logLevels, settingNames, type SettingName, type Settings } from '../src/model/settings/config.ts'
 import { declaredKey } from '../src/model/settings/declared.ts'
 import { mostRunners } from '../src/model/settings/runners.ts'
+import { sweepModes } from '../src/model/settings/sweep.ts'
 import { providerNames } from '../src/providers/registry.ts'
 
 type Schema = Record<string, unknown>
@@ -16,6 +17,13 @@ const entries = (key: RegExp, required: string[], properties: Record<string, Sch
   propertyNames: { pattern: key.source },
   additionalProperties: { type: 'object', required, properties, additionalProperties: false },
 })
+
+const duration = (description: string): Schema => ({ type: ['string', 'number'], description })
+const sweepPolicy = {
+  mode: { enum: sweepModes, description: 'Whether orphans are reported or deleted, or sweeps are off.' },
+  interval: duration('How often each backend is swept, such as 15m.'),
+  grace: duration('How long an orphan must stay unchanged before it is deleted.'),
+}
 
 const shapes: Partial<Record<SettingName, Schema>> = {
   logLevel: { enum: [...logLevels, null] },
@@ -66,6 +74,26 @@ const shapes: Partial<Record<SettingName, Schema>> = {
     jobTimeout: { type: ['string', 'integer'], default: '1h', description: "The longest job. A lease's TTL is 15 minutes more." },
     allowProcess: { type: 'boolean', description: "Allow process boxes, whose jobs can read this machine's files and credentials." },
   }),
+  projects: {
+    type: ['object', 'null'],
+    propertyNames: { pattern: '^[a-z][a-z0-9-]{0,38}$' },
+    additionalProperties: {
+      type: ['object', 'null'],
+      additionalProperties: false,
+      dependencies: { monthlyCap: ['currency'] },
+      properties: {
+        monthlyCap: { type: 'number', minimum: 0, description: 'New leases are refused once the month has cost this much.' },
+        currency: text('The currency of the cap, such as USD.'),
+        maxTtl: duration('The longest TTL of a lease, such as 8h.'),
+        allowRetain: { type: 'boolean', description: 'Whether boxes may outlive their lease.' },
+      },
+    },
+  },
+  sweeps: {
+    type: ['object', 'null'],
+    additionalProperties: false,
+    properties: { ...sweepPolicy, providers: entries(/^[a-z]/, [], sweepPolicy) },
+  },
   notifications: entries(/^[a-z0-9][a-z0-9_-]{0,62}$/, ['type'], {
     type: { enum: targetTypes },
     url: text('The address, or the DSN for Sentry.'),

@@ -41,6 +41,14 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: 'A mapping of names to [declared fleets](../guide/configure.md#backends-and-fleets); as JSON in the variable.',
   },
+  projects: {
+    flag: null,
+    text: 'A mapping of names to [declared projects](../guide/configure.md#projects-and-sweeps); as JSON in the variable.',
+  },
+  sweeps: {
+    flag: null,
+    text: 'The [mode, interval and grace period](../guide/configure.md#projects-and-sweeps) of sweeps; as JSON in the variable.',
+  },
   logLevel: { flag: '--log-level', text: 'The minimum log level: trace, debug, info, warn, error or silent.' },
   eventsTtlSeconds: {
     flag: null,

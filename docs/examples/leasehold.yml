@@ -34,6 +34,20 @@
 #     size: 2
 #     ttl: 2h
 
+## Whether orphans are reported or deleted, how often accounts are listed, and how long an orphan waits.
+# sweeps:
+#   mode: report
+#   interval: 1h
+#   grace: 15m
+
+## Projects and their limits.
+# projects:
+#   web:
+#     monthlyCap: 500
+#     currency: USD
+#     maxTtl: 8h
+#     allowRetain: false
+
 ## Where events are sent: slack, webhook or sentry.
 # notifications:
 #   team:

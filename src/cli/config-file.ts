@@ -1,6 +1,7 @@
 /** Finds and reads `leasehold.yml`: `--config`, else `./leasehold.yml`, else `~/.config/leasehold/leasehold.yml`. */
 import { createReadStream } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { isMapping } from '../lib/mapping.ts'
 import { decodeText } from '../lib/text.ts'
 import type { Document } from '../model/prune/document.ts'
 import type { Fault } from '../model/prune/fault.ts'
@@ -57,5 +58,8 @@ const read = async (path: string): Promise<ConfigFile | null> => {
   const document = await readYamlFile(path)
   if (document === null) return null
   const entries = Object.entries(document.value ?? {}) as [string, Document['value']][]
-  return { path, entries: entries.map(([key, value]) => ({ key, value, line: document.spotOf([key], 'key').line })) }
+  const lineOf = (...keys: string[]): number => document.spotOf(keys, 'key').line
+  const linesIn = (key: string, value: unknown): { lines?: Record<string, number> } =>
+    isMapping(value) ? { lines: Object.fromEntries(Object.keys(value).map((inner) => [inner, lineOf(key, inner)])) } : {}
+  return { path, entries: entries.map(([key, value]) => ({ key, value, line: lineOf(key), ...linesIn(key, value) })) }
 }

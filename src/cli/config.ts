@@ -56,12 +56,12 @@ export const define = (command: Command, cli: Cli): void => {
       if (name === 'token' && value === null && token?.token) return { ...row, value: '***', origin: token.origin }
       return row
     })
-    const sweeps = readSweepSettings(cli.io.environment, true)
+    const sweeps = readSweepSettings(cli.io.environment, true, settings.sweeps)
     for (const one of unknownVariables(cli.io.environment, providerNames)) cli.warn(unknownVariableText(one))
     if (flags['json'] !== true && coordinator !== null)
       cli.warn(await whoseSweeps(clientFor(settings, coordinator, cli.io.environment), sweeps))
     for (const refused of [
-      flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, false)),
+      flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, false, settings.sweeps)),
       problemOf(() => readPruneSettings(settings, cli.io.environment).warnings.forEach((one) => cli.warn(one))),
     ])
       if (refused !== null) cli.warn(`serve would fail to start: ${refused}`)

@@ -213,7 +213,7 @@ const checkSpaces = (node: Scalar, path: Path, to: Walk): void => {
 }
 
 /** Settings whose numbers and booleans keep their type, as in the API. */
-const typedSettings: ReadonlySet<unknown> = new Set(['backends', 'fleets', 'runners'])
+const typedSettings: ReadonlySet<unknown> = new Set(['backends', 'fleets', 'projects', 'runners'])
 
 /** Compose keys whose numbers are commonly written with extra zeros. */
 const numericKeys: ReadonlySet<unknown> = new Set(['mode', 'max_failure_ratio'])

@@ -49,7 +49,7 @@ it('serve starts with the declared backends alone, and refuses an invalid one', 
   declare('{ provider: simulated, config: { nonsense: 1 } }')
   expect(await leasehold(['serve', '--port', '0'], { env: { LEASEHOLD_DATA: box.root }, cwd: box.root })).toMatchObject({
     status: 2,
-    stderr: expect.stringMatching(/leasehold.yml:2: backends has an invalid entry "sim".*nonsense/),
+    stderr: expect.stringMatching(/leasehold.yml:3: backends has an invalid entry "sim".*nonsense/),
   })
   declare('{ provider: simulated }')
   const coordinator = await startCoordinator(options)

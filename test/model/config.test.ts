@@ -52,7 +52,7 @@ describe('settings', () => {
   })
 
   it('refuse an unknown key and a bad value with file and line', () => {
-    expect(problem({ file: file('prot', 1, 4) })).toMatch(/^\/etc\/leasehold\.yml:4: unknown key "prot"; .*data, /)
+    expect(problem({ file: file('prot', 1, 4) })).toMatch(/^\/etc\/leasehold\.yml:4: unknown key "prot"; did you mean "port"\?$/)
     expect(problem({ file: file('port', 'x', 4) })).toMatch(/^\/etc\/leasehold\.yml:4: port must be a port number/)
     expect(problem({ file: file('port', { a: 1 }, 4) })).toContain(':4: port must be a single scalar')
     expect(problem({ file: file('constructor', 1, 4) })).toContain('unknown key')

@@ -1,10 +1,10 @@
-/** Applies the declared backends and fleets when `serve` starts, and retries those that fail. */
+/** Applies the declared projects, backends and fleets when `serve` starts, and retries those that fail. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createDeclarations } from '../../engine/admin/backends/declared.ts'
 import type { EngineContext } from '../../engine/context.ts'
 import type { AtEnd } from '../../lib/teardown.ts'
 import type { Settings } from '../../model/settings/config.ts'
-import { parseBackends, parseFleets } from '../../model/settings/declared.ts'
+import { parseBackends, parseFleets, parseProjects } from '../../model/settings/declared.ts'
 import { checkDeclared } from '../settings/declared.ts'
 
 const longestWaitMs = 10_000
@@ -16,7 +16,12 @@ const retryEveryMs = 30_000
  */
 export const applyDeclared = async (context: EngineContext, settings: Settings, atEnd: AtEnd): Promise<void> => {
   checkDeclared(settings, [...context.providers.values()])
-  const apply = createDeclarations(context, parseBackends(settings.backends.value), parseFleets(settings.fleets.value))
+  const apply = createDeclarations(
+    context,
+    parseBackends(settings.backends.value),
+    parseFleets(settings.fleets.value),
+    parseProjects(settings.projects.value),
+  )
   const timer = setInterval(() => void apply(), retryEveryMs)
   atEnd(() => clearInterval(timer))
   await Promise.race([apply(), sleep(longestWaitMs, undefined, { ref: false })])

@@ -35,7 +35,7 @@ export const serveOptions = async (cli: Cli, flags: Flags, work: ServeOptions['w
   for (const one of warnings) cli.warn(one)
   return {
     settings,
-    sweeps: readSweepSettings(cli.io.environment, flags['allowZeroGrace'] === true),
+    sweeps: readSweepSettings(cli.io.environment, flags['allowZeroGrace'] === true, settings.sweeps),
     rates: readRateSettings(cli.io.environment),
     prune,
     work,

@@ -1,20 +1,33 @@
 /** The settings of sweeps as `serve` takes them and `config` shows them. */
+import { parseSweeps } from '../../model/settings/declared-sweeps.ts'
+import { unknownKey } from '../../model/settings/fields.ts'
+import type { Setting } from '../../model/settings/index.ts'
 import { sweepSettings, type Environment, type SweepSettings } from '../../model/settings/sweep.ts'
 import { providerRegistry } from '../../providers/registry.ts'
 import { usageError } from '../support/errors.ts'
 
 /**
- * @throws CliError exit 2 naming the variable, its value and the valid values; also for a grace period of 0 in delete mode without
- * `allowZeroGrace`
+ * @param declared the setting `sweeps`
+ * @throws CliError exit 2 naming the variable, its value and the valid values; also for an unknown provider, and for a grace period of 0
+ * in delete mode without `allowZeroGrace`
  */
-export const readSweepSettings = (environment: Environment, allowZeroGrace: boolean): Map<string, SweepSettings> =>
-  new Map(
+export const readSweepSettings = (
+  environment: Environment,
+  allowZeroGrace: boolean,
+  declared: Setting<string | null> = { value: null, origin: 'default' },
+): Map<string, SweepSettings> => {
+  const { variables, providers } = parseSweeps(declared.value)
+  const names = providerRegistry.map(({ name }) => name)
+  const unknown = providers.find((name) => !names.includes(name))
+  if (unknown !== undefined) throw usageError(`${declared.origin}: sweeps.providers has an ${unknownKey(unknown, names)}`)
+  return new Map(
     providerRegistry.map((provider) => {
-      const result = sweepSettings(environment, provider, allowZeroGrace)
+      const result = sweepSettings(environment, provider, allowZeroGrace, { value: variables, origin: declared.origin })
       if (!result.ok) throw usageError(result.problem)
       return [provider.name, result.settings]
     }),
   )
+}
 
 export interface SweepRow {
   /** `sweep.<provider>.<setting>` */

@@ -9,7 +9,9 @@ import { defaultLimits } from '../sweep/limits.ts'
 import { defaultControllerId } from '../prune/owner.ts'
 import { parseTargets } from '../notify/targets.ts'
 import { parseIssuers } from '../oidc/issuers.ts'
-import { parseBackends, parseFleets } from './declared.ts'
+import { parseBackends, parseFleets, parseProjects } from './declared.ts'
+import { parseSweeps } from './declared-sweeps.ts'
+import { unknownKey } from './fields.ts'
 import { parseRunners } from './runners.ts'
 import { defaultGraceMs } from './sweep.ts'
 import type { Setting, SettingName, Settings } from './index.ts'
@@ -38,6 +40,8 @@ export interface FileEntry {
   key: string
   value: unknown
   line: number
+  /** Of a mapping: the line of each of its keys. */
+  lines?: Record<string, number>
 }
 export interface ConfigSources {
   /** By setting name. Absent or undefined means not given. */
@@ -147,6 +151,8 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   localBackend: { environment: 'LEASEHOLD_LOCAL_BACKEND', flag: null, read: readSwitch, fallback: () => true },
   backends: mapping('LEASEHOLD_BACKENDS', parseBackends),
   fleets: mapping('LEASEHOLD_FLEETS', parseFleets),
+  projects: mapping('LEASEHOLD_PROJECTS', parseProjects),
+  sweeps: mapping('LEASEHOLD_SWEEPS', parseSweeps),
   logLevel: { environment: 'LEASEHOLD_LOG_LEVEL', flag: '--log-level', read: readLogLevel, fallback: () => 'info' },
   eventsTtlSeconds: { environment: 'LEASEHOLD_EVENTS_TTL_SECONDS', flag: null, read: readSeconds, fallback: () => defaultEventsTtlSeconds },
   retainLeasesDays: days('LEASEHOLD_RETAIN_LEASES_DAYS'),
@@ -309,7 +315,10 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
   for (const entry of sources.file?.entries ?? []) {
     const place = `${sources.file?.path}:${entry.line}`
     if (!Object.hasOwn(definitions, entry.key)) {
-      return { ok: false, problem: `${place}: unknown key "${entry.key}"; valid keys: ${settingNames.join(', ')}` }
+      return {
+        ok: false,
+        problem: `${place}: ${unknownKey(entry.key, settingNames, 'the keys are listed in docs/reference/configuration.md')}`,
+      }
     }
     // A key without a value, such as `port:`, means the default.
     if (entry.value === null) continue
@@ -329,7 +338,10 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
   // Overridden file values are validated too, so that an error does not stay hidden until the flag is dropped.
   for (const entry of entries.values()) {
     const read = readValue(entry.key as SettingName, textOf(entry.value))
-    if (!read.ok) return { ok: false, problem: `${sources.file?.path}:${entry.line}: ${entry.key} ${read.problem}` }
+    if (read.ok) continue
+    // An error in a mapping quotes the name of its entry first.
+    const [, line = entry.line] = Object.entries(entry.lines ?? {}).find(([key]) => key === /"(.*?)"/.exec(read.problem)?.[1]) ?? []
+    return { ok: false, problem: `${sources.file?.path}:${line}: ${entry.key} ${read.problem}` }
   }
   for (const name of settingNames) {
     const definition = definitions[name]
@@ -346,7 +358,8 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
       return { ok: false, problem: `${place}: ${name} ${read.problem}${shown}` }
     }
     const value = definition.isPath ? sources.absolute(String(read.value), given.from) : read.value
-    settings[name] = { value, origin: given.origin }
+    const lines = given.from === 'file' ? entries.get(name)?.lines : undefined
+    settings[name] = { value, origin: given.origin, ...(lines ? { lines } : {}) }
   }
   return { ok: true, settings: settings as unknown as Settings }
 }

@@ -1,8 +1,11 @@
-/** The settings `backends` and `fleets`, and how a declaration differs from what is stored. */
-import { parseDuration } from '../../lib/duration.ts'
+/** The settings `backends`, `fleets` and `projects`, and how a declaration differs from what is stored. */
 import { isMapping, parseMapping } from '../../lib/mapping.ts'
+import { capSeconds } from '../clocks.ts'
+import { currencyPattern } from '../cost.ts'
 import { largestFleet } from '../fleet.ts'
 import type { MachineSpec } from '../machine.ts'
+import type { Money } from '../wire/cost.ts'
+import { checkFields, secondsOf, type Field } from './fields.ts'
 
 interface Named {
   project: string
@@ -22,19 +25,20 @@ export interface DeclaredFleet extends Named {
   setup?: string
 }
 
+export interface DeclaredProject {
+  name: string
+  monthlyCap: Money | null
+  maxTtlSeconds: number | null
+  allowRetain: boolean
+}
+
 /** `NAME` or `PROJECT/NAME`. */
 export const declaredKey = /^(?:([a-z][a-z0-9-]{0,38})\/)?([a-z][a-z0-9-]{0,38})$/
-
-type Field = readonly [isValid: (value: unknown) => boolean, expected: string, required?: 'required']
 
 const isText = (value: unknown): boolean => typeof value === 'string' && value !== ''
 const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
 const isInteger = (value: unknown, least: number, most: number): boolean =>
   typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
-const secondsOf = (value: unknown): number => {
-  const read = parseDuration(String(value), { bare: 'seconds' })
-  return read.ok ? read.milliseconds / 1000 : 0
-}
 
 const backendFields: Record<string, Field> = {
   provider: [isText, 'the name of a provider', 'required'],
@@ -54,7 +58,6 @@ const fleetFields: Record<string, Field> = {
   setup: [isText, 'the text of a script'],
 }
 
-/** Errors never repeat a value, because a backend's settings may hold a secret by mistake. */
 export const parse = (json: string | null, fields: Record<string, Field>): (Named & Record<string, unknown>)[] => {
   const given = parseMapping(json ?? '{}')
   if (given === null) throw new Error('must be a mapping with one entry for each name')
@@ -67,13 +70,7 @@ export const parse = (json: string | null, fields: Record<string, Field>): (Name
       declaredKey.exec(key) ?? refuse('write NAME or PROJECT/NAME, each at most 39 characters of a-z, 0-9 and -, starting with a letter')
     if (seen.has(`${project}/${name}`)) refuse('it is declared twice')
     seen.add(`${project}/${name}`)
-    const keys = Object.keys(fields).join(', ')
-    const values = Object.entries(isMapping(entry) ? entry : refuse(`it must be a mapping; valid keys: ${keys}`))
-    const set = Object.fromEntries(values.filter(([, value]) => value !== null))
-    for (const [field] of values) if (!Object.hasOwn(fields, field)) refuse(`unknown key "${field}"; valid keys: ${keys}`)
-    for (const [field, [isValid, expected, required]] of Object.entries(fields))
-      if ((required || field in set) && !isValid(set[field])) refuse(`${field} must be ${expected}`)
-    return { ...set, project, name }
+    return { ...checkFields(entry, fields, `has an invalid entry "${key}"`), project, name }
   })
 }
 
@@ -96,6 +93,28 @@ export const parseFleets = (json: string | null): DeclaredFleet[] =>
         machine: { type, image, region, diskGB, spot },
       }) as DeclaredFleet,
   )
+
+const projectFields: Record<string, Field> = {
+  monthlyCap: [(value) => typeof value === 'number' && value >= 0 && value <= 1e9, 'a number from 0 to 1000000000'],
+  currency: [(value) => typeof value === 'string' && currencyPattern.test(value), 'three capital letters, such as USD'],
+  maxTtl: [(value) => isInteger(secondsOf(value), 1, capSeconds), `a duration from 1s to ${capSeconds / 3600}h`],
+  allowRetain: [isBoolean, 'true or false'],
+}
+
+/** @throws Error whose message follows the name of the setting */
+export const parseProjects = (json: string | null): DeclaredProject[] => {
+  const given = parseMapping(json ?? '{}')
+  if (given === null) throw new Error('must be a mapping with one entry for each name')
+  return Object.entries(given).map(([name, entry]) => {
+    const prefix = `has an invalid entry "${name}"`
+    if (name.includes('/') || !declaredKey.test(name))
+      throw new Error(`${prefix}: a name has at most 39 characters of a-z, 0-9 and -, starting with a letter`)
+    const { monthlyCap: amount, currency, maxTtl, allowRetain } = checkFields(entry ?? {}, projectFields, prefix)
+    if (amount !== undefined && currency === undefined) throw new Error(`${prefix}: monthlyCap needs a currency, such as "currency: USD"`)
+    const limits = { maxTtlSeconds: maxTtl === undefined ? null : secondsOf(maxTtl), allowRetain: allowRetain !== false }
+    return { name, ...limits, monthlyCap: amount === undefined ? null : ({ amount, currency } as Money) }
+  })
+}
 
 const canonical = (value: unknown): string =>
   JSON.stringify(value ?? null, (_key, inner: unknown) =>

@@ -7,6 +7,8 @@ export interface Setting<T> {
   value: T
   /** `flag --port`, `environment LEASEHOLD_PORT`, `file /path:line` or `default`. */
   origin: string
+  /** Of a mapping in the file: the line of each of its keys. */
+  lines?: Readonly<Record<string, number>>
 }
 
 export interface Settings {
@@ -32,6 +34,10 @@ export interface Settings {
   backends: Setting<string | null>
   /** As `parseFleets` reads it. */
   fleets: Setting<string | null>
+  /** As `parseProjects` reads it. */
+  projects: Setting<string | null>
+  /** As `parseSweeps` reads it. */
+  sweeps: Setting<string | null>
   logLevel: Setting<LogLevel>
   /** How long events are kept, in seconds. With 0 or less, they are logged and not stored. */
   eventsTtlSeconds: Setting<number>

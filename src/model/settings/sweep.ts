@@ -21,7 +21,8 @@ export type Environment = Readonly<Record<string, string | undefined>>
 export type SettingsResult = { ok: true; settings: SweepSettings } | { ok: false; problem: string }
 
 const prefix = 'LEASEHOLD_ORPHAN_CLEANUP_'
-const providerVariable = (provider: string, rest: string): string =>
+export const globalVariable = (rest: string): string => `${prefix}${rest}`
+export const providerVariable = (provider: string, rest: string): string =>
   `LEASEHOLD_${provider.toUpperCase().replace(/[^A-Z0-9]/g, '_')}_ORPHAN_SWEEP_${rest}`
 
 export interface SweepVariable {
@@ -145,8 +146,18 @@ export const effectiveMode = (
 /**
  * All sweep settings of one provider.
  * @param allowZeroGrace `--allow-zero-grace`; without it, a grace period of 0 in `delete` mode is rejected
+ * @param declared the values of the setting `sweeps`, by the variable that overrides each
  */
-export const sweepSettings = (environment: Environment, defaults: ProviderDefaults, allowZeroGrace: boolean): SettingsResult => {
+export const sweepSettings = (
+  variables: Environment,
+  defaults: ProviderDefaults,
+  allowZeroGrace: boolean,
+  declared: Setting<Environment> = { value: {}, origin: 'default' },
+): SettingsResult => {
+  const applying = Object.entries(declared.value).filter(([name]) => given(variables, name) === null)
+  const environment = { ...variables, ...Object.fromEntries(applying) }
+  const traced = <T>(setting: Setting<T>): Setting<T> =>
+    applying.some(([name]) => setting.origin === `environment ${name}`) ? { ...setting, origin: declared.origin } : setting
   const { name: provider, sweepIntervalSeconds = 900 } = defaults
   const mode = effectiveMode(environment, provider)
   if (!mode.ok) return mode
@@ -167,9 +178,9 @@ export const sweepSettings = (environment: Environment, defaults: ProviderDefaul
   if (!hosts.ok) return hosts
   const settings: SweepSettings = {
     ...(hosts.value?.value === true ? { releasesHosts: true } : {}),
-    mode: mode.mode,
-    intervalMs: interval.value as Setting<number>,
-    graceMs: grace.value as Setting<number>,
+    mode: traced(mode.mode),
+    intervalMs: traced(interval.value as Setting<number>),
+    graceMs: traced(grace.value as Setting<number>),
     reportEveryMs: report.value as Setting<number>,
   }
   if (settings.mode.value === 'delete' && settings.graceMs.value === 0 && !allowZeroGrace)

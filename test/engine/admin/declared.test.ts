@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { listBackends } from '../../../src/engine/admin/backends/backends.ts'
 import { createDeclarations } from '../../../src/engine/admin/backends/declared.ts'
+import { listProjects } from '../../../src/engine/admin/access/projects.ts'
 import { runDoctor } from '../../../src/engine/admin/health/doctor.ts'
 import { listFleets } from '../../../src/engine/admin/backends/fleets.ts'
-import { parseBackends, parseFleets } from '../../../src/model/settings/declared.ts'
+import { parseBackends, parseFleets, parseProjects } from '../../../src/model/settings/declared.ts'
 import { manualEngine, root } from '../../support/engine.ts'
 import { scriptedProvider } from '../../support/scripted-provider.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -18,6 +19,9 @@ describe('the settings', () => {
     [parseBackends, { a: { provider: 'aws', default: true }, b: { provider: 'aws', default: true } }, 'several default backends'],
     [parseFleets, { a: { size: -1 } }, 'size must be an integer'],
     [parseFleets, { a: { size: 1, ttl: 'soon' } }, 'ttl must be a duration'],
+    [parseProjects, { web: { monthlyCap: 5 } }, 'monthlyCap needs a currency'],
+    [parseProjects, { web: { monthlycap: 5 } }, 'did you mean "monthlyCap"?'],
+    [parseProjects, { 'a/b': {} }, 'a name has at most'],
     [parseFleets, [], 'must be a mapping'],
   ])('%# refuse a bad entry', (parse, given, message) => expect(() => parse(JSON.stringify(given))).toThrow(message))
 })
@@ -46,6 +50,20 @@ eachStore('declared backends and fleets', (open) => {
     const before = await events()
     await start({ b: { y: 2, x: 1 }, a: 1 })
     expect(await events()).toEqual(before)
+  })
+
+  it('include projects, whose limits follow the file', async () => {
+    const { context, events } = await setUp()
+    const declare = async (web) => {
+      await createDeclarations(context, [], [], parseProjects(JSON.stringify({ web })))()
+      return (await listProjects(context, root)).find(({ name }) => name === 'web')
+    }
+    const limits = { monthlyCap: 500, currency: 'USD', maxTtl: '8h', allowRetain: false }
+    expect(await declare(limits)).toMatchObject({ maxTtlSeconds: 28_800, allowRetain: false, monthlyCap: { amount: 500, currency: 'USD' } })
+    const before = await events()
+    await declare(limits)
+    expect(await events()).toEqual(before)
+    expect(await declare(null)).not.toHaveProperty('monthlyCap')
   })
 
   it('follow the file, but are not deleted with their entry', async () => {

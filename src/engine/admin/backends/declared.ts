@@ -1,9 +1,10 @@
-/** Creates and updates the backends and fleets that the configuration declares. It deletes nothing. */
+/** Creates and updates the projects, backends and fleets that the configuration declares. It deletes nothing. */
 import { errorText } from '../../../lib/redact.ts'
 import { defaultTtlSeconds } from '../../../model/clocks.ts'
+import { toMicros } from '../../../model/cost.ts'
 import { longestFleetTtlSeconds } from '../../../model/fleet.ts'
 import { normaliseMachine } from '../../../model/machine.ts'
-import { changedKeys, type DeclaredBackend, type DeclaredFleet } from '../../../model/settings/declared.ts'
+import { changedKeys, type DeclaredBackend, type DeclaredFleet, type DeclaredProject } from '../../../model/settings/declared.ts'
 import type { Config } from '../../../providers/contract.ts'
 import { findBackend } from '../../../store/backends.ts'
 import { fleetById, fleetId } from '../../../store/fleets.ts'
@@ -14,10 +15,21 @@ import type { EngineContext } from '../../context.ts'
 import { updateBackend } from './update.ts'
 import { addBackend, providerNamed, storedConfig } from './backends.ts'
 import { createFleet, scaleFleet } from './fleets.ts'
-import { createProject } from '../access/projects.ts'
+import { createProject, setLeaseLimits, setMonthlyCap } from '../access/projects.ts'
 
 /** No token can have a name with a colon. */
 const actor: Actor = { name: 'system:config', role: 'admin', project: null, onlyLease: null }
+
+/** @returns warnings */
+const applyProject = async (context: EngineContext, { name, monthlyCap: cap, ...limits }: DeclaredProject): Promise<string[]> => {
+  const stored = await context.store.read((session) => findProject(session, name))
+  if (stored?.deleted_at != null) throw new Error('it was deleted, and its name cannot be reused; declare it under another name')
+  if (!stored) await createProject(context, actor, name)
+  const isSame = (stored?.cap_micros ?? null) === (cap && toMicros(cap.amount)) && (stored?.cap_currency ?? undefined) === cap?.currency
+  if (!isSame) await setMonthlyCap(context, actor, name, cap)
+  await setLeaseLimits(context, actor, name, limits)
+  return []
+}
 
 /** @returns warnings */
 const applyBackend = async (context: EngineContext, declared: DeclaredBackend): Promise<string[]> => {
@@ -75,7 +87,9 @@ export const createDeclarations = (
   context: EngineContext,
   backends: readonly DeclaredBackend[],
   fleets: readonly DeclaredFleet[],
+  projects: readonly DeclaredProject[] = [],
 ): (() => Promise<void>) => {
+  const ofProjects = new Map(projects.map((one) => [`project ${one.name}`, () => applyProject(context, one)]))
   const ofBackends = new Map(backends.map((one) => [`backend ${one.project}/${one.name}`, () => applyBackend(context, one)]))
   const ofFleets = new Map(fleets.map((one) => [`fleet ${one.project}/${one.name}`, () => applyFleet(context, one)]))
   const problems = (context.unapplied = new Map<string, string>())
@@ -95,7 +109,8 @@ export const createDeclarations = (
   }
   let running: Promise<void> | undefined
   return () =>
-    (running ??= applyAll(ofBackends)
+    (running ??= applyAll(ofProjects)
+      .then(() => applyAll(ofBackends))
       .then(() => applyAll(ofFleets))
       .finally(() => (running = undefined)))
 }

@@ -1,0 +1,40 @@
+/** The setting `sweeps`. Each of its values stands in for one sweep variable, and applies unless that variable is set. */
+import { isMapping, parseMapping } from '../../lib/mapping.ts'
+import { checkFields, secondsOf, type Field } from './fields.ts'
+import { globalVariable, providerVariable, sweepModes, type SweepMode } from './sweep.ts'
+
+interface Policy {
+  mode?: SweepMode
+  interval?: unknown
+  grace?: unknown
+}
+
+const isDuration = (value: unknown, leastSeconds: number): boolean => secondsOf(value) >= leastSeconds && secondsOf(value) <= 365 * 86_400
+
+const policyFields: Record<string, Field> = {
+  mode: [(value) => sweepModes.some((mode) => mode === value), 'report, delete or off'],
+  interval: [(value) => isDuration(value, 1), 'a duration from 1s to 365d, such as 15m'],
+  grace: [(value) => isDuration(value, 0), 'a duration up to 365d, such as 1h'],
+}
+
+const durations = ({ interval, grace }: Policy, variable: (name: string) => string): Record<string, string> => ({
+  ...(interval === undefined ? {} : { [variable('INTERVAL_SECONDS')]: String(secondsOf(interval)) }),
+  ...(grace === undefined ? {} : { [variable('GRACE_SECONDS')]: String(secondsOf(grace)) }),
+})
+
+/** @returns the variables that the declaration sets, and the providers that it names @throws Error whose message follows the name of the setting */
+export const parseSweeps = (json: string | null): { variables: Record<string, string>; providers: string[] } => {
+  const fields: Record<string, Field> = {
+    ...policyFields,
+    providers: [isMapping, 'a mapping of provider names to mode, interval and grace'],
+  }
+  const all: Policy & { providers?: object } = checkFields(parseMapping(json ?? '{}'), fields, 'is invalid')
+  const variables = { ...(all.mode ? { [globalVariable('MODE')]: all.mode } : {}), ...durations(all, globalVariable) }
+  for (const [provider, entry] of Object.entries(all.providers ?? {})) {
+    const own: Policy = checkFields(entry, policyFields, `has an invalid entry "${provider}"`)
+    const variable = (name: string): string => providerVariable(provider, name)
+    if (own.mode) variables[variable(own.mode === 'off' ? 'ENABLED' : 'DELETE')] = own.mode === 'delete' ? 'on' : 'off'
+    Object.assign(variables, durations(own, variable))
+  }
+  return { variables, providers: Object.keys(all.providers ?? {}) }
+}
