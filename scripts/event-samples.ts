@@ -117,6 +117,9 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'project.created': [{}],
   'project.limited': [{ maxTtlSeconds: 14_400, allowRetain: false }],
   'project.updated': [{ monthlyCap: '500 USD' }],
+  'project.cap-warning': [{ project: 'web', spent: 402.5, amount: 500, currency: 'USD' }],
+  'project.cap-reached': [{ project: 'web', spent: 500.25, amount: 500, currency: 'USD' }],
+  'notification.set-aside': [{ target: 'team', events: 1, firstSeq: 812, error: 'the receiver answered HTTP 400 (invalid_payload)' }],
   'project.deleted': [{}],
   'backend.created': [
     { provider: 'process', scope: null },

@@ -1,5 +1,6 @@
 /** `leasehold notify list|test`. */
 import type { Command } from 'commander'
+import { counted } from '../lib/counted.ts'
 import type { NotificationTargetView, NotificationTestView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes } from './support/errors.ts'
@@ -13,8 +14,9 @@ const target: Column<NotificationTestView>[] = [
 ]
 const none = 'no targets; add them to "notifications" in the leasehold.yml of the coordinator'
 
-const stateOf = ({ error, retryAt, deliveredAt }: NotificationTargetView, now: number): string => {
+const stateOf = ({ error, retryAt, deliveredAt, setAside }: NotificationTargetView, now: number): string => {
   if (error !== null) return `retry ${relative(retryAt, now)}: ${error}`
+  if (setAside) return `${counted(setAside.count, 'event')} set aside, last ${relative(setAside.at, now)}: ${setAside.error}`
   return deliveredAt === null ? 'no event to send yet' : 'ok'
 }
 

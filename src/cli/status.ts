@@ -13,6 +13,7 @@ import { identifierOf, showLease } from './leasing/lease-actions.ts'
 import { cannotBeEntered, describeLease, hasEnded } from './output/lease-text.ts'
 import { checkAccess, getLease, pollLease, removalIsFinal } from './leasing/get-lease.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
+import { capText, runningFields } from './output/cost-text.ts'
 import { reviewList, reviewSummary } from './output/review-text.ts'
 import type { Session } from './support/session.ts'
 import { printable, relative } from './output/text.ts'
@@ -116,8 +117,8 @@ const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
 
 const describeCoordinator = (cli: Cli, url: string, status: StatusView): string => {
   const now = Date.parse(status.now)
-  // An older coordinator sends no review queue.
-  const { review } = status as Partial<StatusView>
+  // An older coordinator sends none of these.
+  const { review, running, caps = [], notificationTroubles = [] } = status as Partial<StatusView>
   const unfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
   const fields = cli.fields([
     ['coordinator', `${url === directAddress ? 'none (direct)' : url}, version ${status.version}, installation ${status.installation}`],
@@ -127,12 +128,15 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
       `${status.now}${Math.abs(status.clockSkewMs) >= 1000 ? `, wall clock ${status.clockSkewMs > 0 ? 'ahead' : 'behind'} by ${Math.abs(status.clockSkewMs)} ms` : ''}`,
     ],
     ['expiry', status.expiryPaused === null ? null : `paused: ${status.expiryPaused}`],
+    ...(running && url !== directAddress ? runningFields(running) : []),
+    ...caps.map((one): [string, string] => ['monthly cap', capText(one)]),
     ['leases', counts(status.counts.leases)],
     ['box records', counts(status.counts.instances)],
     ['removals', counts(status.counts.removals)],
     ['next', url === directAddress && unfinished ? 'run "leasehold cleanup" to resume unfinished deletions' : null],
     ['open findings', status.counts.findings],
     ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
+    ...notificationTroubles.map((one): [string, string] => ['notifications', printable(`${one.target}: ${one.message}`)]),
     ...status.troubles.map((one): [string, string] => [
       one.state === 'gave-up' ? 'retries exhausted' : 'failing',
       printable(troubleText(one, now)),

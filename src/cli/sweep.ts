@@ -1,9 +1,11 @@
 /** `leasehold sweep`: lists and classifies resources now. In delete mode it deletes the orphans whose quarantine has ended. */
 import { Option, type Command } from 'commander'
-import type { PlanView, SweepView } from '../model/wire/index.ts'
+import { counted } from '../lib/counted.ts'
+import type { BackendView, PlanView, SweepView } from '../model/wire/index.ts'
 import { approvalReason, approve, approvedText } from './approve.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
+import { ApiError, type Client } from './support/http.ts'
 import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
 import { dismissedIn, findingsForPerson, personText } from './output/review-findings-text.ts'
 import { describePlan } from './output/plan-text.ts'
@@ -14,10 +16,15 @@ import { defineList, defineShow } from './sweeps.ts'
 const deadlineMs = 90_000
 const dryDeadlineMs = 290_000
 
+const projectsWithBackends = async (client: Client): Promise<string[]> => [
+  ...new Set((await client.get<{ backends: BackendView[] }>('/v1/backends')).backends.map(({ project }) => project)),
+]
+
 export const define = (command: Command, cli: Cli): void => {
   command
     .option('--backend <backend>', 'only this backend (default: all backends of the project)')
     .option('--project <project>', 'project (default: the token\'s project, or "default")')
+    .option('--all-projects', 'every project that the token can see')
     .option('--dry-run', 'show what a sweep would do, without changing anything')
     .option('--plan', 'save a plan of the deletions that are due, with evidence, without starting them')
     .addOption(new Option('--approve <hash>').hideHelp())
@@ -30,6 +37,7 @@ export const define = (command: Command, cli: Cli): void => {
   examples(
     command,
     'sweep',
+    'sweep --all-projects',
     'sweep --backend sim --dry-run',
     'sweep --project web --json',
     'sweep --plan --backend sim',
@@ -46,6 +54,9 @@ export const define = (command: Command, cli: Cli): void => {
       throw usageError('--approve cannot be combined with --backend or --project: the plan determines both')
     if (letPass !== undefined && flags['backend'] !== undefined && flags['backend'] !== letPass)
       throw usageError('--override already names the backend: omit --backend')
+    const all = flags['allProjects'] === true
+    if (all && [flags['project'], flags['backend'], flags['plan'], hash, letPass].some((one) => one !== undefined))
+      throw usageError('--all-projects cannot be combined with --project, --backend, --plan or --override')
     const { project, ...rest } = flags
     const { client } = await cli.session(rest)
     if (hash !== undefined) {
@@ -75,8 +86,18 @@ export const define = (command: Command, cli: Cli): void => {
       ...(project === undefined ? {} : { project }),
       ...(dryRun ? { dryRun } : {}),
     }
-    const sweeping = client.call<{ sweeps: SweepView[] }>('POST', '/v1/sweeps', { body, deadlineMs: dryRun ? dryDeadlineMs : deadlineMs })
-    const { sweeps } = (await cli.waiting(flags, 'Sweeping', sweeping)).body
+    const request = async (more: object = {}): Promise<SweepView[]> => {
+      const options = { body: { ...body, ...more }, deadlineMs: dryRun ? dryDeadlineMs : deadlineMs }
+      return (await client.call<{ sweeps: SweepView[] }>('POST', '/v1/sweeps', options)).body.sweeps
+    }
+    const ofProject = (name: string): Promise<SweepView[]> =>
+      request({ project: name }).catch((error: unknown) => {
+        if (!(error instanceof ApiError) || error.code !== 'sweep_disabled') throw error
+        cli.warn(`project ${name} was not swept: ${error.message}`)
+        return []
+      })
+    const sweeping = all ? Promise.all((await projectsWithBackends(client)).map(ofProject)).then((each) => each.flat()) : request()
+    const sweeps = await cli.waiting(flags, 'Sweeping', sweeping)
     const standing = flags['json'] === true ? [] : await findingsForPerson(client, sweeps)
     const flagged = sweeps.some((one) => reviewCount(one) > 0)
     const dismissed = await dismissedIn(client, flags['json'] === true ? [] : sweeps)
@@ -86,6 +107,11 @@ export const define = (command: Command, cli: Cli): void => {
       sweeps,
       () => `${sweeps.map((one) => describeSweep(cli, one, needsReview, dismissed.get(one))).join('\n')}${personText(cli, standing)}`,
     )
+    if (!all && project === undefined && body.backend === undefined && flags['json'] !== true) {
+      const others = (await projectsWithBackends(client)).filter((name) => sweeps.every((one) => one.project !== name))
+      const names = `${others.slice(0, 5).join(', ')}${others.length > 5 ? ', …' : ''}`
+      if (others.length > 0) cli.say(`${counted(others.length, 'other project')} not swept (${names}); use --all-projects or --project`)
+    }
     if (sweeps.some((one) => one.outcome === 'failed')) cli.exitCode = exitCodes.removalFailed
     else if (sweeps.some((one) => one.state === 'pending')) cli.exitCode = exitCodes.waitTimeout
   })

@@ -29,6 +29,14 @@ interface Ran {
   job: string | null
 }
 const ranText = (p: Ran): string => (p.job === null ? `Command ${p.program}` : `Job ${p.job} (${p.program})`)
+interface CapUsage {
+  project: string
+  spent: number
+  amount: number
+  currency: string
+}
+const capUsage = (p: CapUsage): string =>
+  `Project ${p.project} has spent ${(Math.round(p.spent * 100) / 100).toFixed(2)} of its monthly cap of ${p.amount} ${p.currency}`
 
 export const eventCodes = {
   'lease.created': entry<{ provider: string; ttlSeconds: number; idleSeconds: number }>(
@@ -226,6 +234,12 @@ export const eventCodes = {
     'info',
     (p) => `Limits set: maxTtl ${p.maxTtlSeconds === null ? 'none' : `${p.maxTtlSeconds} s`}, allowRetain ${p.allowRetain ? 'on' : 'off'}`,
   ),
+  'project.cap-warning': entry<CapUsage>('warning', (p) => `${capUsage(p)}; at the cap, new leases are refused`),
+  'project.cap-reached': entry<CapUsage>('error', (p) => `${capUsage(p)}; new leases are refused, and existing ones keep running`),
+  'notification.set-aside': entry<{ target: string; events: number; firstSeq: number; error: string }>(
+    'warning',
+    (p) => `Set aside ${counted(p.events, 'event')} from number ${p.firstSeq}, which target ${p.target} refused: ${p.error}`,
+  ),
   'project.deleted': entry<Record<never, never>>('info', () => 'Project deleted; its backends are draining'),
   'backend.created': entry<{ provider: string; scope: string | null }>(
     'info',
@@ -313,6 +327,7 @@ export const findingCodes = {
   'swarm-stranded': 'A configured Swarm name now points to a different cluster, and releases remain on the previous one.',
   'bad-signature': 'A release record on a Swarm cannot be verified by its signature. It is ignored, and its release is not pruned.',
   'malformed-ref': 'A resource has a ref tag with an invalid value.',
+  untracked: 'A resource with Leasehold labels that this database cannot claim is long past its expiry. It is never deleted.',
   stuck: 'A create has been pending far longer than an attempt may take, or it is unknown whether an attempt created a resource.',
   protected: 'A resource would be an orphan but is protected from deletion.',
   'left-behind': 'A manually closed removal left resources behind. They are not deleted automatically.',
@@ -338,6 +353,7 @@ export type FindingCode = keyof typeof findingCodes
 export const needsManualReview: ReadonlySet<FindingCode> = new Set([
   'contradiction',
   'retained-overdue',
+  'untracked',
   'stuck',
   'scope-stranded',
   'swarm-stranded',

@@ -1,7 +1,18 @@
 /** Price tables, monthly caps and the arithmetic of usage. Stored money is in millionths of its currency. */
 import { LeaseholdError } from './errors.ts'
 import type { Placement } from './machine.ts'
-import type { Money, Price, UsageRow } from './wire/cost.ts'
+import type { MachineKind, Money, Price, UsageRow } from './wire/cost.ts'
+
+/** In the order in which they are shown. */
+export const machineKinds: Record<MachineKind, string> = {
+  lease: 'leased',
+  retained: 'retained',
+  held: 'held',
+  deleting: 'being deleted',
+  pool: 'warm pool',
+  host: 'dedicated host',
+  orphan: 'orphaned',
+}
 
 export const toMicros = (amount: number): number => Math.round(amount * 1e6)
 const fromMicros = (micros: number): number => Math.round(micros) / 1e6
@@ -62,6 +73,8 @@ export interface PricedTime {
   owner: string | null
   currency: string | null
   micros: number | null
+  /** The start of its period, in ms. */
+  period: number
   ms: number
 }
 
@@ -71,11 +84,12 @@ const hoursOf = (times: readonly PricedTime[]): number => Math.round((times.redu
 export const costOf = (times: readonly PricedTime[]): Money[] =>
   sumByCurrency(times.map(({ currency, micros, ms }) => ({ currency, micros: ((micros ?? 0) * ms) / hourMs })))
 
-export const usageRows = (times: readonly PricedTime[]): UsageRow[] =>
-  [...Map.groupBy(times, ({ project, owner }) => JSON.stringify([project, owner])).values()].map((some) => {
-    const { project, owner } = some[0] as PricedTime
+export const usageRows = (times: readonly PricedTime[], per?: 'day'): UsageRow[] =>
+  [...Map.groupBy(times, ({ project, owner, period }) => JSON.stringify([project, owner, period])).values()].map((some) => {
+    const { project, owner, period } = some[0] as PricedTime
     const unpriced = some.filter(({ currency }) => currency === null)
-    return { project, owner, hours: hoursOf(some), unpricedHours: hoursOf(unpriced), cost: costOf(some) }
+    const day = per === 'day' ? { day: new Date(period).toISOString().slice(0, 10) } : {}
+    return { ...day, project, owner, hours: hoursOf(some), unpricedHours: hoursOf(unpriced), cost: costOf(some) }
   })
 
 /** The start of a UTC month, `offset` months after the one that contains `ms`. */
@@ -95,6 +109,14 @@ export const monthlyCapOf = (row: CapColumns, now: number): (Money & { spent: nu
   const spent = (row.spent_at ?? 0) < monthStart(now) ? 0 : fromMicros(row.spent_micros ?? 0)
   return { amount: fromMicros(row.cap_micros), currency: row.cap_currency, spent }
 }
+
+/** The highest threshold that the month's usage has reached, in percent; 0: none. */
+export const capThreshold = ({ amount, spent }: { amount: number; spent: number }): 0 | 80 | 100 =>
+  spent >= amount ? 100 : toMicros(spent) * 5 >= toMicros(amount) * 4 ? 80 : 0
+
+/** At least two decimals, and up to four for a small amount. */
+export const moneyText = ({ amount, currency }: Money): string =>
+  `${amount.toFixed(amount < 1 ? 4 : 2).replace(/(\.\d\d\d*?)0+$/, '$1')} ${currency}`
 
 /** Null while the project may create leases. */
 export const capRefusal = (project: string, row: CapColumns, now: number): LeaseholdError | null => {

@@ -1,9 +1,10 @@
 /** Stored prices, and their sums. */
 import { sql, type RawBuilder } from 'kysely'
 import { toMicros, type PricedTime } from '../model/cost.ts'
-import type { AttemptId } from '../model/ids.ts'
+import type { AttemptId, ScopeId } from '../model/ids.ts'
 import type { Price } from '../model/wire/index.ts'
 import type { AttemptRow } from './attempts.ts'
+import { among } from './bulk.ts'
 import type { Session, Tx } from './store.ts'
 
 export type Unpriced = Pick<AttemptRow, 'id' | 'project' | 'backend' | 'location' | 'choice' | 'host' | 'rejection'>
@@ -42,7 +43,7 @@ export const priceAgain = async (tx: Tx, project: string, backend: string): Prom
     .execute()
 }
 
-const inProject = (alias: string, project: string | null): RawBuilder<unknown> =>
+export const inProject = (alias: string, project: string | null): RawBuilder<unknown> =>
   project === null ? sql`1 = 1` : sql`${sql.ref(`${alias}.project`)} = ${project}`
 
 export interface HourlySum {
@@ -51,55 +52,77 @@ export interface HourlySum {
   micros: number
 }
 
-const hourlySums = async ({ db }: Session, from: RawBuilder<unknown>): Promise<HourlySum[]> => {
-  const query = sql<HourlySum>`select a.price_currency as currency, count(*) as count,
-    cast(coalesce(sum(a.price_micros), 0) as bigint) as micros from ${from} group by a.price_currency`
+export const orphanSums = async ({ db }: Session, project: string | null): Promise<HourlySum[]> => {
+  const query = sql<HourlySum>`select a.price_currency as currency, count(*) as count, cast(coalesce(sum(a.price_micros), 0) as bigint) as micros
+    from findings f left join attempts a on a.id = f.attempt_id and f.has_machine = 1
+    where f.state = 'open' and f.code in ('orphan', 'protected') and f.dismissed_at is null and ${inProject('f', project)}
+    group by a.price_currency`
   return (await query.execute(db)).rows
 }
 
-/** Each live lease has its own instance. The subquery makes SQLite read instances in the order of their ids, which is much faster. */
-export const leaseSums = (session: Session, project: string | null): Promise<HourlySum[]> =>
-  hourlySums(
-    session,
-    sql`instances i left join attempts a on a.id = i.attempt_id
-      where i.id in (select s.instance_id from leases s where s.state in ('provisioning', 'active') and ${inProject('s', project)})`,
-  )
+/** Ends the charge of an attempt's machine. @param at null: the machine has reappeared */
+export const setMachineEnd = async (tx: Tx, attemptId: AttemptId, at: number | null): Promise<void> => {
+  await tx.db
+    .updateTable('attempts')
+    .set({ machine_ended_at: at === null ? null : Math.min(at, tx.now) })
+    .where('id', '=', attemptId)
+    .where('outcome', '=', 'bound')
+    .$if(at !== null, (query) => query.where('machine_ended_at', 'is', null))
+    .execute()
+}
 
-export const orphanSums = (session: Session, project: string | null): Promise<HourlySum[]> =>
-  hourlySums(
-    session,
-    sql`findings f left join attempts a on a.id = f.attempt_id and f.has_machine = 1
-      where f.state = 'open' and f.code in ('orphan', 'protected') and f.dismissed_at is null and ${inProject('f', project)}`,
-  )
+export const endOrphanCharges = async (tx: Tx, scope: ScopeId, immutableIds: readonly string[], at: number): Promise<void> => {
+  if (immutableIds.length === 0) return
+  await tx.db
+    .updateTable('orphan_charges')
+    .set({ ended_at: Math.min(at, tx.now) })
+    .where('scope', '=', scope)
+    .where(sql<boolean>`immutable_id in ${among(tx, immutableIds)}`)
+    .where('ended_at', 'is', null)
+    .execute()
+}
 
 /**
- * Machine time within a period, by project, owner and price. A machine counts from its create call until its verified deletion. A fleet's
- * machine counts for the fleet, and the time of each of its leases is then moved from the fleet to the lease's owner.
+ * Machine time by project, owner, price and period. A machine counts from its create call until its end. A fleet's machine counts for the
+ * fleet, and the time of each of its leases is then moved from the fleet to the lease's owner.
+ * @param bounds the start of each period and the end of the last, ascending
  */
-export const machineTimes = async (session: Session, project: string | null, from: number, to: number): Promise<PricedTime[]> => {
+export const machineTimes = async (session: Session, project: string | null, bounds: readonly number[]): Promise<PricedTime[]> => {
   const [greatest, least] = session.dialect === 'sqlite' ? [sql`max`, sql`min`] : [sql`greatest`, sql`least`]
-  const [start, end] = [sql`cast(${from} as bigint)`, sql`cast(${to} as bigint)`]
+  const times = bounds.map((ms) => sql`cast(${ms} as bigint)`)
+  const [start, end] = [times[0], times.at(-1)]
+  const periods = sql.join(times.slice(1).map((until, index) => sql`(${times[index]}, ${until})`))
   const called = sql`coalesce(a.called_at, a.opened_at)`
-  const span = (since: RawBuilder<unknown>, until: RawBuilder<unknown>): RawBuilder<unknown> =>
-    sql`a.price_currency as currency, a.price_micros as micros,
-      ${greatest}(0, ${least}(coalesce(${until}, ${end}), ${end}) - ${greatest}(${since}, ${start})) as ms`
+  const span = (since: RawBuilder<unknown>, ...ends: string[]): RawBuilder<unknown> =>
+    sql`a.price_currency as currency, a.price_micros as micros, ${since} as since,
+      ${least}(${end}, ${sql.join(ends.map((column) => sql`coalesce(${sql.ref(column)}, ${end})`))}) as till`
   const existed = sql`${inProject('i', project)} and i.created_at < ${end} and (i.terminated_at is null or i.terminated_at > ${start})`
-  const query = sql<PricedTime>`with leased as (
+  // A replaced machine counts while it exists, and afterwards if its end was recorded, which older versions did not do.
+  const replaced = sql`a.native_id is not null and (a.outcome = 'bound' or a.machine_ended_at is not null)`
+  const query = sql<PricedTime>`with periods (since, till) as (values ${periods}), leased as (
       select i.project, i.fleet, s.owner,
-        ${span(sql`${greatest}(s.created_at, ${called})`, sql`${least}(coalesce(s.ended_at, ${end}), coalesce(i.terminated_at, ${end}))`)}
+        ${span(sql`${greatest}(s.created_at, ${called})`, 's.ended_at', 'i.terminated_at', 'a.machine_ended_at')}
       from leases s join instances i on i.id = s.instance_id join attempts a on a.id = i.attempt_id
       where s.fleet is not null and i.fleet is not null and ${existed}
     ), spans as (
-      select i.project, coalesce('fleet:' || i.fleet, s.owner) as owner, ${span(called, sql`i.terminated_at`)}
-      from instances i join attempts a on a.id = i.attempt_id left join leases s on s.id = i.lease_id where ${existed}
-      union all select project, owner, currency, micros, ms from leased
-      union all select project, 'fleet:' || fleet, currency, micros, -ms from leased
-      union all select c.project, c.owner, ${span(called, sql`c.ended_at`)}
-      from compacted c join attempts a on a.id = (
-        select n.id from attempts n where n.ref = c.ref and n.native_id is not null order by n.number desc limit 1)
+      select i.project, coalesce('fleet:' || i.fleet, s.owner) as owner, ${span(called, 'i.terminated_at', 'a.machine_ended_at')}, 1 as factor
+      from instances i join attempts a on a.instance_id = i.id and (a.id = i.attempt_id or ${replaced})
+        left join leases s on s.id = i.lease_id where ${existed}
+      union all select project, owner, currency, micros, since, till, 1 from leased
+      union all select project, 'fleet:' || fleet, currency, micros, since, till, -1 from leased
+      union all select c.project, c.owner, ${span(called, 'c.ended_at', 'a.machine_ended_at')}, 1
+      from compacted c join attempts a on a.ref = c.ref and (${replaced} or a.id = (
+        select n.id from attempts n where n.ref = c.ref and n.native_id is not null order by n.number desc limit 1))
       where c.ended_at > ${start} and c.created_at < ${end} and ${inProject('c', project)}
+      union all select o.project, o.owner, ${span(sql`o.started_at`, 'o.ended_at')}, 1
+      from orphan_charges o join attempts a on a.id = o.attempt_id
+      where (o.ended_at is null or o.ended_at > ${start}) and ${inProject('o', project)}
     )
-    select project, owner, currency, micros, cast(sum(ms) as bigint) as ms from spans
-    group by project, owner, currency, micros having sum(ms) > 0 order by project, coalesce(owner, '')`
+    select * from (
+      select project, owner, currency, micros, p.since as period,
+        cast(sum(factor * (${least}(m.till, p.till) - ${greatest}(m.since, p.since))) as bigint) as ms
+      from spans m cross join periods p where m.since < m.till and m.since < p.till and m.till > p.since
+      group by project, owner, currency, micros, p.since
+    ) sums where ms > 0 order by project, coalesce(owner, ''), period`
   return (await query.execute(session.db)).rows
 }

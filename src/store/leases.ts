@@ -91,13 +91,16 @@ const filtered = (session: Session, filter: LeaseFilter) => {
   const report = filter.report === undefined ? null : leaseCondition(session.dialect, filter.report)
   const { search, before } = filter
   const pattern = `%${search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
+  const hasResource = sql`exists (select 1 from attempts a where a.instance_id = leases.instance_id and lower(a.native_id) like ${pattern} escape '!')`
   return session.db
     .selectFrom('leases')
     .$if(filter.project !== null, (query) => query.where('project', '=', filter.project as string))
     .$if(filter.states !== null, (query) => query.where('state', 'in', filter.states as LeaseState[]))
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
     .$if(filter.owner !== null, (query) => query.where('owner', '=', filter.owner as string))
-    .$if(search !== undefined, (query) => query.where(sql<boolean>`lower(id || ' ' || slug || ' ' || owner) like ${pattern} escape '!'`))
+    .$if(search !== undefined, (query) =>
+      query.where(sql<boolean>`(lower(id || ' ' || slug || ' ' || owner) like ${pattern} escape '!' or ${hasResource})`),
+    )
     .$if(before !== undefined, (query) => query.where(sql<boolean>`(created_at, id) < (${before?.created_at}, ${before?.id})`))
     .$if(report !== null, (query) => query.where(report as NonNullable<typeof report>))
 }

@@ -3,7 +3,7 @@
  * database when somebody asks, and is the same on each of them. Passed in where it is needed; the core never imports it.
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
-import type { CleanupHealth, Costs, NotificationTargetView, StatusView } from '../model/wire/index.ts'
+import type { CleanupHealth, Costs, CostTotal, NotificationTargetView, StatusView } from '../model/wire/index.ts'
 import { applicationMetrics, type ApplicationFacts } from './application-metrics.ts'
 
 /** What is read from the database for each scrape. */
@@ -55,15 +55,24 @@ const stateOf = ({ status, cleanup, costs, notifications }: SharedState): Regist
   single('review_oldest_age_seconds', 'Age of the oldest finding that waits for an operator.', status.review.oldestAgeSeconds)
   single('orphan_oldest_age_seconds', 'Age of the oldest open orphan.', cleanup.oldestOrphanSeconds)
   single('removal_oldest_age_seconds', 'Age of the oldest deletion that is neither verified nor held.', cleanup.oldestRemovalSeconds)
-  const totals = Object.entries(costs)
+  const totals: [string, CostTotal][] = Object.entries({ ...costs })
   const hourly = totals.flatMap(([of, { perHour }]) => perHour.map(({ currency, amount }) => [{ of, currency }, amount] as const))
-  gauge('cost_per_hour', 'Hourly price of the live leases or the orphans that have one.', ['of', 'currency'], hourly)
+  gauge('cost_per_hour', 'Hourly price of the running machines, live leases or orphans that have one.', ['of', 'currency'], hourly)
   gauge(
     'unpriced',
-    'Live leases or orphans without a price.',
+    'Running machines, live leases or orphans without a price.',
     ['of'],
-    by('of', { leases: costs.leases.unknown, orphans: costs.orphans.unknown }),
+    totals.map(([of, { unknown }]) => [{ of }, unknown]),
   )
+  const { byKind } = costs.running
+  gauge(
+    'machines',
+    'Running machines by kind.',
+    ['kind'],
+    byKind.map(({ kind, count }) => [{ kind }, count]),
+  )
+  const ofKinds = byKind.flatMap(({ kind, perHour }) => perHour.map(({ currency, amount }) => [{ kind, currency }, amount] as const))
+  gauge('machine_cost_per_hour', 'Hourly price of the running machines of one kind.', ['kind', 'currency'], ofKinds)
   const ofCell = ['project', 'backend', 'location', 'kind'] as const
   const complete = cleanup.coverage.map(({ labels, isComplete }) => [labels, Number(isComplete)] as const)
   const listed = cleanup.coverage.map(({ labels, listedAt }) => [labels, seconds(listedAt)] as const)

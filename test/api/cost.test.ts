@@ -134,11 +134,42 @@ eachStore('cost', (openStore) => {
     await settle()
     await pricer.run()
     await advance(bench.store, hour)
+    const { byKind, byOwner } = (await read('costs')).running
+    expect([byKind, byOwner]).toMatchObject([
+      [{ kind: 'lease' }, { kind: 'pool' }],
+      [{ owner: 'admin' }, { owner: 'fleet:ci' }],
+    ])
+    expect(await read('machines?kind=pool')).toMatchObject([{ owner: 'fleet:ci', price: { perHour: 2 }, subject: { type: 'instance' } }])
     expect((await read('usage')).rows).toMatchObject([
       { owner: 'admin', hours: 1, cost: usd(2) },
       // Two idle hours, and one of the machine that refilled the fleet.
       { owner: 'fleet:ci', hours: 3, cost: usd(6) },
     ])
+  })
+
+  it('reports 80% and 100% of a cap once a month each, and again for a changed cap', async () => {
+    await configure(table)
+    const cap = (amount) => bench.call('PATCH', '/v1/projects/default', { monthlyCap: { amount, currency: 'USD' } })
+    await cap(5)
+    await lease()
+    const after = async (hours) => {
+      await advance(bench.store, hours * hour)
+      await pricer.run()
+      return (await read('events?code=project.cap-*')).map(({ code }) => code.slice('project.cap-'.length)).join()
+    }
+    const twice = 'warning,reached'
+    expect([await after(1.9), await after(0.1), await after(0.2), await after(0.3), await after(1)]).toEqual([
+      '',
+      'warning',
+      'warning',
+      twice,
+      twice,
+    ])
+    expect((await read('status')).caps).toEqual([{ project: 'default', amount: 5, currency: 'USD', spent: 7 }])
+    await cap(5)
+    expect(await after(0.5)).toBe(twice)
+    await cap(10)
+    expect([await after(0.5), await after(2), await after(4)]).toEqual([`${twice},warning`, `${twice},warning`, `${twice},warning,warning`])
   })
 
   it('refuses new leases at the cap, but not a replay, another project or the next month, and ends none', async () => {

@@ -60,6 +60,7 @@ describe('/openapi.json', () => {
         'GET /v1/findings/{id}',
         'GET /v1/activity',
         'GET /v1/costs',
+        'GET /v1/machines',
         'GET /v1/usage',
         'PATCH /v1/projects/{name}',
         'GET /v1/notifications',

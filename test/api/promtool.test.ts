@@ -59,6 +59,8 @@ serviceOr(
       expect([covered('disk'), covered('machine'), value('removal_oldest_age_seconds')]).toEqual([0, 1, 0])
       expect(value('orphan_oldest_age_seconds')).toBeGreaterThan(0)
       expect(value('cost_per_hour{of="orphans",currency="USD"}')).toBeGreaterThan(0)
+      expect(value('machine_cost_per_hour{kind="orphan",currency="USD"}')).toBe(value('cost_per_hour{of="orphans",currency="USD"}'))
+      expect(value('cost_per_hour{of="running",currency="USD"}')).toBeGreaterThan(value('cost_per_hour{of="leases",currency="USD"}'))
 
       const [rules, dashboard] = ['prometheus-rules.yaml', 'grafana-dashboard.json'].map((name) =>
         readFileSync(join(root, 'deploy', name), 'utf8'),

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { capText, runningFields } from '../../src/cli/output/cost-text.ts'
 import { startCoordinator } from './coordinator.ts'
 import { sandbox } from './run-cli.ts'
 
@@ -40,4 +41,23 @@ it.each([
   const refusals = [{ status: 429, body: { error: 'cap_reached', message: 'full', cap } }]
   coordinator.override = ({ method }) => (method === 'POST' && refusals.pop()) || null
   expect([(await box.run(['warmup'])).status, coordinator.calls('POST', /^\/v1\/leases$/).length]).toEqual([status, requests])
+})
+
+it('words the running total and the caps of status', () => {
+  const total = (count, amount) => ({ count, unknown: amount ? 0 : count, perHour: amount ? [{ currency: 'USD', amount }] : [] })
+  const byKind = [
+    { kind: 'retained', ...total(2, 0.0832) },
+    { kind: 'pool', ...total(1) },
+  ]
+  const byOwner = [{ project: 'web', owner: 'ana', ...total(2, 0.0832) }]
+  expect(runningFields({ ...total(3, 0.0832), unknown: 1, byKind, byOwner }).map(([, text]) => text)).toEqual([
+    '3 machines, 0.0832 USD/h, 1 without a price',
+    'retained 2 (0.0832 USD/h), warm pool 1',
+    'ana in web 2 (0.0832 USD/h)',
+  ])
+  expect([7.99, 8, 10].map((spent) => capText({ project: 'web', amount: 10, currency: 'USD', spent }))).toEqual([
+    'web: 7.99 USD of 10.00 USD',
+    'web: 8.00 USD of 10.00 USD; over 80% used',
+    'web: 10.00 USD of 10.00 USD; reached, so new leases are refused',
+  ])
 })

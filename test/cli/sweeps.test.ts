@@ -46,7 +46,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   const json = async <T>(...argv: string[]): Promise<T> => JSON.parse((await box.run([...argv, '--json'])).out) as T
 
   it('sweep --dry-run shows coverage, verdicts with reasons and what blocks each orphan, and stores nothing', async () => {
-    const { status, out, err } = await box.run(['sweep', '--dry-run'])
+    const { status, out, err } = await box.run(['sweep', '--dry-run', '--project', 'default'])
     expect([status, err]).toEqual([0, ''])
     expect(out).toContain('backend default/local (process): unsettled, 1 orphan\n')
     expect(out).toContain('dry run')
@@ -325,5 +325,12 @@ describe('sweep, orphans, sweeps and explain', () => {
       await advance(store, 1_000)
     }
     bench.provider.onList = undefined
+  })
+
+  it('says which projects it left out, and sweeps them with --all-projects', async () => {
+    expect((await box.run(['sweep', '--dry-run'])).err).toContain('1 other project not swept (other); use --all-projects')
+    const { out, err } = await box.run(['sweep', '--dry-run', '--all-projects'])
+    expect([out.match(/^backend \w+/gm), err.includes('not swept')]).toEqual([['backend default', 'backend other'], false])
+    expect((await box.run(['sweep', '--all-projects', '--project', 'other'])).status).toBe(2)
   })
 })

@@ -49,7 +49,10 @@ it('announces an orphan to a webhook, Slack and Sentry, with markup as text and 
   await populate(stage)
   const token = readFileSync(join(stage.folder, 'data/admin.token'), 'utf8').trim()
   await stage.ask('/v1/holds', { targetType: 'project', targetID: 'default', reason: `${markup} ${token}` })
-  await until(() => at('/chat').length === 3 && hooks().some(({ type }) => type === 'hold.added'), 'the hold is announced')
+  await until(
+    () => at('/chat').at(-1)?.body.includes('Hold added') && hooks().some(({ type }) => type === 'hold.added'),
+    'the hold is announced',
+  )
 
   const { findings } = await stage.ask('/v1/findings?code=orphan&state=open')
   const [{ id, target, quarantine }] = findings
@@ -62,7 +65,7 @@ it('announces an orphan to a webhook, Slack and Sentry, with markup as text and 
   const messages = at('/chat').map((request) => JSON.parse(request.body))
   const orphan = JSON.stringify(messages.find((message) => JSON.stringify(message).includes(id)))
   for (const part of [quarantine.eligibleAt, 'Cost: 0.25 USD an hour', `<${holdUrl}|Hold this machine>`]) expect(orphan).toContain(part)
-  const { text: fallback, blocks } = messages[2]
+  const { text: fallback, blocks } = messages.at(-1)
   expect(blocks[0].text).toMatchObject({ type: 'plain_text', text: expect.stringContaining(markup) })
   expect([fallback, blocks[1].elements[0].text].join(' ')).not.toMatch(/<img|<!channel/)
 

@@ -1,18 +1,50 @@
 /** Hourly totals, usage and monthly caps. */
 import { Type } from 'typebox'
 import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
-import { readCosts, readUsage } from '../../engine/cost/index.ts'
+import { listMachines, readCosts, readUsage } from '../../engine/cost/index.ts'
 import { capSeconds } from '../../model/clocks.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byName } from '../schemas/admin.ts'
-import { money } from '../schemas/cost.ts'
-import { answer, closed, flag, may, nothing, orNull, ref, text, textOrNull, time, whole } from '../schemas/kinds.ts'
+import { machineKind, money, price, running, sums, total } from '../schemas/cost.ts'
+import {
+  answer,
+  closed,
+  defaultLimit,
+  flag,
+  limit,
+  may,
+  nothing,
+  oneOf,
+  orNull,
+  ref,
+  text,
+  textOrNull,
+  time,
+  whole,
+} from '../schemas/kinds.ts'
 import { Project } from '../schemas/views.ts'
 
 const tags = ['projects']
-const sums = Type.Array(closed(money), { description: 'One sum for each currency.' })
-const total = closed({ count: whole(), unknown: whole({ description: 'How many have no price.' }), perHour: sums })
-const row = closed({ project: text(), owner: textOrNull(), hours: Type.Number(), unpricedHours: Type.Number(), cost: sums })
+const row = closed({
+  day: may(text({ description: 'Only with `per=day`.' })),
+  project: text(),
+  owner: textOrNull(),
+  hours: Type.Number(),
+  unpricedHours: Type.Number(),
+  cost: sums,
+})
+const machine = closed({
+  kind: machineKind,
+  name: text(),
+  project: text(),
+  owner: textOrNull(),
+  backend: text(),
+  location: text(),
+  cloudID: text(),
+  subject: closed({ type: oneOf(['lease', 'instance', 'resource']), id: text() }),
+  createdAt: time(),
+  price: price(),
+})
 
 export const costRoutes = (app: Api, { context }: Wiring): void => {
   app.get(
@@ -20,13 +52,40 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
     {
       schema: {
         operationId: 'getCosts',
-        summary: 'Show the hourly cost of live leases and open orphans',
+        summary: 'Show the hourly cost of running machines, live leases and open orphans',
         tags,
         querystring: nothing,
-        response: answers({ 200: answer("In the token's projects.", { costs: closed({ leases: total, orphans: total }) }) }),
+        response: answers({
+          200: answer("In the token's projects.", { costs: closed({ leases: closed(total), orphans: closed(total), running }) }),
+        }),
       },
     },
     async ({ actor }) => ({ costs: await readCosts(context, actor) }),
+  )
+  app.get(
+    '/v1/machines',
+    {
+      schema: {
+        operationId: 'listMachines',
+        summary: 'List the running machines',
+        description: 'Every machine that `costs.running` counts. Amounts are sorted without regard to their currency.',
+        tags,
+        querystring: closed({
+          project: may(text({ minLength: 1 })),
+          owner: may(text({ minLength: 1 })),
+          kind: may(machineKind),
+          search: may(text({ minLength: 1, maxLength: 100, description: "Part of the name, owner, lease id or the cloud's resource id." })),
+          sort: may(oneOf(['cost', 'name', 'kind', 'owner', 'backend', 'created'])),
+          order: may(oneOf(['asc', 'desc'])),
+          limit: limit(),
+          offset: may(whole({ minimum: 0, maximum: 10_000_000 })),
+        }),
+        response: answers({ 200: answer('By default, the most expensive first.', { machines: Type.Array(machine) }) }),
+      },
+    },
+    async ({ actor, query }) => ({
+      machines: await listMachines(context, actor, { sort: 'cost', order: 'desc', limit: defaultLimit, offset: 0, ...query }),
+    }),
   )
   app.get(
     '/v1/usage',
@@ -40,6 +99,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           owner: may(text({ minLength: 1 })),
           from: may(text({ description: 'A UTC date or month: YYYY-MM-DD or YYYY-MM. Default: the start of this month.' })),
           to: may(text({ description: 'The first date or month that is not included. Default: now.' })),
+          per: may(oneOf(['day'], { description: 'Split each row by UTC day, for at most 366 days.' })),
         }),
         response: answers({
           200: answer('Sorted by project and owner.', { usage: closed({ from: time(), to: time(), rows: Type.Array(row) }) }),

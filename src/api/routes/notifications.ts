@@ -3,7 +3,7 @@ import { Type } from 'typebox'
 import { requireGlobalAdmin } from '../../engine/actor.ts'
 import { targetTypes } from '../../model/notify/targets.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
-import { answer, closed, may, nothing, oneOf, orNull, text, textOrNull, timeOrNull, whole } from '../schemas/kinds.ts'
+import { answer, closed, may, nothing, oneOf, orNull, text, textOrNull, time, timeOrNull, whole } from '../schemas/kinds.ts'
 
 const common = { tags: ['service'], querystring: nothing }
 const result = { name: text(), type: oneOf(targetTypes), error: textOrNull() }
@@ -13,6 +13,7 @@ const state = {
   failures: whole(),
   deliveredAt: timeOrNull(),
   retryAt: timeOrNull(),
+  setAside: orNull(closed({ count: whole(), at: time(), error: text() })),
 }
 
 export const notificationRoutes = (app: Api, { outbox }: Wiring): void => {

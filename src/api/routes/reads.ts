@@ -45,6 +45,10 @@ const before = may(
       'Page backwards: return the latest events before this one, oldest first; `newest`: the latest events overall. Does not wait, and cannot be combined with `after`.',
   }),
 )
+const code = may(
+  Type.Array(text({ minLength: 1 }), { description: 'Filter by event codes or prefixes such as `lease.*`, comma-separated.' }),
+)
+const level = may(oneOf(['info', 'warning', 'error']))
 const target = may(text({ minLength: 1, description: 'Filter by subject id or name, including deleted subjects.' }))
 
 export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
@@ -151,7 +155,7 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
         description:
           'Continue with `after` set to `next`. With `waitSeconds`, the response is sent at the first event, or empty on timeout.',
         tags,
-        querystring: closed({ after, before, limit: limit(), target, project, waitSeconds }),
+        querystring: closed({ after, before, limit: limit(), target, project, code, level, waitSeconds }),
         response: answers({
           200: answer('Events and the cursor for the next request.', { events: Type.Array(ref(Event)), next: whole() }),
         }),

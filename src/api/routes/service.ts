@@ -70,7 +70,10 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
         response: answers({ 200: answer('The coordinator status.', { status: ref(Status) }) }),
       },
     },
-    async (request) => ({ status: await readStatus(context, request.actor, { version, expiryPaused: engine.liveness.paused() }) }),
+    async ({ actor }) => {
+      const notificationTroubles = await outbox.troubles(actor)
+      return { status: await readStatus(context, actor, { version, expiryPaused: engine.liveness.paused(), notificationTroubles }) }
+    },
   )
 
   app.get(
@@ -84,7 +87,7 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
         response: answers({ 200: answer('One entry per check.', { checks: Type.Array(ref(Check)) }) }),
       },
     },
-    async (request) => ({ checks: await runDoctor(context, request.actor, dataFolder) }),
+    async ({ actor }) => ({ checks: await runDoctor(context, actor, dataFolder, outbox.troubles) }),
   )
 
   app.get(

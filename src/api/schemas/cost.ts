@@ -1,7 +1,8 @@
 /** Prices and amounts of money. */
 import { Type } from 'typebox'
-import { currencyPattern } from '../../model/cost.ts'
-import { closed, expected, oneOf, orNull, text } from './kinds.ts'
+import { currencyPattern, machineKinds } from '../../model/cost.ts'
+import type { MachineKind } from '../../model/wire/index.ts'
+import { closed, expected, oneOf, orNull, text, textOrNull, whole } from './kinds.ts'
 
 export const price = () => orNull(closed({ perHour: Type.Number(), currency: text(), source: oneOf(['cloud', 'table']) }))
 
@@ -9,3 +10,13 @@ export const money = {
   currency: text({ pattern: currencyPattern.source, [expected]: 'three capital letters, such as USD' }),
   amount: Type.Number({ minimum: 0 }),
 }
+
+export const sums = Type.Array(closed(money), { description: 'One sum for each currency.' })
+export const total = { count: whole(), unknown: whole({ description: 'How many have no price.' }), perHour: sums }
+export const machineKind = oneOf(Object.keys(machineKinds) as MachineKind[])
+
+export const running = closed({
+  ...total,
+  byKind: Type.Array(closed({ kind: machineKind, ...total })),
+  byOwner: Type.Array(closed({ project: text(), owner: textOrNull(), ...total }), { description: 'The 100 most expensive.' }),
+})

@@ -91,6 +91,26 @@ const plan = Type.Unsafe<SweepPlanView | null>({
   },
 })
 
+const untracked = Type.Object(
+  {
+    count: whole(),
+    resources: Type.Array(
+      Type.Object({
+        target: text(),
+        kind: text(),
+        name: text(),
+        why: oneOf(['no-ref', 'unknown-ref', 'other-installation']),
+        installation: textOrNull(),
+        owner: textOrNull(),
+        expiredAt: timeOrNull(),
+      }),
+      { description: 'At most 100, the longest expired first.' },
+    ),
+    error: textOrNull({ description: 'Why resources without a ref may be missing.' }),
+  },
+  { description: 'Resources with Leasehold labels that this database cannot claim. They are never deleted.' },
+)
+
 export const Sweep = component(
   'Sweep',
   {
@@ -117,6 +137,7 @@ export const Sweep = component(
       type: ['array', 'null'],
       items: ref(SweepOrphan),
     }),
+    untracked: may(untracked),
   },
   'The report of one sweep of one backend.',
 )

@@ -3,7 +3,7 @@ import { Machine } from './leases.ts'
 import { Type } from 'typebox'
 import { leaseStates, roles, type ErrorAnswer as ErrorView, type FindingView, type QuarantineView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
-import { money, price } from './cost.ts'
+import { money, price, running } from './cost.ts'
 import { Stop } from './installation.ts'
 import {
   anything,
@@ -373,6 +373,9 @@ export const Status = component(
     findingsByCode: numbers(),
     forPerson: Type.Array(text(), { description: 'The codes among these that need manual review.' }),
     review: ReviewQueue,
+    running,
+    caps: Type.Array(Type.Object({ project: text(), ...money, spent: Type.Number() })),
+    notificationTroubles: Type.Array(Type.Object({ target: text(), state: oneOf(['stuck', 'refused']), message: text() })),
     replicas: Type.Array(ref(Replica)),
     counts: Type.Object({ leases: numbers(), instances: numbers(), removals: numbers(), findings: whole() }),
   },

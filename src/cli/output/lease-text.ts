@@ -2,6 +2,7 @@ import { hasEnded } from '../../client/leases.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { backstopText } from '../../model/backstop.ts'
 import { waitText } from '../../model/budget.ts'
+import { moneyText } from '../../model/cost.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Column } from './table.ts'
@@ -55,6 +56,10 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
   { title: 'PROJECT', cell: (lease) => lease.project },
   { title: 'PROVIDER', cell: (lease) => lease.provider },
   { title: 'OWNER', cell: (lease) => lease.owner },
+  {
+    title: 'COST/H',
+    cell: (lease) => (lease.price && !isHistory(lease) ? moneyText({ ...lease.price, amount: lease.price.perHour }) : null),
+  },
   { title: 'CREATED', cell: (lease) => relative(lease.createdAt, nowMs) },
   { title: 'ENDS', cell: (lease) => (hasEnded(lease) ? relative(lease.endedAt, nowMs) : relative(lease.expiresAt, nowMs)) },
   { title: 'KEEP', cell: (lease) => (lease.keep ? 'keep' : '') },

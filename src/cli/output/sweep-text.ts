@@ -3,6 +3,7 @@ import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { triggersText } from '../../model/sweep/index.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
+import { untrackedTexts } from '../../model/sweep/untracked.ts'
 import { verdictReasons, type VerdictReason } from '../../model/sweep/verdict-reasons.ts'
 import type { FindingView, SweepCellView, SweepOrphanView, SweepView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
@@ -46,6 +47,7 @@ export const outcomeText = (sweep: SweepView, needsReview = false, dismissed = 0
   const found = [
     orphans > 0 && counted(orphans, 'orphan'),
     review > 0 && `${counted(review, 'group needs', 'groups need')} review`,
+    (sweep.untracked?.count ?? 0) > 0 && `${sweep.untracked?.count} untracked`,
     dismissed > 0 && counted(dismissed, 'dismissed finding'),
   ].filter(Boolean)
   return [sweep.outcome === 'clean' && (needsReview || found.length > 0) ? 'completed' : (sweep.outcome ?? 'unknown'), ...found].join(', ')
@@ -134,6 +136,24 @@ const orphans = (cli: Cli, rows: readonly SweepOrphanView[], planId: string | nu
         rows,
       )
 
+const untrackedText = (cli: Cli, { untracked }: SweepView): string => {
+  const { count = 0, resources = [], error = null } = untracked ?? {}
+  const gap = error === null ? '' : `Resources without a ref tag could not be listed: ${printable(error)}\n`
+  if (count === 0) return gap
+  const table = cli.table(
+    [
+      { title: 'UNTRACKED', cell: (one) => one.target },
+      { title: 'NAME', cell: (one) => one.name },
+      { title: 'OWNER', cell: (one) => one.owner },
+      { title: 'EXPIRED', cell: (one) => relative(one.expiredAt, cli.io.now()) },
+      { title: 'REASON', cell: (one) => untrackedTexts[one.why] },
+    ],
+    resources,
+  )
+  const more = count > resources.length ? ` The first ${resources.length} of ${count} are shown.` : ''
+  return `${table}Untracked resources have Leasehold's labels, but this database cannot claim them, so they are never deleted.${more}\n${gap}`
+}
+
 /** @param needsReview whether the same output lists anything that needs review */
 export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false, dismissed = 0): string => {
   const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
@@ -154,6 +174,8 @@ export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false, d
     ['inventory check', sweep.guard === 'none' ? null : sweep.guard],
   ])
   const coverage = sweep.cells.length === 0 ? '' : `\n${matrix(cli, sweep.cells)}\n${verdicts(cli, sweep)}`
-  const rest = [planText(sweep), orphans(cli, sweep.orphans ?? [], sweep.plan?.id ?? null)].filter((part) => part !== '').join('\n')
+  const rest = [planText(sweep), orphans(cli, sweep.orphans ?? [], sweep.plan?.id ?? null), untrackedText(cli, sweep)]
+    .filter((part) => part !== '')
+    .join('\n')
   return `${printable(place)}: ${outcome}\n${head}${coverage}${rest === '' ? '' : `\n${rest}`}`
 }

@@ -1,9 +1,10 @@
-/** Sends notifications over HTTP. Addresses can be secrets, so no error names one, and no answer's body is repeated. */
+/** Sends notifications over HTTP. Addresses can be secrets, so no error names one. */
 import { createHmac } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { proxyFor, type Environment } from '../../client/proxy.ts'
 import { exchange } from '../../client/transport.ts'
 import type { Receiver } from '../../engine/notify/outbox.ts'
+import { redact } from '../../lib/redact.ts'
 import { sentryEvent, slackBody, webhookBody, type Notification } from '../../model/notify/messages.ts'
 import { parseTargets, type Source, type Target } from '../../model/notify/targets.ts'
 import type { Settings } from '../../model/settings/config.ts'
@@ -44,6 +45,25 @@ const toSentry = async (address: string): Promise<[url: string, Encode]> => {
   return [sentry.getEnvelopeEndpointWithUrlEncodedAuth(dsn), encode]
 }
 
+/** The start of a receiver's answer, such as Slack's `channel_is_archived`, without any part of the address. HTML is left out. */
+export const reasonIn = (answer: string, url: URL): string => {
+  if (answer.includes('<')) return ''
+  const parts = [
+    url.hostname,
+    url.username,
+    url.password,
+    ...url.pathname.split('/'),
+    ...url.search.split(/[?&=]/),
+    ...url.searchParams.values(),
+  ]
+  const masked = parts.filter(({ length }) => length > 3).reduce((text, part) => text.replaceAll(part, '***'), answer.slice(0, 2000))
+  return redact(masked)
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+    .slice(0, 200)
+    .toWellFormed()
+}
+
 const openReceiver = async ({ url: source, secret, ...target }: Target, environment: Environment): Promise<Receiver> => {
   const address = valueOf(source, environment)
   if (!/^https?:\/\//.test(address) || !URL.canParse(address)) throw new Error('its url must be an http:// or https:// address')
@@ -58,7 +78,9 @@ const openReceiver = async ({ url: source, secret, ...target }: Target, environm
     if (answer.kind !== 'response') throw new Error(`the proxy refused the connection with HTTP ${answer.status}`)
     if (answer.status >= 200 && answer.status < 300) return
     const retryAfterMs = (Number(answer.retryAfter) || 0) * 1000
-    throw Object.assign(new Error(`the receiver answered HTTP ${answer.status}; check its address and its log`), { retryAfterMs })
+    const reason = reasonIn(answer.text, url)
+    const detail = reason === '' ? '; check its address and its log' : ` (${reason})`
+    throw Object.assign(new Error(`the receiver answered HTTP ${answer.status}${detail}`), { retryAfterMs, status: answer.status })
   }
   return { ...target, send }
 }

@@ -1,36 +1,89 @@
-/** What leases and orphans cost now, and what machines cost in a period. Only stored prices are read. */
+/** What machines cost now and in a period. Only stored prices are read. */
 import { iso } from '../../lib/iso-time.ts'
-import { monthStart, sumByCurrency, usageRows } from '../../model/cost.ts'
+import { machineKinds, monthStart, storedPrice, sumByCurrency, usageRows } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { Costs, CostTotal, UsageView } from '../../model/wire/index.ts'
-import { leaseSums, machineTimes, orphanSums, type HourlySum } from '../../store/costs.ts'
+import type { Costs, CostTotal, MachineKind, MachineView, RunningTotal, UsageView } from '../../model/wire/index.ts'
+import { machineTimes, orphanSums, type HourlySum } from '../../store/costs.ts'
+import { countLiveLeases, listMachineRows, machineSums, type MachineFilter, type MachineSum } from '../../store/running.ts'
 import type { Store } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown } from '../validate-filters.ts'
 
-const totalOf = (sums: readonly HourlySum[]): CostTotal => ({
-  count: sums.reduce((all, { count }) => all + count, 0),
-  unknown: sums.find(({ currency }) => currency === null)?.count ?? 0,
+const countOf = (sums: readonly HourlySum[]): number => sums.reduce((all, { count }) => all + count, 0)
+
+const totalOf = (sums: readonly (HourlySum & { hosted?: number })[]): CostTotal => ({
+  count: countOf(sums),
+  unknown: countOf(sums.filter(({ currency, hosted }) => currency === null && !hosted)),
   perHour: sumByCurrency(sums),
 })
 
-/** Dashboards and scrapes ask often, and the sums take over half a second with 100,000 live leases. Large totals are therefore reused. */
-const reuse = { fromLeases: 5000, forMs: 30_000 }
+const mostOwners = 100
+const largest = ({ perHour }: CostTotal): number => Math.max(0, ...perHour.map(({ amount }) => amount))
+
+const runningOf = (sums: readonly MachineSum[]): RunningTotal => ({
+  ...totalOf(sums),
+  byKind: (Object.keys(machineKinds) as MachineKind[])
+    .map((kind) => ({ kind, ...totalOf(sums.filter((one) => one.kind === kind)) }))
+    .filter(({ count }) => count > 0),
+  byOwner: [...Map.groupBy(sums, ({ project, owner }) => JSON.stringify([project, owner])).values()]
+    .map((some) => ({ project: (some[0] as MachineSum).project, owner: (some[0] as MachineSum).owner, ...totalOf(some) }))
+    .toSorted((a, b) => largest(b) - largest(a) || b.count - a.count || `${a.project}/${a.owner}`.localeCompare(`${b.project}/${b.owner}`))
+    .slice(0, mostOwners),
+})
+
+const sumCosts = (store: Store, project: string | null): Promise<Costs> =>
+  store.read(async (session) => {
+    const sums = await machineSums(session, project)
+    const priced = sums.filter(({ leased, currency }) => leased && currency !== null)
+    const count = Math.max(await countLiveLeases(session, project), countOf(priced))
+    return {
+      leases: { count, unknown: count - countOf(priced), perHour: sumByCurrency(priced) },
+      orphans: totalOf(await orphanSums(session, project)),
+      running: runningOf(sums.filter(({ running }) => running)),
+    }
+  })
+
+/** Dashboards and scrapes ask often, and the sums read every running machine. Large totals are therefore reused. */
+const reuse = { fromCount: 5000, forMs: 30_000 }
 const recent = new WeakMap<Store, Map<string | null, { costs: Costs; until: number }>>()
 
 export const readCosts = async ({ store }: EngineContext, actor: Actor): Promise<Costs> => {
   requireFull(actor)
   const known = recent.get(store)?.get(actor.project)
   if (known && known.until > performance.now()) return known.costs
-  const costs = await store.read(async (session) => ({
-    leases: totalOf(await leaseSums(session, actor.project)),
-    orphans: totalOf(await orphanSums(session, actor.project)),
-  }))
-  if (costs.leases.count >= reuse.fromLeases)
+  const costs = await sumCosts(store, actor.project)
+  if (Math.max(costs.leases.count, costs.running.count) >= reuse.fromCount)
     recent.set(store, new Map(recent.get(store)).set(actor.project, { costs, until: performance.now() + reuse.forMs }))
   return costs
 }
+
+/** The machines that `costs.running` counts. @throws LeaseholdError forbidden, not_found */
+export const listMachines = async (
+  context: EngineContext,
+  actor: Actor,
+  { project, ...filter }: MachineFilter & { project?: string },
+): Promise<MachineView[]> => {
+  requireFull(actor)
+  const rows = await context.store.read(async (session) =>
+    listMachineRows(session, await requireKnown(context, session, actor, { project }), filter),
+  )
+  return rows.map((row) => ({
+    kind: row.kind,
+    name: row.name,
+    project: row.project,
+    owner: row.owner,
+    backend: row.backend,
+    location: row.location,
+    cloudID: row.native_id,
+    subject: { type: row.subject_type, id: row.subject },
+    createdAt: iso(row.started_at),
+    price: storedPrice(row),
+  }))
+}
+
+const dayMs = 86_400_000
+const mostDays = 366
 
 export interface UsageInput {
   project?: string
@@ -38,6 +91,7 @@ export interface UsageInput {
   /** UTC dates or months; `to` is excluded. Default: this month. */
   from?: string
   to?: string
+  per?: 'day'
 }
 
 const dateOf = (name: string, text: string): number => {
@@ -56,9 +110,12 @@ export const readUsage = async (context: EngineContext, actor: Actor, input: Usa
   if (asked <= from || now < from)
     throw new LeaseholdError('bad_request', `from: ${iso(from).slice(0, 10)} is not before the end of the period; choose an earlier start`)
   const to = Math.min(asked, now)
-  const { owner, project } = input
+  const { owner, project, per } = input
+  const days = per === 'day' ? Math.max(1, Math.ceil((to - from) / dayMs)) : 1
+  if (days > mostDays) throw new LeaseholdError('bad_request', `per: usage by day covers at most ${mostDays} days; choose a shorter period`)
+  const bounds = [...Array.from({ length: days }, (_, day) => from + day * dayMs), to]
   const times = await context.store.read(async (session) =>
-    machineTimes(session, await requireKnown(context, session, actor, { project }), from, to),
+    machineTimes(session, await requireKnown(context, session, actor, { project }), bounds),
   )
-  return { from: iso(from), to: iso(to), rows: usageRows(times).filter((row) => owner === undefined || row.owner === owner) }
+  return { from: iso(from), to: iso(to), rows: usageRows(times, per).filter((row) => owner === undefined || row.owner === owner) }
 }

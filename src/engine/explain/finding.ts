@@ -31,6 +31,7 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   'prune-unfinished': { verdict: 'orphan', change: 'clearing the blocker; see leasehold prune explain RELEASE' },
   'bad-signature': { verdict: 'contradiction', change: 'restoring the record, or removing it with docker config rm' },
   'malformed-ref': { verdict: 'foreign', change: 'nothing: unmanaged resources are never deleted' },
+  untracked: { verdict: 'foreign', change: 'nothing here: ask its owner whether another installation still holds or retains it' },
   stuck: { verdict: 'inFlight', change: 'the create finishing or failing' },
   protected: { verdict: 'protected', change: 'removal of the protection' },
   'left-behind': { verdict: 'protected', change: 'manual deletion; leasehold explain RESOURCE lists the remaining resources' },

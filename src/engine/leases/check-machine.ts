@@ -29,7 +29,7 @@ const readMachine = async (
   { provider, config }: Checked,
   identity: ResourceIdentity,
   signal: AbortSignal,
-): Promise<{ read: MachineRead; reason: string | null }> => {
+): Promise<{ read: MachineRead; reason: string | null; endedAt?: number | undefined }> => {
   const callProvider = <T>(call: (context: CallContext) => Promise<T>): Promise<T> =>
     withDeadline(`checking ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) => call({ signal: inner }))
   try {
@@ -41,7 +41,11 @@ const readMachine = async (
     const account = await callProvider((call) => provider.scope(config, call))
     if (account.kind !== 'known' || account.scope !== identity.scope) return { read: 'unknown', reason: null }
     const reason = answer.terminated?.reason ?? null
-    return { read: answer.terminated ? 'terminated' : 'not-found', reason: reason === null ? null : redact(reason) }
+    return {
+      read: answer.terminated ? 'terminated' : 'not-found',
+      reason: reason === null ? null : redact(reason),
+      endedAt: answer.terminated?.at,
+    }
   } catch (error) {
     rethrowIfDeferred(error)
     return { read: 'unknown', reason: null }
@@ -58,7 +62,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
   const leaseId = known.lease_id
   await admit(context, provider, identity, 'read')
   const askedAt = await store.now()
-  const { read, reason } = await readMachine(checked, identity, signal)
+  const { read, reason, endedAt } = await readMachine(checked, identity, signal)
   const { visibilitySeconds } = provider
   const countsFrom = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: known.changed_at }, visibilitySeconds)
   const decision = decideCheck(read, { askedAt, countsFrom, notFoundSince: known.not_found_since, visibilitySeconds })
@@ -74,7 +78,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
     if (decision === 'lost') {
       await applyLost(
         tx,
-        { lease, instance, attempt, reason },
+        { lease, instance, attempt, reason, endedAt },
         leftovers && { left: leftovers, mode: context.sweepSettings(provider.name).mode.value },
       )
       return true

@@ -4,6 +4,7 @@ import { resourceKey } from '../../model/removal/identity.ts'
 import { absenceCause } from '../../model/removal/missing-member.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import { setMachineEnd } from '../../store/costs.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept } from '../../store/findings.ts'
 import type { InstanceRow } from '../../store/instances.ts'
@@ -20,6 +21,8 @@ export interface Lost {
   attempt: AttemptRow
   /** The provider's reason for terminating the machine, if it gave one. */
   reason: string | null
+  /** The provider's time of the termination, in ms. */
+  endedAt?: number | undefined
 }
 
 /** What the machine left behind, where no removal is ordered for it. */
@@ -71,6 +74,7 @@ export const applyLost = async (tx: Tx, lost: Lost, toSweeps: LeftoversForSweeps
       .execute()
   if (fails)
     await appendEvents(tx, [event(tx, 'lease.failed', { code: 'resource_missing', error: message }, { project: lease.project, targets })])
+  await setMachineEnd(tx, attempt.id, lost.endedAt ?? tx.now)
   if (toSweeps === null) await openRemovals(tx, [{ instance, lease, attempt, cause: 'vanished', vanished: { reason } }])
   else await terminate(tx, lost)
   await resolveAbout(tx, 'instance', [instance.id], 'not-seen')

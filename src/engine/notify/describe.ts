@@ -1,5 +1,6 @@
 /** Turns an event into a notification, with links and, for an open orphan, its deletion time and cost. */
 import { redact } from '../../lib/redact.ts'
+import { digestText } from '../../model/notify/delivery.ts'
 import type { Notification, OrphanNews } from '../../model/notify/messages.ts'
 import type { EventView } from '../../model/wire/index.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -20,9 +21,24 @@ const orphanNews = async (context: EngineContext, findingId: string, url: string
 const masked = <T>(value: T): T =>
   JSON.parse(JSON.stringify(value), (_key, one: unknown) => (typeof one === 'string' ? redact(one) : one)) as T
 
-export const describeEvent = async (context: EngineContext, { seq, ...event }: EventView, dashboard: string): Promise<Notification> => {
+const describeEvent = async (context: EngineContext, { seq, ...event }: EventView, dashboard: string): Promise<Notification> => {
   const finding = event.targets.find(({ type }) => type === 'finding')
   const url = `${dashboard}/#/${finding ? `findings/${finding.id}` : `events/${seq}`}`
   const orphan = finding && event.code !== 'finding.dismissed' ? await orphanNews(context, finding.id, url) : null
   return { ...masked(event), url, ...(orphan ? { orphan } : {}) }
+}
+
+/** Each takes two of the 50 blocks that a Slack message can have. */
+const mostShown = 10
+
+/** Several events become one digest, which shows new findings first. */
+export const describeEvents = async (context: EngineContext, events: readonly EventView[], dashboard: string): Promise<Notification> => {
+  const isNew = ({ code }: EventView): number => Number(code === 'finding.opened')
+  const first = events.toSorted((a, b) => isNew(b) - isNew(a)).slice(0, mostShown)
+  const shown = await Promise.all(first.map((one) => describeEvent(context, one, dashboard)))
+  if (events.length === 1) return shown[0] as Notification
+  const { id, at, level, project, actor } = shown[0] as Notification
+  const url = `${dashboard}/#/events?before=${(events.at(-1) as EventView).seq + 1}`
+  const digest = { shown, more: events.length - shown.length }
+  return { id, at, level, project, actor, code: 'digest', message: digestText(events), targets: [], payload: {}, url, digest }
 }

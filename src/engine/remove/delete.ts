@@ -12,6 +12,7 @@ import { isLockValid, type RowLock } from '../pipeline.ts'
 import { event } from '../record.ts'
 import { recordOutcomes, writeIntents, type Outcome } from './audit.ts'
 import { callRemove, readMember } from './calls.ts'
+import { recordMachineState } from './charge.ts'
 import { writeFinished } from './finish.ts'
 import { about, expireLive, lockAll, notifyLease, type Pass } from './pass.ts'
 
@@ -83,7 +84,11 @@ export const createDeleter = (
       await store.write((tx) => recordOutcomes(tx, [outcome]))
       return afterRefusal(await refresh(pass), member, answer)
     }
-    const verify = async (): Promise<FinishStep | null> => (outcome.finish = finishAfterGone(step, await readMember(pass, member)))
+    const verify = async (): Promise<FinishStep | null> => {
+      const after = await readMember(pass, member)
+      if (after.kind === 'absent') await recordMachineState(pass, member, after, step.isAlone)
+      return (outcome.finish = finishAfterGone(step, after))
+    }
     const verified = answer.kind === 'gone' && step.isAlone ? verify() : null
     // It is awaited below, unless writing the outcome throws.
     verified?.catch(() => {})

@@ -16,6 +16,7 @@ import { leaseFacts } from '../facts.ts'
 import type { Unreached } from '../reachability.ts'
 import { backstopSeconds } from '../rearm.ts'
 import { findByRef, inspectGroup, operationError, readMember, withSignature } from './calls.ts'
+import { recordMachineState } from './charge.ts'
 import type { Pass } from './pass.ts'
 
 const readAccount = (pass: Pass, provider: Provider, as: 'remembered' | 'now'): Promise<Unreached | null> => {
@@ -31,7 +32,7 @@ const readAccount = (pass: Pass, provider: Provider, as: 'remembered' | 'now'): 
 const windowEndOf = ({ context, facts: { removal } }: Pass, provider: Provider): Promise<number | null> =>
   consistencyWindowEnd(context.store, absenceProvableAt(removal, provider.visibilitySeconds), removal.openedAt)
 
-const stateOf = async (pass: Pass, provider: Provider, member: Member): Promise<MemberState> => {
+const readState = async (pass: Pass, provider: Provider, member: Member): Promise<MemberState> => {
   const { removal } = pass.facts
   const windowEnd = await windowEndOf(pass, provider)
   const state = classifyRead(removal, member, await readMember(pass, member))
@@ -43,6 +44,12 @@ const stateOf = async (pass: Pass, provider: Provider, member: Member): Promise<
     else if (result.kind === 'read') checks.machine = await readMember(pass, result.machine)
     else return result
   }
+}
+
+const stateOf = async (pass: Pass, provider: Provider, member: Member): Promise<MemberState> => {
+  const state = await readState(pass, provider, member)
+  await recordMachineState(pass, member, state, pass.facts.removal.members.length === 1)
+  return state
 }
 
 /** A retained box has its backstop postponed, and a direct box has a guard instead. */

@@ -3,22 +3,32 @@ import type { EngineContext } from '../context.ts'
 import { errorText } from '../../lib/redact.ts'
 import { nextDue } from '../../model/sweep/index.ts'
 import { capSweepDelay, enrol } from '../../store/cleanups.ts'
+import { isRemote } from '../remote-access.ts'
 import { periodic, type Periodic } from '../periodic.ts'
 
 const everyMs = 60_000
 const batch = 100
 
-/** Enrols the backends of projects that have issued a ref, if their provider can list and is not `off`. @returns how many are new */
+/**
+ * Enrols backends whose provider can list and is not `off`, once their project has issued a ref. A cloud backend is enrolled at once,
+ * because its account may have the machines of a lost database.
+ * @returns how many are new
+ */
 export const enrolMissing = async (context: EngineContext): Promise<number> => {
-  const providers = [...context.providers.values()]
-    .filter((provider) => provider.list !== undefined && context.sweepSettings(provider.name).mode.value !== 'off')
-    .map((provider) => provider.name)
+  const providers = [...context.providers.values()].filter(
+    (provider) => provider.list !== undefined && context.sweepSettings(provider.name).mode.value !== 'off',
+  )
   if (providers.length === 0) return 0
+  const clouds = providers.filter((provider) => isRemote(provider) || provider.backstop === 'destroys').map(({ name }) => name)
   const missing = await context.store.read(({ db }) =>
     db
       .selectFrom('backends')
       .select(['backends.project', 'backends.name'])
-      .where('backends.provider', 'in', providers)
+      .where(
+        'backends.provider',
+        'in',
+        providers.map(({ name }) => name),
+      )
       .where((where) =>
         where.not(
           where.exists(
@@ -30,7 +40,12 @@ export const enrolMissing = async (context: EngineContext): Promise<number> => {
           ),
         ),
       )
-      .where((where) => where.exists(where.selectFrom('ledger').select('ledger.ref').whereRef('ledger.project', '=', 'backends.project')))
+      .where((where) =>
+        where.or([
+          ...clouds.map((name) => where('backends.provider', '=', name)),
+          where.exists(where.selectFrom('ledger').select('ledger.ref').whereRef('ledger.project', '=', 'backends.project')),
+        ]),
+      )
       .limit(batch)
       .execute(),
   )

@@ -201,7 +201,7 @@ export const remindOpen = async (tx: Tx, work: SweepWork): Promise<void> => {
 
 /**
  * The project's open findings about resources in this account, from any of its backends. Backends of one account see the same resources,
- * and share their quarantines.
+ * and share their quarantines. `untracked` findings are not among them.
  */
 export const openFindingsOf = (tx: Session, work: SweepWork, scope: string): Promise<FindingRow[]> =>
   tx.db
@@ -212,6 +212,7 @@ export const openFindingsOf = (tx: Session, work: SweepWork, scope: string): Pro
     .where('scope', '=', scope as ScopeId)
     .where('state', '=', 'open')
     .where('target_type', '=', 'resource')
+    .where('code', '<>', 'untracked')
     .execute()
 
 /** Reports a conflict that the provider found with a known ref, such as a process that copied it. The resource is never modified. */

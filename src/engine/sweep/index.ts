@@ -23,6 +23,7 @@ import { reportFinding, resolveAbout, systemActor } from '../record.ts'
 import { reportOf, type Trigger } from './report.ts'
 import { recordDenied } from './denied.ts'
 import { recordFindings, remindOpen, type RecordedFinding } from './findings.ts'
+import { endVanishedCharges, recordOrphanCharges } from './charges.ts'
 import { recordCircuit } from './circuit.ts'
 import { readGate, type Gate } from './gate.ts'
 import { recordSanityCheck } from './sanity-check.ts'
@@ -36,6 +37,7 @@ import { inspect, type Inspection } from './run.ts'
 import type { Inspected } from './inspected.ts'
 import { probeDenied } from './probe.ts'
 import { recordStaleLedger, stoppedSince } from './stale-ledger.ts'
+import { recordUntracked } from './untracked.ts'
 import { recordVanished } from './vanished.ts'
 import { recordCells, type Watermarks } from './watermarks.ts'
 
@@ -160,13 +162,10 @@ const planOrphans = async (
 
 const recordInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, sweepId: string): Promise<Recorded> => {
   if (work.backend.scope === null) await keepScope(tx, work, inspected)
-  const recorded = await recordFindings(
-    tx,
-    { sweepId, work, inventory: inspected.inventory, scope: inspected.scope },
-    inspected.classified,
-    inspected.listing.contradictions,
-    inspected.rechecks,
-  )
+  const sweep = { sweepId, work, inventory: inspected.inventory, scope: inspected.scope }
+  const recorded = await recordFindings(tx, sweep, inspected.classified, inspected.listing.contradictions, inspected.rechecks)
+  await recordUntracked(tx, sweep, inspected.untracked)
+  await recordOrphanCharges(tx, work, inspected)
   await recordVanished(tx, work, inspected.vanished)
   await recordSanityCheck(tx, work, inspected)
   await recordStaleLedger(tx, inspected)
@@ -326,6 +325,7 @@ export const sweepPipeline = (context: EngineContext): PipelineSpec => ({
       logErrorVerdicts(context, work, inspection)
       const unlisted = inspection.vanished.flatMap(({ unseen, absence }) => (absence !== null && unseen.leased ? [unseen.ref] : []))
       await checkMachines(context, work, unlisted, lock.signal)
+      await endVanishedCharges(context, work, inspection, lock.signal)
     }
     context.log.info({ backend: lock.id, outcome: ended?.outcome ?? 'lost its lock', why: ended?.why ?? [] }, 'sweep ended')
     context.signals.wake('remove')

@@ -4,6 +4,7 @@ import type { VerdictReason } from '../../model/sweep/verdict-reasons.ts'
 import type { Classified } from './classify.ts'
 import type { Listing } from './listing.ts'
 import type { Rechecks } from '../member-snapshot.ts'
+import type { Untracked } from './untracked.ts'
 import type { Vanished } from './vanished.ts'
 
 export interface Inspected {
@@ -15,6 +16,7 @@ export interface Inspected {
   inventory: Inventory
   classified: Classified[]
   vanished: Vanished[]
+  untracked: Untracked
   /** Earlier findings whose resources are not listed as managed. */
   rechecks: Rechecks
   verdicts: Partial<Record<VerdictReason, number>>

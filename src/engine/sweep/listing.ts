@@ -38,6 +38,8 @@ export interface Listing {
   /** Immutable ids of the resources without any label, by `cellKey`. */
   bare: Map<string, string[]>
   contradictions: Contradiction[]
+  /** Resources with Leasehold's labels and no ref. They are reported, and never classified. `error`: some may be missing. */
+  unreferenced: { resources: ObservedResource[]; error: string | null }
 }
 
 const refsOf = (part: readonly ListedResource[]): string[] => {
@@ -112,6 +114,7 @@ export const listScope = async (
     unreadable: new Map(),
     bare: new Map(),
     contradictions: [],
+    unreferenced: { resources: [], error: null },
   }
   for await (const item of work.provider.list(locations, work.config, { signal })) {
     signal.throwIfAborted()
@@ -121,6 +124,11 @@ export const listScope = async (
         break
       case 'contradiction':
         listing.contradictions.push(item.contradiction)
+        break
+      case 'unreferenced':
+        for (const one of item.resources)
+          if (one.existence === 'exists' && one.labels?.['leasehold'] === 'true') listing.unreferenced.resources.push(one)
+        listing.unreferenced.error ??= item.error ?? null
         break
       case 'page': {
         const key = cellKey(item.location, item.kind)

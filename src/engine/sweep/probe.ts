@@ -21,7 +21,7 @@ const listedNow = async (work: SweepWork, denied: readonly Denied[], signal: Abo
   const locations = [...new Set(denied.map(({ location }) => location))]
   for await (const item of work.provider.list(locations, work.config, { signal })) {
     signal.throwIfAborted()
-    if (item.type === 'contradiction') continue
+    if (item.type === 'contradiction' || item.type === 'unreferenced') continue
     const { location, kind } = item.type === 'page' ? item : item.coverage
     const key = cellKey(location, kind)
     if (!remaining.delete(key)) continue

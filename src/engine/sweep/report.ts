@@ -2,6 +2,7 @@
 import { cellKey, nothingListed, type Guard, type Inventory } from '../../model/sweep/inventory.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import type { Ended } from '../../model/sweep/index.ts'
+import type { UntrackedListView } from '../../model/wire/index.ts'
 import type { Planned } from './plan.ts'
 import type { Probes } from './probe.ts'
 import type { Inspection } from './run.ts'
@@ -36,6 +37,7 @@ export interface SweepReport {
   counts: { listed: number; expected: number; seen: number; groups: number; oursInScope: number }
   verdicts: Record<string, number>
   plan: { kind: string; id: string | null; removals: string[]; waiting: number; why: string | null; whatToDo: string | null } | null
+  untracked?: UntrackedListView
   outcome: string
   why: readonly string[]
   error: string | null
@@ -137,6 +139,7 @@ export const reportOf = (
         },
         verdicts: inspection.verdicts as Record<string, number>,
         plan: planOf(plan),
+        untracked: inspection.untracked.report,
         error: listingError(inventory),
       }
     }

@@ -14,6 +14,7 @@ import { listScope, type Listing } from './listing.ts'
 import { policyOf, type SweepWork } from './load.ts'
 import { rememberProtection } from './prior-protection.ts'
 import { recheckFindings } from './recheck-findings.ts'
+import { findUntracked } from './untracked.ts'
 import { classifyVanished } from './vanished.ts'
 import type { Inspected } from './inspected.ts'
 
@@ -60,7 +61,8 @@ const classifyListing = async (
   const classified = await rememberProtection(context, work, scope, inventory, await classifyAll(context, listing, inventory, policy))
   const vanished = await classifyVanished(context, work, expected, inventory, reads, signal)
   const rechecks = await recheckFindings(context, work, scope, inventory, classified, signal)
-  return { inventory, classified, vanished, rechecks, counts, expected }
+  const untracked = await findUntracked(context, work, listing, classified, signal)
+  return { inventory, classified, vanished, untracked, rechecks, counts, expected }
 }
 
 /** Lists and classifies. Writes nothing. */
@@ -80,14 +82,14 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     return { kind: 'raised', startedAt, error: errorText(error) }
   }
   // A classification error fails the sweep like a listing error: it gets a report and backs off.
-  let rest: Pick<Inspected, 'inventory' | 'classified' | 'vanished' | 'rechecks' | 'counts'> & { expected: Expected }
+  let rest: Pick<Inspected, 'inventory' | 'classified' | 'vanished' | 'untracked' | 'rechecks' | 'counts'> & { expected: Expected }
   try {
     rest = await classifyListing(context, work, scope, listing, policy, signal)
   } catch (error) {
     rethrowIfDeferred(error)
     return { kind: 'raised', startedAt: listing.startedAt, error: errorText(error) }
   }
-  const { inventory, classified, vanished, rechecks, counts, expected } = rest
+  const { inventory, classified, vanished, untracked, rechecks, counts, expected } = rest
   const verdicts: Inspected['verdicts'] = {}
   for (const { verdict } of classified) verdicts[verdict.reason] = (verdicts[verdict.reason] ?? 0) + 1
   const may = classified.filter(({ verdict }) => verdict.kind !== 'foreign' && verdict.kind !== 'held').length
@@ -100,6 +102,7 @@ export const inspect = async (context: EngineContext, work: SweepWork, signal: A
     inventory,
     classified,
     vanished,
+    untracked,
     rechecks,
     verdicts,
     oursInScope: listing.tracked + managed,

@@ -17,6 +17,8 @@ export interface Notification extends Omit<EventView, 'seq'> {
   /** The page of the event's subject. */
   url: string
   orphan?: OrphanNews
+  /** Of a digest: its first events, and how many more it has. */
+  digest?: { shown: Notification[]; more: number }
 }
 
 const orphanLines = ({ resource, name, deleteAfter, price }: OrphanNews): string[] => [
@@ -32,23 +34,24 @@ export const webhookBody = ({ code, at, ...data }: Notification): string => JSON
 /** Slack reads `<…>` as a link or a mention, in the fallback text too. */
 const escaped = (text: string): string => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;')
 
-/** Names and reasons go only into `plain_text` blocks, which Slack does not format, and into the escaped fallback text. */
-export const slackBody = ({ message, code, project, url, orphan }: Notification): string => {
-  const plain = (text: string): object => ({ type: 'plain_text', text: text.slice(0, 2900).toWellFormed(), emoji: false })
+const plain = (text: string): object => ({ type: 'plain_text', text: text.slice(0, 2900).toWellFormed(), emoji: false })
+
+const slackBlocks = ({ message, code, project, url, orphan, digest }: Notification): object[] => {
   const links = [...(orphan ? [`<${escaped(orphan.holdUrl)}|Hold this machine>`] : []), `<${escaped(url)}|Open in Leasehold>`]
-  return JSON.stringify({
-    text: escaped(message),
-    mrkdwn: false,
-    unfurl_links: false,
-    blocks: [
-      { type: 'section', text: plain([message, ...(orphan ? orphanLines(orphan) : [])].join('\n')) },
-      {
-        type: 'context',
-        elements: [{ type: 'mrkdwn', text: links.join(' · '), verbatim: true }, plain(project ? `${code} in ${project}` : code)],
-      },
-    ],
-  })
+  return [
+    { type: 'section', text: plain([message, ...(orphan ? orphanLines(orphan) : [])].join('\n')) },
+    {
+      type: 'context',
+      elements: [{ type: 'mrkdwn', text: links.join(' · '), verbatim: true }, plain(project ? `${code} in ${project}` : code)],
+    },
+    ...(digest?.shown.flatMap(slackBlocks) ?? []),
+    ...(digest?.more ? [{ type: 'section', text: plain(`And ${digest.more} more, which the first link lists.`) }] : []),
+  ]
 }
+
+/** Names and reasons go only into `plain_text` blocks, which Slack does not format, and into the escaped fallback text. */
+export const slackBody = (notification: Notification): string =>
+  JSON.stringify({ text: escaped(notification.message), mrkdwn: false, unfurl_links: false, blocks: slackBlocks(notification) })
 
 /** Reports about one subject become one Sentry issue. */
 export const sentryEvent = ({ id, at, code, level, message, project, targets, url, orphan }: Notification) => ({

@@ -1,6 +1,7 @@
 /** The setting `notifications`: where to send events, and which. Errors never repeat a value, because addresses can be secrets. */
 import { isMapping, parseMapping } from '../../lib/mapping.ts'
 import { eventCodes, findingCodes } from '../codes.ts'
+import { unknownKey } from '../settings/fields.ts'
 import type { EventView } from '../wire/index.ts'
 
 export const targetTypes = ['webhook', 'slack', 'sentry'] as const
@@ -21,7 +22,7 @@ export interface Target {
   projects: string[] | null
 }
 
-export const defaultEvents = ['finding.opened', 'finding.changed', 'finding.standing', 'finding.resolved:orphan']
+export const defaultEvents = ['finding.opened', 'finding.changed', 'finding.standing', 'finding.resolved:orphan', 'project.cap-*']
 
 const matchesCode = (pattern: string, code: string): boolean => {
   const [own = ''] = pattern.split(':')
@@ -46,7 +47,7 @@ const parseTarget = (name: string, given: unknown): Target => {
   if (!/^[a-z0-9][a-z0-9_-]{0,62}$/.test(name)) throw new Error('must name each target with lower-case letters, digits, - and _')
   if (!isMapping(given)) return refuse('it must be a mapping with type and url')
   const unknown = Object.keys(given).find((key) => !keys.includes(key))
-  if (unknown !== undefined) refuse(`unknown key "${unknown}"; valid keys: ${keys.join(', ')}`)
+  if (unknown !== undefined) refuse(unknownKey(unknown, keys))
   const source = (key: string): Source | null => {
     const spellings = Object.entries({ value: key, env: `${key}Env`, file: `${key}File` }).filter(([, one]) => given[one] != null)
     const [first, second] = spellings as [Source['from'], string][]

@@ -19,7 +19,7 @@ export interface Absent {
   proof: string
   contradictions: Contradiction[]
   /** The provider still lists the resource as terminated. */
-  terminated?: { reason: string | null }
+  terminated?: { reason: string | null; at?: number }
 }
 
 export type ReadResult =

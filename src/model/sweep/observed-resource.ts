@@ -17,4 +17,7 @@ export interface ObservedResource {
   reportOnly: string | null
   /** Native ids of what the provider deletes with it. */
   takesAlong?: readonly string[]
+  /** When its newest backstop fires, in ms. */
+  backstopAt?: number | undefined
+  choice?: Readonly<Record<string, string>>
 }

@@ -19,10 +19,49 @@ export interface CostTotal {
   perHour: Money[]
 }
 
-/** Of live leases and open orphans. */
-export type Costs = Record<'leases' | 'orphans', CostTotal>
+/** Why a machine exists. `held`: a hold or freeze blocks its deletion. `deleting`: its deletion is unfinished for another reason. */
+export type MachineKind = 'lease' | 'retained' | 'held' | 'deleting' | 'pool' | 'host' | 'orphan'
+export type MachineSort = 'cost' | 'name' | 'kind' | 'owner' | 'backend' | 'created'
+
+/** Every machine that this installation created and that still exists. */
+export interface RunningTotal extends CostTotal {
+  /** Only kinds that have machines. */
+  byKind: (CostTotal & { kind: MachineKind })[]
+  /** The 100 most expensive owners, as in `UsageRow`. */
+  byOwner: (CostTotal & { project: string; owner: string | null })[]
+}
+
+export interface Costs {
+  /** Live leases. */
+  leases: CostTotal
+  /** Open orphans. */
+  orphans: CostTotal
+  running: RunningTotal
+}
+
+export interface MachineView {
+  kind: MachineKind
+  name: string
+  project: string
+  owner: string | null
+  backend: string
+  location: string
+  cloudID: string
+  /** What to pass to `explain`. */
+  subject: { type: 'lease' | 'instance' | 'resource'; id: string }
+  createdAt: string
+  price: Price | null
+}
+
+/** A project's monthly cap and this month's usage. */
+export interface CapView extends Money {
+  project: string
+  spent: number
+}
 
 export interface UsageRow {
+  /** The UTC date; only in usage by day. */
+  day?: string
   project: string
   /** `fleet:NAME` for the time that a fleet's machines had no lease; null for machines without an owner. */
   owner: string | null

@@ -1,4 +1,6 @@
 /** API types for the coordinator's status. */
+import type { CapView, RunningTotal } from './cost.ts'
+import type { NotificationTroubleView } from './notifications.ts'
 import type { StopView } from './installation.ts'
 import type { RemovalState } from '../removal/state.ts'
 
@@ -32,7 +34,7 @@ export interface BudgetView {
 export interface SweepModeView {
   provider: string
   mode: 'report' | 'delete' | 'off'
-  /** `default`, or the variable that sets the mode. */
+  /** `default`, or the variable or file that sets the mode. */
   origin: string
   intervalSeconds: number
   graceSeconds: number
@@ -117,6 +119,10 @@ export interface StatusView {
   /** Which of these codes need manual review. */
   forPerson: string[]
   review: ReviewQueueView
+  running: RunningTotal
+  caps: CapView[]
+  /** Targets that are stuck or recently refused an event. Empty for a project's token. */
+  notificationTroubles: NotificationTroubleView[]
   replicas: ReplicaView[]
   counts: { leases: Record<string, number>; instances: Record<string, number>; removals: Record<string, number>; findings: number }
 }

@@ -93,6 +93,26 @@ export interface SweepOrphanView {
   eligibleAt: string | null
   heldBack: HeldBackView[]
 }
+/** A resource with Leasehold's labels that this database cannot claim. */
+export interface UntrackedView {
+  /** `provider/location/native-id` of the group's leader. */
+  target: string
+  kind: string
+  name: string
+  why: 'no-ref' | 'unknown-ref' | 'other-installation'
+  /** These two come from its labels, and are not verified. */
+  installation: string | null
+  owner: string | null
+  /** The later of its expiry label and its newest backstop, if that has passed. */
+  expiredAt: string | null
+}
+export interface UntrackedListView {
+  count: number
+  /** At most 100, the longest expired first. */
+  resources: UntrackedView[]
+  /** Why resources without a ref may be missing. */
+  error: string | null
+}
 /** One sweep of one backend, with its report. */
 export interface SweepView {
   /** Null if no sweep has ended yet, or for a dry run, which is not stored. */
@@ -124,6 +144,8 @@ export interface SweepView {
   plan: SweepPlanView | null
   /** The open orphans and what blocks each; null for an earlier sweep. */
   orphans: SweepOrphanView[] | null
+  /** Missing if nothing was listed, and in reports of older versions. */
+  untracked?: UntrackedListView
 }
 export interface ExplanationNodeView {
   fact: string

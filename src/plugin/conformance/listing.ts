@@ -25,7 +25,7 @@ export const listAll = async (
       expect(item.resources.filter((one) => one.resource.kind !== item.kind || one.resource.location !== item.location)).toEqual([])
       listing.resources.push(...item.resources)
     } else if (item.type === 'coverage') listing.coverage.push(item.coverage)
-    else listing.contradictions.push(item.contradiction)
+    else if (item.type === 'contradiction') listing.contradictions.push(item.contradiction)
   }
   return listing
 }

@@ -2,12 +2,12 @@
 import { isUntagged } from '../../model/removal/ownership.ts'
 import { CloudError, listingFailure } from '../cloud/errors.ts'
 import { listCell } from '../cloud/pages.ts'
-import { ownerTag } from '../cloud/tags.ts'
+import { ownerTag, productLabel } from '../cloud/tags.ts'
 import type { CallContext, FoundResource, InspectRequest, ListedResource, ListingItem, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
 import { byId, byTag, byToken, describePages, eventually } from './lookup.ts'
 import { isKind, kinds, type Described, type Kind } from './resources.ts'
-import { bootFailureOf } from './state-reason.ts'
+import { bootFailureOf, endTimeOf } from './state-reason.ts'
 
 export const idPrefixes: Record<Kind, string> = {
   instance: 'i',
@@ -45,11 +45,12 @@ export const readResource = async (account: Account, resource: ResourceIdentity,
   if (!item) return { kind: 'absent', proof: `EC2 has no ${kind} ${resource.immutableId} in ${ec2.region}`, contradictions: [] }
   if (item.found.existence !== 'gone') return { kind: 'present', found: item.found, contradictions: [] }
   const boot = item.instance && bootFailureOf(item.instance)
+  const at = item.instance && endTimeOf(item.instance)
   return {
     kind: 'absent',
     proof: `EC2 reports ${kind} ${resource.immutableId} as ${item.found.providerState}`,
     contradictions: [],
-    terminated: { reason: item.found.endReason ?? null, ...(boot ? { boot } : {}) },
+    terminated: { reason: item.found.endReason ?? null, ...(boot ? { boot } : {}), ...(at ? { at } : {}) },
   }
 }
 
@@ -111,7 +112,7 @@ export const inspectGroup = (account: Account, group: InspectRequest, context: C
   eventually(/^GroupUnsettled$/, context, () => inspectOnce(account, group, context))
 
 export async function* taggedPages(ec2: Ec2, kind: Kind, context: CallContext): AsyncGenerator<ListedResource[]> {
-  for await (const page of describePages(ec2, kind, 'tag-key', [ownerTag.ref], context)) yield living(page)
+  for await (const page of describePages(ec2, kind, 'tag-key', [ownerTag.ref, productLabel], context)) yield living(page)
 }
 
 export async function* listRegions(account: Account, regions: readonly string[], context: CallContext): AsyncGenerator<ListingItem> {

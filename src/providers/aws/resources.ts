@@ -4,6 +4,7 @@ import type { GuardState } from '../../model/direct/guard-files.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import type { Topology } from '../../model/removal/topology.ts'
 import { failedReadiness } from '../cloud/errors.ts'
+import { backstopOf } from '../cloud/guest-tags.ts'
 import type { Page } from '../cloud/pages.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import { workFolder } from '../cloud/user-data.ts'
@@ -111,6 +112,11 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     takesAlong: ids(...attached.map(({ id, cascades }) => (cascades ? id : undefined)), instance.SpotInstanceRequestId),
     reportOnly: kept ? `${kept.id} is attached to it and is not set to be deleted on termination` : null,
     readiness,
+    backstopAt: backstopOf(tagMap(instance.Tags), instance.LaunchTime?.getTime() ?? null),
+    choice: {
+      type: instance.InstanceType ?? '',
+      ...(instance.InstanceLifecycle === 'spot' ? { market: 'spot', zone: instance.Placement?.AvailabilityZone ?? '' } : {}),
+    },
     ...(readiness === 'failed' ? failedReadiness(bootFailureOf(instance) ?? { why: `the instance is ${state}` }) : {}),
     ...(endReason === null ? {} : { endReason }),
     ...(host ? { address: { host, port: 22, ...login } } : {}),
@@ -213,6 +219,7 @@ export const sources: Record<Kind, Source> = {
           providerState: State,
           created: host.AllocationTime,
           facts: { type: host.HostProperties?.InstanceType ?? '', zone: host.AvailabilityZone ?? '' },
+          choice: { type: host.HostProperties?.InstanceType ?? '' },
           fixedAttemptToken: tokenIn(host.ClientToken),
           inUse: first ? `instance ${first.InstanceId} is on it` : State === 'pending' ? 'EC2 is scrubbing it' : null,
           reportOnly: 'a dedicated host is released only through its record',

@@ -10,6 +10,12 @@ const textOf = ({ StateReason: { Code = '', Message = '' } = {} }: Instance): st
 export const endReasonOf = (instance: Instance): string | null =>
   /^(?:Server\.|Client\.(?!(?:User|Instance)Initiated))/.test(instance.StateReason?.Code ?? '') ? textOf(instance) : null
 
+/** EC2 gives the time only in a text such as `User initiated (2026-01-31 18:00:00 GMT)`, and not for every cause. */
+export const endTimeOf = ({ StateTransitionReason: text = '' }: Instance): number | null => {
+  const [, day, time] = /\((\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) (?:GMT|UTC)\)/.exec(text) ?? []
+  return Date.parse(`${day}T${time}Z`) || null
+}
+
 const keyAdvice =
   'Check that the KMS key of the disk is enabled and that its key policy admits these credentials; set kmsKey to its ARN to add its statement to "leasehold backend policy"'
 

@@ -1,7 +1,7 @@
 /** Reads of one resource, of an attempt's group, of an operation, and of the whole resource group. */
 import { bootFailure, failedReadiness } from '../cloud/errors.ts'
 import { listAcross } from '../cloud/pages.ts'
-import { ownerTag } from '../cloud/tags.ts'
+import { isListed } from '../cloud/tags.ts'
 import { workFolder } from '../cloud/user-data.ts'
 import type * as Contract from '../contract.ts'
 import { getExact, listPages, type Arm } from './client.ts'
@@ -76,7 +76,7 @@ export const readResource = async (arm: Arm, identity: Contract.ResourceIdentity
 
 async function* taggedPages(arm: Arm, kind: Kind): AsyncGenerator<Contract.ListedResource[]> {
   for await (const page of listPages<ArmResource>(arm, Resources.collectionOf(arm, kind)))
-    yield page.filter((one) => ownerTag.ref in Resources.tagsOf(one)).map((one) => describe(arm, kind, one))
+    yield page.filter((one) => isListed(Resources.tagsOf(one))).map((one) => describe(arm, kind, one))
 }
 
 /** The VMs with the ref's tag, and the attempt's VM by its name, which survives the loss of its tags. */

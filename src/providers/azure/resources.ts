@@ -1,6 +1,7 @@
 /** The four members of a lease: their names, and what Azure's description of each means to the engine. */
 import { isDirect } from '../../model/direct/labels.ts'
 import type { Topology } from '../../model/removal/topology.ts'
+import { backstopOf } from '../cloud/guest-tags.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import type { ListedResource } from '../contract.ts'
 import type { Arm } from './client.ts'
@@ -68,6 +69,7 @@ export interface ArmResource {
   properties: Record<string, unknown> & {
     provisioningState?: string
     timeCreated?: string
+    hardwareProfile?: { vmSize?: string }
     vmId?: string
     resourceGuid?: string
     uniqueId?: string
@@ -183,6 +185,7 @@ export const describe = (arm: Arm, kind: Kind, resource: ArmResource): ListedRes
   const tags = tagsOf(resource)
   const going = providerState === 'Deleting'
   const down = whyDown(resource)
+  const size = resource.properties.hardwareProfile?.vmSize
   return {
     resource: {
       scope: arm.scope,
@@ -196,6 +199,8 @@ export const describe = (arm: Arm, kind: Kind, resource: ArmResource): ListedRes
     labels: labelsOf(tags),
     name: tags[nameTag] ?? name,
     createdAt: Date.parse(timeCreated ?? '') || null,
+    ...(size ? { choice: { type: size, ...(resource.properties['priority'] === 'Spot' ? { market: 'spot' } : {}) } } : {}),
+    ...(kind === 'vm' ? { backstopAt: backstopOf(tags, Date.parse(timeCreated ?? '') || null) } : {}),
     fixedAttemptToken: parsed?.token ?? null,
     providerState,
     existence: going ? 'going' : 'exists',

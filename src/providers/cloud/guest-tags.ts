@@ -20,6 +20,15 @@ export const backstopTags = (lifetimeSeconds: number, order = 0): Tags => ({
   [`${guestTag.backstop}${order}`]: `${Math.ceil(lifetimeSeconds)}-${order === 0 ? 0 : Date.now()}`,
 })
 
+/** When the backstop with the highest order fires, in ms; undefined without one. */
+export const backstopOf = (tags: Readonly<Tags>, createdAt: number | null): number | undefined => {
+  const orderOf = (key: string): number => Number(key.slice(guestTag.backstop.length))
+  const [newest = ''] = supersededTags(tags, Infinity).toSorted((a, b) => orderOf(b) - orderOf(a))
+  const [, seconds, written] = /^(\d{1,10})-(\d{1,15})$/.exec(tags[newest] ?? '') ?? []
+  const from = Number(written) || createdAt
+  return seconds === undefined || from === null ? undefined : from + Number(seconds) * 1000
+}
+
 /** The backstop keys among `tags` that `order` replaces. Delete them after a `rearm`, because clouds limit the number of tags. */
 export const supersededTags = (tags: Readonly<Tags>, order: number): string[] =>
   Object.keys(tags).filter((key) => key.startsWith(guestTag.backstop) && Number(key.slice(guestTag.backstop.length)) < order)

@@ -1,6 +1,8 @@
 /** Paged listings. */
+import { errorText } from '../../lib/redact.ts'
 import type { Coverage, ListedResource, ListingItem } from '../contract.ts'
 import { listingFailure } from './errors.ts'
+import { productLabel } from './tags.ts'
 
 export interface Page<T> {
   items: T[]
@@ -27,6 +29,15 @@ export const allPages = async <T>(pages: AsyncIterable<T[]>): Promise<T[]> => {
   return all
 }
 
+const lacksRef = ({ tags, labels }: ListedResource): boolean => tags.ref === null && labels?.[productLabel] !== undefined
+
+/** For a service that needs a query of its own to find the machines without a ref. Its failure does not affect the coverage. */
+export const listUnreferenced = (read: () => Promise<ListedResource[]>): Promise<ListingItem> =>
+  read().then(
+    (resources) => ({ type: 'unreferenced', resources: resources.filter(lacksRef) }),
+    (error: unknown) => ({ type: 'unreferenced', resources: [], error: errorText(error) }),
+  )
+
 /** Yields the pages of one location and kind, then their coverage, which is `complete` only if the last page was reached. */
 export async function* listCell(
   cell: Pick<Coverage, 'location' | 'kind'>,
@@ -38,7 +49,8 @@ export async function* listCell(
   try {
     for await (const resources of pages) {
       count++
-      yield { type: 'page', ...cell, resources }
+      yield { type: 'page', ...cell, resources: resources.filter((one) => !lacksRef(one)) }
+      if (resources.some(lacksRef)) yield { type: 'unreferenced', resources: resources.filter(lacksRef) }
     }
   } catch (error) {
     outcome = failure(error)
@@ -52,9 +64,11 @@ export async function* listAcross(
   kind: string,
   pages: AsyncIterable<ListedResource[]>,
 ): AsyncGenerator<ListingItem> {
-  for await (const item of listCell({ location: '', kind }, pages, listingFailure))
+  for await (const item of listCell({ location: '', kind }, pages, listingFailure)) {
+    if (item.type === 'unreferenced') yield item
     for (const location of locations) {
       if (item.type === 'page') yield { ...item, location, resources: item.resources.filter((one) => one.resource.location === location) }
       if (item.type === 'coverage') yield { ...item, coverage: { ...item.coverage, location } }
     }
+  }
 }

@@ -27,6 +27,11 @@ export const ownershipOf = (tags: Readonly<Tags>): OwnershipTags => ({
   mac: tags[ownerTag.mac] ?? null,
 })
 
+/** Every resource that Leasehold creates has this label, with the value `true`. */
+export const productLabel = 'leasehold'
+
+export const isListed = (tags: Readonly<Tags> = {}): boolean => ownerTag.ref in tags || tags[productLabel] === 'true'
+
 const guestPrefixes = Object.values(guestTag)
 
 /** The `labels` of a read. Guest tags are left out: a hold rewrites them, and changed labels would stop a removal in progress. */

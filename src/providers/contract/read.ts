@@ -27,9 +27,9 @@ export type ReadOutcome = Rated &
         contradictions: Contradiction[]
         /**
          * The service still lists the resource as terminated. `reason` is set only if the service itself ended it, as with spot.
-         * `boot` applies if the box never became ready.
+         * `boot` applies if the box never became ready. `at` is when its billing ended, in ms, if the service reports that.
          */
-        terminated?: { reason: string | null; boot?: BootFailure }
+        terminated?: { reason: string | null; boot?: BootFailure; at?: number }
       }
     /** The name now belongs to a different resource. */
     | { kind: 'replaced'; why: string }
@@ -60,6 +60,10 @@ export interface ListedResource extends FoundResource {
   labels: Record<string, string> | null
   attachedTo: string[]
   reportOnly: string | null
+  /** When its newest backstop fires, in ms, if it has one. */
+  backstopAt?: number | undefined
+  /** Of a machine: what `price` needs to know, such as its `type`. */
+  choice?: Record<string, string>
 }
 
 /** How completely one kind was listed in one location. Only `complete` is evidence of absence. */
@@ -74,3 +78,5 @@ export type ListingItem =
   | { type: 'page'; location: string; kind: string; resources: ListedResource[] }
   | { type: 'coverage'; coverage: Coverage }
   | { type: 'contradiction'; contradiction: Contradiction }
+  /** Optional: resources with the label `leasehold=true` and no ref tag. They are only reported. `error`: some may be missing. */
+  | { type: 'unreferenced'; resources: ListedResource[]; error?: string }

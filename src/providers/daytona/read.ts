@@ -3,7 +3,7 @@ import type { SandboxApi } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
 import { hasCode } from '../cloud/errors.ts'
 import { allPages, listAcross, pagesOf } from '../cloud/pages.ts'
-import { ownerTag } from '../cloud/tags.ts'
+import { isListed, ownerTag } from '../cloud/tags.ts'
 import type { FoundResource, ListedResource, ListingItem, ReadOutcome, ResourceIdentity } from '../contract.ts'
 import type { Daytona } from './client.ts'
 import { describe, kind, nameOf, type Described } from './resources.ts'
@@ -74,7 +74,7 @@ export const findSandboxes = async (daytona: Daytona, ref: string, attemptToken?
 async function* taggedPages(open: () => Promise<Daytona>): AsyncGenerator<ListedResource[]> {
   const daytona = await open()
   for await (const items of listing(daytona))
-    yield items.filter(({ labels }) => labels?.[ownerTag.ref] !== undefined).map((sandbox) => describe(daytona, sandbox))
+    yield items.filter(({ labels }) => isListed(labels ?? {})).map((sandbox) => describe(daytona, sandbox))
 }
 
 export const listRegions = (open: () => Promise<Daytona>, regions: readonly string[]): AsyncGenerator<ListingItem> =>

@@ -66,6 +66,7 @@ export const describe = ({ config }: Daytona, sandbox: Described): ListedResourc
     labels,
     name: (fixedAttemptToken !== null && labels[nameLabel]) || nativeId,
     createdAt: Date.parse(sandbox.createdAt ?? '') || null,
+    backstopAt: Date.parse(sandbox.autoDestroyAt ?? '') || undefined,
     fixedAttemptToken,
     providerState: state,
     existence: isGoing(sandbox) ? 'going' : 'exists',

@@ -1,7 +1,7 @@
 /** Aggregated listings. One request covers every zone of the project, and succeeds even if some zones did not answer. */
 import { listingFailure } from '../cloud/errors.ts'
-import { allPages, pagesOf } from '../cloud/pages.ts'
-import { ownerTag } from '../cloud/tags.ts'
+import { allPages, listUnreferenced, pagesOf } from '../cloud/pages.ts'
+import { ownerTag, productLabel } from '../cloud/tags.ts'
 import type { CallContext, Coverage, ListedResource, ListingItem } from '../contract.ts'
 import type { Gcp } from './client.ts'
 import { describe, kinds, lastPart, listedFields, type Described, type Kind } from './resources.ts'
@@ -96,6 +96,7 @@ async function* listKind(gcp: Gcp, kind: Kind, regions: readonly string[], conte
 
 export async function* listRegions(gcp: Gcp, regions: readonly string[], context: CallContext): AsyncGenerator<ListingItem> {
   for (const kind of kinds) yield* listKind(gcp, kind, regions, context)
+  yield await listUnreferenced(() => search(gcp, 'instance', `labels.${productLabel}:*`, regions, context))
 }
 
 /** The zones that the project can use. */

@@ -16,6 +16,7 @@ export const topology: Topology = { order: kinds, companions: [], edges: [['disk
 
 /** The fields of an instance or a disk that are used here. Ids exceed 2^53, so they are strings. */
 export interface Described {
+  machineType?: string
   id: string
   name: string
   /** A regional disk has a `region` instead. */
@@ -30,7 +31,7 @@ export interface Described {
   disks?: { source?: string; autoDelete?: boolean }[]
   networkInterfaces?: { networkIP?: string; accessConfigs?: { natIP?: string }[] }[]
   serviceAccounts?: { scopes?: string[] }[]
-  scheduling?: { maxRunDuration?: { seconds?: string }; instanceTerminationAction?: string }
+  scheduling?: { maxRunDuration?: { seconds?: string }; instanceTerminationAction?: string; provisioningModel?: string }
   deletionProtection?: boolean
   tags?: { items?: string[]; fingerprint?: string }
   metadata?: { items?: { key: string; value: string }[]; fingerprint?: string }
@@ -39,7 +40,7 @@ export interface Described {
 /** Listings leave out the metadata, which is large and contains the host key. */
 const commonFields = 'id,name,zone,status,creationTimestamp,description,labels'
 export const listedFields: Record<Kind, string> = {
-  instance: `${commonFields},disks(source,autoDelete),networkInterfaces,serviceAccounts,scheduling`,
+  instance: `${commonFields},disks(source,autoDelete),networkInterfaces,serviceAccounts,scheduling,machineType`,
   disk: `${commonFields},users,region`,
 }
 
@@ -107,6 +108,10 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
     labels: labelsOf(labels),
     name: (fixedAttemptToken !== null && item.description) || name,
     createdAt,
+    ...(runMs && createdAt ? { backstopAt: createdAt + runMs } : {}),
+    ...(item.machineType
+      ? { choice: { type: lastPart(item.machineType), zone, ...(scheduling?.provisioningModel === 'SPOT' ? { market: 'spot' } : {}) } }
+      : {}),
     fixedAttemptToken,
     providerState: status,
     // An instance is `STOPPING` both while it stops and while it is deleted.

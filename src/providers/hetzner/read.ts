@@ -1,6 +1,6 @@
 /** Reads of one resource, of an attempt's group, of actions, and of the whole project. */
-import { allPages, listAcross } from '../cloud/pages.ts'
-import { ownerTag } from '../cloud/tags.ts'
+import { allPages, listAcross, listUnreferenced } from '../cloud/pages.ts'
+import { ownerTag, productLabel } from '../cloud/tags.ts'
 import type {
   CallContext,
   FoundResource,
@@ -87,4 +87,8 @@ async function* taggedPages(project: Project, kind: Kind, context: CallContext):
 
 export async function* listProject(project: Project, locations: readonly string[], context: CallContext): AsyncGenerator<ListingItem> {
   for (const kind of kinds) yield* listAcross(locations, kind, taggedPages(project, kind, context))
+  yield await listUnreferenced(async () => {
+    const items = await allPages(pagesOf<Item>(project.api, 'servers', { label_selector: `${productLabel},!${ownerTag.ref}` }, context))
+    return items.map((item) => describe(project, 'server', item))
+  })
 }

@@ -26,6 +26,7 @@ export const nameLabel = 'leasehold_name'
 
 /** The fields of the three kinds that are used here. */
 export interface Item {
+  server_type?: { name: string }
   id: number
   name: string
   created: string
@@ -73,6 +74,7 @@ export const describe = (
     labels: labelsOf(labels),
     name: (fixedAttemptToken !== null && labels[nameLabel]) || name,
     createdAt: Date.parse(item.created) || null,
+    ...(item.server_type ? { choice: { type: item.server_type.name } } : {}),
     fixedAttemptToken,
     providerState: status ?? (assignee ? 'assigned' : 'available'),
     existence: status === 'deleting' ? 'going' : 'exists',

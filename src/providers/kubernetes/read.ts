@@ -1,8 +1,8 @@
 /** Reads of one object, of an attempt's group, and of the whole namespace. */
 import type { ScopeId } from '../../model/ids.ts'
 import { hasCode, listingFailure } from '../cloud/errors.ts'
-import { allPages, listCell, pagesOf } from '../cloud/pages.ts'
-import { ownerTag } from '../cloud/tags.ts'
+import { allPages, listCell, listUnreferenced, pagesOf } from '../cloud/pages.ts'
+import { ownerTag, productLabel } from '../cloud/tags.ts'
 import type * as Contract from '../contract.ts'
 import type { Cluster } from './client.ts'
 import { location, type KubernetesConfig } from './config.ts'
@@ -106,4 +106,5 @@ export const inspectGroup = async (
 
 export async function* listNamespace(cluster: Cluster): AsyncGenerator<Contract.ListingItem> {
   for (const kind of kinds) yield* listCell({ location, kind }, labelled(cluster, kind, ownerTag.ref), listingFailure)
+  yield await listUnreferenced(() => allPages(labelled(cluster, 'pod', `${productLabel},!${ownerTag.ref}`)))
 }

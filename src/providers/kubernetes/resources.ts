@@ -4,6 +4,7 @@ import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Topology } from '../../model/removal/topology.ts'
 import { failedReadiness } from '../cloud/errors.ts'
+import { backstopOf } from '../cloud/guest-tags.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import type { FoundResource, ListedResource } from '../contract.ts'
 import { location, type KubernetesConfig } from './config.ts'
@@ -123,6 +124,7 @@ export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): Listed
     labels,
     name: annotations?.[nameAnnotation] ?? name,
     createdAt: Date.parse(creationTimestamp ?? '') || null,
+    backstopAt: backstopOf(tags, Date.parse(creationTimestamp ?? '') || null),
     fixedAttemptToken: parsed?.token ?? null,
     providerState: deletionTimestamp ? 'Terminating' : (object.status?.phase ?? 'Active'),
     existence: deletionTimestamp ? 'going' : 'exists',

@@ -70,6 +70,8 @@ export interface ListQuery {
   filter: 'tagged' | { ref: string; token?: string }
 }
 export interface Listed {
+  deadlineAt?: number | null
+  endedAt?: number | null
   resource: Resource
   seq: number
   neighbours: Neighbour[]
@@ -121,6 +123,8 @@ export interface Cloud {
   clearFaults(): number
   close(): void
 }
+
+const timesOf = (row: Row): Pick<Listed, 'deadlineAt' | 'endedAt'> => ({ deadlineAt: row.deadline_at, endedAt: row.ended_at })
 
 const rowColumns = [
   'kind',
@@ -254,13 +258,15 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
     look: (id) =>
       call((at) => {
         const found = byId(id, at)
-        return found ? { resource: describe(found, at), seq: found.seq, neighbours: neighbours([found]).get(found.seq) ?? [] } : null
+        return found
+          ? { resource: describe(found, at), seq: found.seq, neighbours: neighbours([found]).get(found.seq) ?? [], ...timesOf(found) }
+          : null
       }),
     list: ({ location, kind, after, size, olderThanMs, filter }) =>
       call((at) => {
         const [which, ...value] =
           filter === 'tagged'
-            ? ['(ref is not null or tags is null)']
+            ? ["(ref is not null or tags is null or json_extract(tags, '$.leasehold') = 'true')"]
             : ['(ref = ? or tags is null or token = ?)', filter.ref, filter.token ?? null]
         const found = database.all<Row>(
           `select * from resources where location = ? and kind = ? and seq > ? and created_at <= ? and visible_at <= ? and ${which} order by seq limit ?`,
@@ -277,7 +283,7 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
         const listed = page.map((one) => {
           const around = beside.get(one.seq) ?? []
           const targets = around.filter((peer) => peer.side === 'under').map((peer) => peer.id)
-          return { resource: resourceAt(one, targets, at), seq: one.seq, neighbours: around }
+          return { resource: resourceAt(one, targets, at), seq: one.seq, neighbours: around, ...timesOf(one) }
         })
         return { listed, more: found.length > size }
       }),

@@ -59,8 +59,9 @@ const whyReportOnly = (resource: Resource, neighbours: readonly Neighbour[]): st
     : `deleting it deletes ${cascade.kind} ${cascade.id} (cascade option)`
 }
 
-export const listedOf = ({ resource, neighbours }: Listed, scope: ScopeId): ListedResource => ({
+export const listedOf = ({ resource, neighbours, deadlineAt }: Listed, scope: ScopeId): ListedResource => ({
   ...foundOf(resource, scope),
+  ...(deadlineAt ? { backstopAt: deadlineAt } : {}),
   name: resource.name,
   createdAt: resource.createdAt,
   labels: resource.tags,
@@ -71,6 +72,6 @@ export const listedOf = ({ resource, neighbours }: Listed, scope: ScopeId): List
 
 /** The result of a fresh read, including any current obstacle to deletion. */
 export const readOf = (listed: Listed, scope: ScopeId): FoundResource => {
-  const { createdAt: _createdAt, ...found } = listedOf(listed, scope)
+  const { createdAt: _createdAt, backstopAt: _backstopAt, ...found } = listedOf(listed, scope)
   return found
 }

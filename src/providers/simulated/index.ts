@@ -94,10 +94,10 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
       }
       return createGroup(opened.client, opened.scope, request, opened.config, signal)
     },
-    async find(ref, given, { signal }) {
+    async find(ref, given, { signal }, attempt) {
       try {
         const { client, scope, config } = open(given)
-        return await findMachines(client, scope, ref, config, signal)
+        return await findMachines(client, scope, { ref, ...(attempt ? { token: attempt.attemptToken } : {}) }, config, signal)
       } catch (error) {
         return { kind: 'incomplete', why: errorText(error) }
       }

@@ -99,7 +99,14 @@ export async function* listResources(
     for (const kind of kinds) {
       for await (const item of readCell({ location, kind }, pagesOf(client, { location, kind }, config.pageSize, 'tagged', signal))) {
         if ('coverage' in item) yield { type: 'coverage', coverage: item.coverage }
-        else yield { type: 'page', location, kind, resources: item.listed.map((one) => listedOf(one, scope)) }
+        else {
+          const listed = item.listed.map((one) => listedOf(one, scope))
+          const { page = [], unreferenced } = Object.groupBy(listed, ({ tags, labels }) =>
+            labels && tags.ref === null ? 'unreferenced' : 'page',
+          )
+          yield { type: 'page', location, kind, resources: page }
+          if (unreferenced) yield { type: 'unreferenced', resources: unreferenced }
+        }
       }
     }
   }
@@ -123,14 +130,14 @@ export const mayListCell = async (client: Client, cell: Cell, signal: AbortSigna
 export const findMachines = async (
   client: Client,
   scope: ScopeId,
-  ref: string,
+  filter: { ref: string; token?: string },
   config: SimulatedConfig,
   signal: AbortSignal,
 ): Promise<FindOutcome> => {
   const found: Listed[] = []
   for (const location of new Set([...config.locations, ...client.cloud.locations()])) {
     const cell = { location, kind: ownerKind }
-    for await (const item of readCell(cell, pagesOf(client, cell, config.pageSize, { ref }, signal))) {
+    for await (const item of readCell(cell, pagesOf(client, cell, config.pageSize, filter, signal))) {
       if ('listed' in item) found.push(...item.listed)
       else if (item.coverage.state.kind === 'denied')
         return { kind: 'incomplete', why: `permission ${item.coverage.state.permission} is missing` }

@@ -50,7 +50,7 @@ export const readResource = async (
         if (why !== null) return { kind: 'replaced', why }
         // It is still listed for a while; it never comes back, and its id is never used again.
         if (states[now.state] === 'gone') {
-          const terminated = { reason: client.cloud.endReason(target.id) }
+          const terminated = { reason: client.cloud.endReason(target.id), ...(look.endedAt ? { at: look.endedAt } : {}) }
           return { kind: 'absent', proof: `${target.id} is ${now.state}`, contradictions: [], terminated }
         }
         return { kind: 'present', found: readOf(look, scope), contradictions: [] }

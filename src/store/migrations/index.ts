@@ -35,6 +35,7 @@ import { removalShare } from './0030-removal-share.ts'
 import { setup } from './0031-setup.ts'
 import { limits } from './0032-limits.ts'
 import { backstop } from './0033-backstop.ts'
+import { charges } from './0034-charges.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -71,4 +72,5 @@ export const migrations: readonly Migration[] = [
   setup,
   limits,
   backstop,
+  charges,
 ]

@@ -59,6 +59,24 @@ export interface AttemptsTable {
   backstop: Generated<'moved' | 'fixed' | 'off' | null>
   /** When that backstop fires. */
   backstop_at: Generated<number | null>
+  /** When its machine ended, by the provider's time if it gave one. Null if it still exists, or ended together with its instance. */
+  machine_ended_at: Generated<number | null>
+}
+/** A machine that an attempt created and that no instance accounts for. Kept forever, because usage is computed from it. */
+export interface OrphanChargesTable {
+  scope: ScopeId
+  immutable_id: string
+  project: string
+  /** Its price is that of the attempt. */
+  attempt_id: AttemptId
+  location: string
+  native_id: string
+  /** `provider/location/native-id` */
+  target: string
+  name: string
+  owner: string | null
+  started_at: number
+  ended_at: number | null
 }
 export interface RemovalsTable extends Due {
   /** The provider's handle for the delete that it accepted last. */

@@ -4,7 +4,7 @@
  */
 import type { Generated } from 'kysely'
 import type { InstanceState, LeaseState, Role } from '../../model/wire/index.ts'
-import type { AttemptsTable, RemovalsTable } from './attempts.ts'
+import type { AttemptsTable, OrphanChargesTable, RemovalsTable } from './attempts.ts'
 import type {
   BudgetsTable,
   CellsTable,
@@ -77,6 +77,9 @@ export interface ProjectsTable {
   /** Null: only the general maximum applies. */
   max_ttl_seconds: Generated<number | null>
   allow_retain: Generated<number>
+  /** The month and cap of the latest alert, and the percentage that it reported. */
+  cap_alert_for: Generated<string | null>
+  cap_alert_percent: Generated<number | null>
   name: string
   created_at: number
   deleted_at: number | null
@@ -89,6 +92,10 @@ export interface OutboxTable {
   delivered_at: number | null
   busy_until: number
   sender: string | null
+  /** How many events the receiver refused permanently, and the time and reason of the latest. */
+  set_aside: Generated<number>
+  set_aside_at: Generated<number | null>
+  set_aside_error: Generated<string | null>
 }
 /** Sign-in links and browser sessions. */
 export interface SessionsTable {
@@ -328,6 +335,7 @@ export interface Schema extends PruneTables {
   compacted_leases: CompactedTable
   ledger: LedgerTable
   attempts: AttemptsTable
+  orphan_charges: OrphanChargesTable
   cleanups: CleanupsTable
   cells: CellsTable
   circuits: CircuitsTable

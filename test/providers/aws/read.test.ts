@@ -28,6 +28,16 @@ withAws('reading and changing EC2 resources', () => {
     })
   })
 
+  it('lists an instance that lost its ref tag apart from the others, with its type and backstop', async () => {
+    const { resource } = await world.make()
+    await world.ec2.deleteTags({ Resources: [resource.nativeId], Tags: [{ Key: 'leasehold_ref' }] })
+    const items = await Array.fromAsync(world.provider.list([resource.location], world.config, context()))
+    const listed = items.flatMap(({ type, resources = [] }) => resources.map((one) => ({ type, ...one })))
+    expect(listed.filter((one) => one.resource.kind === 'instance')).toMatchObject([
+      { type: 'unreferenced', choice: { type: expect.stringMatching(/\w\.\w/) }, backstopAt: expect.any(Number) },
+    ])
+  })
+
   it('leaves a copy out of the group, and refuses to terminate it', async () => {
     const { request, resource } = await world.make()
     const before = await inspect(request)

@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest'
+import { endTimeOf } from '../../../src/providers/aws/state-reason.ts'
+import { backstopOf } from '../../../src/providers/cloud/guest-tags.ts'
 import { readTagSettings, tagWarnings, withBackendTags } from '../../../src/providers/cloud/backend-tags.ts'
 import { checksOf } from '../../../src/providers/cloud/checks.ts'
 import { readSettings } from '../../../src/providers/cloud/settings.ts'
@@ -38,3 +40,15 @@ it('warns of a tag that acts as a keep label', () => {
   const warnings = tagWarnings(checksOf('cloud'), parse({ tags: { retention: '30d', team: 'web' } }))
   expect(warnings).toMatchObject([{ level: 'warning', message: expect.stringContaining('"retention"') }])
 })
+
+it.each([
+  [{}, undefined],
+  [{ leasehold_backstop_0: '60-0' }, 61_000],
+  [{ leasehold_backstop_9: '900-5000', leasehold_backstop_10: '60-7000', leasehold_backstop_0: '60-0' }, 67_000],
+  [{ leasehold_backstop_1: 'soon' }, undefined],
+])('reads the newest backstop of %j', (tags, at) => expect(backstopOf(tags, 1000)).toBe(at))
+
+it.each([
+  ['User initiated (2026-01-31 18:00:05 GMT)', Date.UTC(2026, 0, 31, 18, 0, 5)],
+  ['User initiated', null],
+])('reads the end of an EC2 instance from %j', (StateTransitionReason, at) => expect(endTimeOf({ StateTransitionReason })).toBe(at))

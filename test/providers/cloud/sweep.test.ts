@@ -37,3 +37,18 @@ it.each(Object.keys(clouds))('on %s, deletes an orphan, but not one labelled kee
   await engine.sweep(2)
   expect(machines().map(({ labels }) => labels.leasehold_ref)).toEqual([kept.ref, leased.ref])
 })
+
+it.each(Object.keys(clouds))('on %s, a new database names the machines of a lost one, and deletes none', async (name) => {
+  const { provider, config, machines, daytona } = await clouds[name]()
+  const input = provider.ssh ? { sshPublicKey: sshKeyPair(randomBytes(32)).publicKey } : {}
+  const lost = await cloudEngine(provider, name, config, { input, pauseMs: 20 })
+  const leases = [await lost.lease(), await lost.lease(), await lost.lease()]
+  const [, bare, unrelated] = leases.map(({ ref }) => machines().find(({ labels }) => labels.leasehold_ref === ref).labels)
+  for (const labels of [bare, unrelated]) delete labels.leasehold_ref
+  unrelated.leasehold = 'coordinator'
+  for (const one of machines()) daytona?.change(one, {})
+  const { untracked } = await (await cloudEngine(provider, name, config)).sweep(3)
+  const named = untracked.resources.map(({ target, why }) => [target.split('/').at(-1), why])
+  expect(Object.fromEntries(named)).toMatchObject({ [leases[0].cloudID]: 'other-installation', [leases[1].cloudID]: 'no-ref' })
+  expect([named.some(([id]) => id === leases[2].cloudID), untracked.error, machines().length]).toEqual([false, null, 3])
+})

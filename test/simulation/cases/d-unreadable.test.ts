@@ -44,7 +44,7 @@ eachStore('an uncertain create beside unreadable tags', (open) => {
     expect((await one.leaseView(id)).state).toBe('provisioning')
     expect(one.count('create')).toBe(1)
     // The findings that `status` and `doctor` list for manual review.
-    expect(needingReview(await one.store.read((session) => openFindingsByCode(session, null)))).toEqual([['stuck', 1]])
+    expect(needingReview(await one.store.read((session) => openFindingsByCode(session, null)))).toContainEqual(['stuck', 1])
     one.cloud.setTags(theirs, {})
     await one.advanceUntil(async () => (await one.leaseView(id)).state === 'active', 'it goes on', 30)
     expect(await told()).toEqual([])

@@ -32,9 +32,9 @@ export const instrument = (real: Provider, hooks: Hooks, calls: Call[]): Provide
       const make = (): Promise<CreateOutcome> => real.create(request, context)
       return hooks.create ? hooks.create(request, make) : make()
     },
-    find(ref, config, context) {
+    find(ref, config, context, attempt) {
       calls.push({ op: 'find', id: ref })
-      return real.find(ref, config, context)
+      return real.find(ref, config, context, attempt)
     },
     read(resource, config, context) {
       calls.push({ op: 'read', id: resource.nativeId })

@@ -1,4 +1,5 @@
 /** The end of a world: it settles, and then everything that is left must be accounted for. */
+import { readCosts } from '../../../src/engine/cost/index.ts'
 import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { root } from '../../support/engine.ts'
 import { providerName, type LyingCloud } from './cloud.ts'
@@ -6,7 +7,7 @@ import { nextDueAt, type WorldDatabase } from './database.ts'
 import { hasLeaseWithoutMachine, judgeLiveness } from './liveness.ts'
 import { byHand, type People } from './people.ts'
 import { rescuer } from './strangers.ts'
-import { worldScope, type Thing } from './things.ts'
+import { ownerKind, worldScope, type Thing } from './things.ts'
 import type { SweepMode } from '../../../src/model/settings/sweep.ts'
 import type { Universe } from './universe.ts'
 import type { Watch } from './watch.ts'
@@ -160,6 +161,19 @@ const receiptsWhole = async ({ database, watch }: World): Promise<void> => {
   }
 }
 
+/** After a sweep, the total counts exactly the machines that exist and that this installation created. */
+const runningCounted = async ({ database, cloud, watch }: World): Promise<void> => {
+  const ours = cloud.things.filter((thing) => thing.maker === 'ours' && thing.resource.kind === ownerKind)
+  const [{ at }] = database.rows(`select max(json_extract(certificate, '$.startedAt')) as at from sweeps where outcome = 'clean'`)
+  // No sweep has seen a backstop that fired later.
+  if (ours.some(({ endedBy, endsAt }) => endedBy === 'backstop' && endsAt > at - longestMarginMs)) return
+  const machines = ours.filter((thing) => cloud.exists(thing))
+  const { count, byKind } = (await readCosts(database, root)).running
+  if (count === machines.length) return
+  const [kinds, ids] = [byKind.map((one) => `${one.count} ${one.kind}`), machines.map(({ resource }) => resource.nativeId)]
+  watch.violations.push({ invariant: 'cost', what: `the total counts [${kinds.join(', ')}], but [${ids.join(', ')}] exist` })
+}
+
 export const judgeEnd = async (world: World): Promise<void> => {
   const { database, cloud, watch } = world
   const settled = await settle(world)
@@ -189,6 +203,7 @@ export const judgeEnd = async (world: World): Promise<void> => {
     else says('rest', 'no sweep was clean after the last change')
   }
   if (world.routine) judgeLiveness(world)
+  if (settled && world.settings.mode !== 'off' && watch.violations.length === 0) await runningCounted(world)
   timesOf(world)
   endsTold(world)
   await sealed(world)

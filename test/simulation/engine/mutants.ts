@@ -94,13 +94,13 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I3',
     who: 'does not compare the fence',
-    seed: 190,
+    seed: 15,
     mutant: { store: between(withoutFence) },
   },
   {
     breaks: 'I3',
     who: 'trusts its lock after a stall, without checking it before a call',
-    seed: 601,
+    seed: 928,
     mutant: {
       monotonic: 'stands',
       // Its lock checks and renewals never report a loss. The final write is still fenced.

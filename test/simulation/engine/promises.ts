@@ -133,7 +133,7 @@ export const openPromises = ({ chance, cloud, crew, database, watch, mutant, set
   /** Someone changed the orphan before the answer, and only the engine's next read could show that. */
   const wasChanged = ({ thing, at }: Promised): boolean =>
     database.rows(
-      `select 1 from events e join event_targets t on t.event_id = e.id where code in ('removal.dropped', 'finding.changed', 'finding.resolved') and t.id like ? and at >= ?`,
+      `select 1 from events e join event_targets t on t.event_id = e.id where code in ('removal.dropped', 'removal.held', 'finding.changed', 'finding.resolved') and t.id like ? and at >= ?`,
       `%${thing.ref}%`,
       at,
     ).length > 0

@@ -30,6 +30,9 @@ const pick = (all, key) => all.find(({ id, name }) => name === key || `${id}` ==
 const invalid = (name, message) => refusal(400, 'invalid_input', message, { fields: [{ name }] })
 
 const selects = (selector, labels) => {
+  const terms = selector.split(/,(?![^(]*\))/)
+  if (terms.length > 1) return terms.every((term) => selects(term, labels))
+  if (selector.startsWith('!')) return !(selector.slice(1) in labels)
   const [, key, value, list] = /^([\w./-]+)(?:==?(.*)| in \((.*)\))?$/.exec(selector)
   return key in labels && (value ?? labels[key]) === labels[key] && (list?.split(',').includes(labels[key]) ?? true)
 }

@@ -1,5 +1,8 @@
 /** Reads the event feed, limited to the projects that the token can see. */
 import { iso } from '../../../lib/iso-time.ts'
+import { eventCodes, type EventCode, type Level } from '../../../model/codes.ts'
+import { LeaseholdError } from '../../../model/errors.ts'
+import { codesOf } from '../../../model/notify/targets.ts'
 import type { EventView } from '../../../model/wire/index.ts'
 import { newestEvent, readEvents } from '../../../store/events.ts'
 import type { EventRow, EventTargetRow } from '../../../store/event-rows.ts'
@@ -30,6 +33,9 @@ export interface FeedInput {
   /** An id or a name, also of an owner that no longer exists. */
   target?: string
   project?: string
+  /** Event codes, each optionally ending in `*`. */
+  code?: string[]
+  level?: Level
   /** How long to wait for the first event, in ms. */
   waitMs: number
   signal: AbortSignal
@@ -41,12 +47,22 @@ export interface Feed {
   next: number
 }
 
+const codeFilter = ({ code, level }: FeedInput): { codes?: string[] } => {
+  if (code === undefined && level === undefined) return {}
+  const unknown = code?.find((pattern) => codesOf([pattern]).length === 0)
+  if (unknown !== undefined)
+    throw new LeaseholdError('bad_request', `code: no event matches "${unknown}"; use a code or a prefix such as lease.*`)
+  const codes = codesOf(code ?? ['*']).filter((one) => level === undefined || eventCodes[one as EventCode].level === level)
+  // PostgreSQL rejects an empty list.
+  return { codes: codes.length > 0 ? codes : [''] }
+}
+
 /** Waits up to `waitMs` for a matching event, without holding a database connection. */
 export const readFeed = async (context: EngineContext, watch: FeedWatch, actor: Actor, input: FeedInput): Promise<Feed> => {
   requireFull(actor)
   const { store } = context
   const project = await store.read((session) => requireKnown(context, session, actor, { project: input.project }))
-  const filter = { project, limit: input.limit, target: input.target ?? null }
+  const filter = { project, limit: input.limit, target: input.target ?? null, ...codeFilter(input) }
   if (input.before !== undefined) {
     const newest = await newestEvent(store)
     const before = input.before === 'newest' ? newest + 1 : input.before

@@ -7,7 +7,7 @@ import { errorText } from '../../../lib/redact.ts'
 import { stuckAfter } from '../../../model/removal/retry.ts'
 import { comparePlaces, type Place } from '../../../model/place.ts'
 import { circuitText } from '../../../model/sweep/index.ts'
-import type { DoctorCheck, TroubleView } from '../../../model/wire/index.ts'
+import type { DoctorCheck, NotificationTroubleView, TroubleView } from '../../../model/wire/index.ts'
 import type { Provider } from '../../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../../store/backends.ts'
 import { readInstallation } from '../../../store/installation.ts'
@@ -103,6 +103,13 @@ const checkDeclared = ({ unapplied }: EngineContext, actor: Actor): DoctorCheck[
     message,
     remedy: 'fix the cause; the coordinator retries every 30 s, and reads the file again when it restarts',
   }))
+
+const notificationCheck = ({ target, state, message }: NotificationTroubleView): DoctorCheck => ({
+  name: `notifications: ${target}`,
+  level: state === 'stuck' ? 'error' : 'warning',
+  message,
+  remedy: `fix the receiver or its address, then run "leasehold notify test ${target}"`,
+})
 
 const checkClocks = async (session: Session, now: number, self: string): Promise<DoctorCheck> => {
   const name = 'clocks'
@@ -240,7 +247,12 @@ export const checkInstallation = async (session: Session, actor: Actor): Promise
  * @param dataFolder checked if given
  * @throws LeaseholdError forbidden
  */
-export const runDoctor = async (context: EngineContext, actor: Actor, dataFolder: string | null): Promise<DoctorCheck[]> => {
+export const runDoctor = async (
+  context: EngineContext,
+  actor: Actor,
+  dataFolder: string | null,
+  notificationTroubles?: (actor: Actor) => Promise<NotificationTroubleView[]>,
+): Promise<DoctorCheck[]> => {
   requireOperator(actor)
   const { store } = context
   const database = await checkDatabase(store)
@@ -263,5 +275,13 @@ export const runDoctor = async (context: EngineContext, actor: Actor, dataFolder
       ],
     }
   })
-  return [database.check, ...folder, ...(await checkProviders(context, backends)), ...checkDeclared(context, actor), ...checks]
+  const notifications = ((await notificationTroubles?.(actor)) ?? []).map(notificationCheck)
+  return [
+    database.check,
+    ...folder,
+    ...(await checkProviders(context, backends)),
+    ...checkDeclared(context, actor),
+    ...checks,
+    ...notifications,
+  ]
 }

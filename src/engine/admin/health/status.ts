@@ -9,6 +9,8 @@ import { shownReplicas } from '../../../store/replicas.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
+import { readCaps } from '../../cost/caps.ts'
+import { readCosts } from '../../cost/index.ts'
 import { lockMs } from '../../pipeline.ts'
 import { needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { countWaiting, visibleBudgets } from './budgets.ts'
@@ -48,6 +50,7 @@ export interface Running {
   version: string
   /** Why expiry is paused, or null. */
   expiryPaused: string | null
+  notificationTroubles?: StatusView['notificationTroubles']
 }
 
 export const readStatus = async (context: EngineContext, actor: Actor, running: Running): Promise<StatusView> => {
@@ -55,6 +58,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
   const { project } = actor
   const now = await context.store.now()
   const clockSkewMs = Math.round(Date.now() - now)
+  const costs = await readCosts(context, actor)
   return context.store.read(async (session) => {
     const locks = await readLocks(session, now)
     const findingsByCode = await openFindingsByCode(session, project)
@@ -75,6 +79,9 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       findingsByCode,
       forPerson: needingReview(findingsByCode).map(([code]) => code),
       review: await readReviewQueue(session, context, project, now),
+      running: costs.running,
+      caps: await readCaps(session, project, now),
+      notificationTroubles: running.notificationTroubles ?? [],
       replicas: (await shownReplicas(session, context.replicaId, now)).map((row) => ({
         id: row.id,
         host: row.host,

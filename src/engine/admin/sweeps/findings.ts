@@ -56,7 +56,9 @@ const viewer = async (context: EngineContext, session: Session, rows: readonly F
   const ids = rows.flatMap((row) => pricedAttempt(row) ?? [])
   const attempts = ids.length === 0 ? [] : await rowsIn(session, 'attempts', 'id', ids)
   const prices = new Map<string | null, FindingView['price']>(attempts.map((attempt) => [attempt.id, storedPrice(attempt)]))
-  return (row) => viewOf(context, row, prices.get(pricedAttempt(row)) ?? null)
+  // An untracked resource has no attempt, so its sweep stored the price.
+  const own = (row: FindingRow): FindingView['price'] => (JSON.parse(row.evidence) as Pick<FindingView, 'price'>).price
+  return (row) => viewOf(context, row, (row.code === 'untracked' ? own(row) : prices.get(pricedAttempt(row))) ?? null)
 }
 
 export const findingView = (context: EngineContext, row: FindingRow): Promise<FindingView> =>

@@ -64,6 +64,7 @@ export const reportView = (about: About, report: SweepReport, id: string | null,
   // Reports of older versions may lack a field.
   plan: report.plan && { ...report.plan, kind: report.plan.kind as 'begin', whatToDo: report.plan.whatToDo ?? null },
   orphans,
+  ...(report.untracked ? { untracked: report.untracked } : {}),
 })
 
 /** Null until the sweep has finished. */

@@ -1,0 +1,25 @@
+/** Decides whether a listed machine is charged as an orphan. This affects costs only, never a deletion. */
+import { isResourceOf, type RefEvidence } from './evidence.ts'
+import type { ObservedResource } from './observed-resource.ts'
+import type { Verdict } from './verdict-case.ts'
+
+export interface OrphanCharge {
+  attemptId: string
+  /** ms; the time before it is charged to the instance. */
+  since: number
+  /** False while the listing may be older than the records. An open charge then continues, but none is opened. */
+  isSettled: boolean
+}
+
+/** Null unless an immutable attribute shows that an attempt created the machine, and that attempt does not already account for it. */
+export const orphanCharge = (machine: ObservedResource, { attempts, instance }: RefEvidence, verdict: Verdict): OrphanCharge | null => {
+  const recorded = attempts.find((one) => isResourceOf(one, machine))
+  const attempt = recorded ?? attempts.find((one) => one.token === machine.fixedAttemptToken && one.scope === machine.resource.scope)
+  if (!attempt || recorded?.outcome === 'bound' || verdict.reason === 'foreign.former-installation') return null
+  const chargedUntil = recorded ? ((instance?.boundAttemptId === recorded.id ? instance.terminatedAt : null) ?? recorded.endedAt) : null
+  return {
+    attemptId: attempt.id,
+    since: chargedUntil ?? machine.createdAt ?? attempt.openedAt,
+    isSettled: verdict.reason === 'inFlight.stuck' || !['inFlight', 'settling', 'unseen'].includes(verdict.kind),
+  }
+}

@@ -1,0 +1,117 @@
+/** The machines that this installation created and that still exist: those of bound attempts, and orphans. */
+import { sql, type RawBuilder } from 'kysely'
+import type { PriceColumns } from '../model/cost.ts'
+import type { MachineKind, MachineSort } from '../model/wire/cost.ts'
+import { inProject, type HourlySum } from './costs.ts'
+import type { Session } from './store.ts'
+
+const kind = sql`case
+  when i.host_zone is not null then 'host'
+  when i.state in ('terminating', 'terminated') or a.id <> coalesce(i.attempt_id, '') then
+    case when exists (select 1 from removals r where r.attempt_id = a.id and r.held_by is not null and r.state not in ('gone', 'closed'))
+      then 'held' else 'deleting' end
+  when s.state in ('provisioning', 'active') then 'lease'
+  when s.release_deletes = 0 then 'retained'
+  when i.fleet is not null then 'pool'
+  else 'deleting' end`
+/** A fleet's machine belongs to its lease only while that is live or retains it. */
+const ofLease = sql`(s.id is not null and (i.fleet is null or s.state in ('provisioning', 'active') or s.release_deletes = 0))`
+const owner = sql`case when ${ofLease} then s.owner else 'fleet:' || i.fleet end`
+
+/** What was created before a fork belongs to the other installation. */
+const exists = sql`a.native_id is not null and a.machine_ended_at is null and a.opened_at >= (select held_since from installation)`
+const bound = (project: string | null): RawBuilder<unknown> =>
+  sql`attempts a cross join instances i left join leases s on s.id = i.lease_id
+    where a.outcome = 'bound' and i.id = a.instance_id and ${inProject('a', project)}`
+const orphaned = (project: string | null): RawBuilder<unknown> =>
+  sql`orphan_charges o cross join attempts a where a.id = o.attempt_id and o.ended_at is null and ${inProject('o', project)}
+    and not (a.outcome = 'bound' and coalesce(a.immutable_id, '') = o.immutable_id)`
+
+export interface MachineSum extends HourlySum {
+  project: string
+  kind: MachineKind
+  owner: string | null
+  /** 0 for a bound attempt without a machine. */
+  running: number
+  /** 1 if it is the attempt of a live lease. */
+  leased: number
+  /** 1 if it is on a dedicated host, which is billed in its place. */
+  hosted: number
+}
+
+/** One pass serves the totals of both running machines and live leases. */
+export const machineSums = async ({ db }: Session, project: string | null): Promise<MachineSum[]> => {
+  const flag = (condition: RawBuilder<unknown>): RawBuilder<unknown> => sql`case when ${condition} then 1 else 0 end`
+  const sums = sql`count(*) as count, cast(coalesce(sum(a.price_micros), 0) as bigint) as micros`
+  const hosted = flag(sql`a.host is not null`)
+  const query = sql<MachineSum>`
+    select a.project, ${kind} as kind, ${owner} as owner, a.price_currency as currency, ${flag(exists)} as running,
+      ${flag(sql`a.id = i.attempt_id and s.state in ('provisioning', 'active')`)} as leased, ${hosted} as hosted, ${sums}
+    from ${bound(project)} group by 1, 2, 3, 4, 5, 6, 7
+    union all select o.project, 'orphan', o.owner, a.price_currency, 1, 0, ${hosted}, ${sums} from ${orphaned(project)} group by 1, 3, 4, 7`
+  return (await query.execute(db)).rows
+}
+
+export const countLiveLeases = async ({ db }: Session, project: string | null): Promise<number> => {
+  const query = sql<{
+    n: number
+  }>`select count(*) as n from leases s where state in ('provisioning', 'active') and ${inProject('s', project)}`
+  return (await query.execute(db)).rows[0]?.n ?? 0
+}
+
+export interface MachineRow extends PriceColumns {
+  kind: MachineKind
+  name: string
+  project: string
+  owner: string | null
+  backend: string
+  location: string
+  native_id: string
+  /** The lease's id, or else the instance's, or an orphan's resource key. */
+  subject: string
+  subject_type: 'lease' | 'instance' | 'resource'
+  started_at: number
+}
+
+export interface MachineFilter {
+  kind?: MachineKind
+  owner?: string
+  search?: string
+  sort: MachineSort
+  order: 'asc' | 'desc'
+  limit: number
+  offset: number
+}
+
+const sortColumns: Record<MachineSort, string> = {
+  cost: 'price_micros',
+  name: 'name',
+  kind: 'kind',
+  owner: 'owner',
+  backend: 'backend',
+  created: 'started_at',
+}
+
+export const listMachineRows = async ({ db }: Session, project: string | null, filter: MachineFilter): Promise<MachineRow[]> => {
+  const common = sql`a.project, a.backend, a.price_micros, a.price_currency, a.price_source`
+  const pattern = `%${filter.search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
+  const conditions = [
+    sql`1 = 1`,
+    ...(filter.kind === undefined ? [] : [sql`kind = ${filter.kind}`]),
+    ...(filter.owner === undefined ? [] : [sql`owner = ${filter.owner}`]),
+    ...(filter.search
+      ? [sql`lower(name || ' ' || native_id || ' ' || subject || ' ' || coalesce(owner, '')) like ${pattern} escape '!'`]
+      : []),
+  ]
+  const query = sql<MachineRow>`select * from (
+      select ${common}, ${kind} as kind, ${owner} as owner, case when ${ofLease} then s.slug else i.name end as name, a.location, a.native_id,
+        case when ${ofLease} then s.id else i.id end as subject, case when ${ofLease} then 'lease' else 'instance' end as subject_type,
+        coalesce(a.called_at, a.opened_at) as started_at
+      from ${bound(project)} and ${exists}
+      union all select ${common}, 'orphan', o.owner, o.name, o.location, o.native_id, o.target, 'resource', coalesce(a.called_at, a.opened_at)
+      from ${orphaned(project)}
+    ) machines where ${sql.join(conditions, sql` and `)}
+    order by ${sql.ref(sortColumns[filter.sort])} ${filter.order === 'asc' ? sql`asc` : sql`desc`} nulls last, native_id, subject
+    limit ${filter.limit} offset ${filter.offset}`
+  return (await query.execute(db)).rows
+}
