@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { EventView, ExplanationView, FindingView, InstanceView, LeaseView, SweepView } from '../src/model/wire/index.ts'
-import { dashboardSettings, populate } from './demo/dashboard.ts'
+import { addForgotten, dashboardSettings, populate, prepare } from './demo/dashboard.ts'
 import { command, gap, good, heading, mute, output, say, typed } from './demo/screen.ts'
 import { DemoError, makeStage, type Ran, type Stage } from './demo/stage.ts'
 
@@ -201,8 +201,10 @@ const play = async (stage: Stage): Promise<void> => {
 
 /** Runs until a signal ends it. */
 const showDashboard = async (stage: Stage): Promise<void> => {
-  say('Starting a coordinator with a simulated cloud, leases and two leaked machines. This takes about 20 s.')
+  say('Starting a coordinator with a simulated cloud, a day of history and two leaked machines. This takes about 20 s.')
+  await prepare(stage)
   await stage.serve()
+  await addForgotten(stage)
   await populate(stage)
   await stage.run('dashboard')
   gap()

@@ -1,8 +1,10 @@
-/** Fills a coordinator for the dashboard: leases of three owners, a fleet, orphans in a waiting plan, and a copied machine. */
+/** Fills a coordinator for the dashboard: a day of history, an application, leases of three owners, a fleet, orphans in a waiting plan, and a copied machine. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { hex } from '../../src/lib/ids.ts'
 import type { LeaseView, PlanView, SweepView } from '../../src/model/wire/index.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
+import { declareApplication } from './application.ts'
+import { playHistory } from './history.ts'
 import { DemoError, type Stage } from './stage.ts'
 
 /** With a limit of one deletion per sweep, two orphans need an approval. */
@@ -17,6 +19,22 @@ const owners = {
   ci: ['build-4812', 'build-4813', 'e2e-checkout', 'nightly-load'],
   ana: ['debug-flaky-test', 'gpu-bench'],
   kim: ['preview-pr-512'],
+}
+
+/** Call this before the coordinator starts. @returns a function that stops the application's Swarm */
+export const prepare = async ({ folder }: Stage): Promise<() => void> => {
+  await playHistory(`${folder}/data`)
+  return declareApplication(folder)
+}
+
+/** Leases that run on the backends of `prepare`, one of them retained and one held after its end. */
+export const addForgotten = async (stage: Stage): Promise<void> => {
+  const lease = async (slug: string, backend: string): Promise<string> =>
+    (await stage.ask<{ lease: LeaseView }>('/v1/leases', { slug, backend, ttlSeconds: 14_400, idleTimeoutSeconds: 7200 })).lease.id
+  await stage.ask(`/v1/leases/${await lease('model-eval', 'gpu')}/release`, { delete: false })
+  const held = await lease('crash-repro', 'large')
+  await stage.ask('/v1/holds', { targetType: 'lease', targetID: held, reason: 'core dump not copied yet' })
+  await stage.ask(`/v1/leases/${held}/release`, {})
 }
 
 /** @param labels of the leases whose first machines become orphans */

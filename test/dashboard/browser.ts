@@ -40,12 +40,14 @@ export const useBrowser = () => {
 
 const looks = { light: [1280, 'light'], dark: [1280, 'dark'], phone: [375, 'light'] }
 
-/** Checks both themes and the phone width with axe, and for sideways scrolling. `LEASEHOLD_TEST_SCREENSHOTS=FOLDER` saves each. */
+/** Checks both themes and the phone width with axe, for sideways scrolling, and for raw codes and times. `LEASEHOLD_TEST_SCREENSHOTS=FOLDER` saves each. */
 export const checkLooks = async (page, name) => {
   await page.locator('h1').waitFor()
   await page.waitForFunction(() => !document.querySelector('.loading'))
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source)
-  const found = []
+  const raw =
+    /\d{4}-\d\d-\d\d[T ]\d\d:.{0,12}|\b\d{3,} s\b|\b(?:tracked|held|orphan|protected|foreign|contradiction|lease|removal)\.[a-z-]+/g
+  const found = ((await page.locator('body').innerText()).match(raw) ?? []).map((text) => `raw value ${text}`)
   for (const [look, [width, theme]] of Object.entries(looks).toReversed()) {
     await page.setViewportSize({ width, height: 800 })
     await page.evaluate((chosen) => void (document.documentElement.dataset.theme = chosen), theme)

@@ -41,7 +41,7 @@ browserSuite('the dashboard', () => {
     await controller.later(3_600_000)
 
     await page.getByRole('link', { name: 'Applications' }).click()
-    await page.getByRole('row', { name: /edge.*out-of-sync/ }).waitFor()
+    await page.getByRole('row', { name: /edge.*out of sync/ }).waitFor()
     const problems = await checkLooks(page, 'applications')
     await page.getByRole('link', { name: 'edge' }).click()
     expect([await page.locator('del').last().textContent(), await page.locator('ins').last().textContent()]).toEqual(['− app:1', '+ app:2'])
@@ -54,7 +54,7 @@ browserSuite('the dashboard', () => {
     const seeding = { owner: 'ci', provider: 'process', backend: 'local', scope: testScope, createdAgoMs: 1000, endsInMs: 3_600_000 }
     await seedLeases(store, { count: 100_000, ...seeding })
     const shown = () => page.locator('tbody small.mono').allTextContents()
-    for (const name of ['Review', 'Backends', 'Fleets', 'Events', 'Overview']) {
+    for (const name of ['Machines', 'Usage', 'Review', 'Backends', 'Fleets', 'Events', 'Overview']) {
       await page.getByRole('navigation').getByRole('link', { name }).click()
       await page.getByRole('heading', { name, exact: true }).waitFor()
     }

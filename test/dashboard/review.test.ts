@@ -1,6 +1,6 @@
 /** The dashboard in Chromium, on the real coordinator that `npm run demo -- --dashboard` fills. The tests build on each other. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { dashboardSettings, populate } from '../../scripts/demo/dashboard.ts'
+import { addForgotten, dashboardSettings, populate, prepare } from '../../scripts/demo/dashboard.ts'
 import { mute } from '../../scripts/demo/screen.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
 import { patience } from '../support/until.ts'
@@ -9,15 +9,17 @@ import { browserSuite, checkLooks, useBrowser } from './browser.ts'
 const markup = '<img src=x onerror=alert(1)>'
 
 browserSuite('the dashboard', () => {
-  let stage
+  let stage, stopSwarm
   const open = useBrowser()
   beforeAll(async () => {
     mute()
     stage = await makeStage(dashboardSettings)
+    stopSwarm = await prepare(stage)
     await stage.serve()
+    await addForgotten(stage)
     await populate(stage, { note: markup })
   }, 180_000 * patience)
-  afterAll(() => stage?.clear())
+  afterAll(async () => (await stage?.clear(), stopSwarm?.()))
 
   const newLink = async (...flags) => JSON.parse((await stage.run('dashboard', '--json', ...flags)).out).url
   const signIn = async (...flags) => {
@@ -57,6 +59,8 @@ browserSuite('the dashboard', () => {
     })
     const addresses = {
       overview: '',
+      machines: 'machines',
+      usage: 'usage',
       leases: 'leases?show=all',
       lease: `leases/${(await first('leases?search=deploy-test')).id}`,
       'ended-lease': `leases/${ended.id}`,
@@ -71,7 +75,7 @@ browserSuite('the dashboard', () => {
       sweep: `sweeps/${(await first('sweeps?backend=cloud')).id}`,
       fleets: 'fleets',
       fleet: 'fleets/default/runners',
-      'no-applications': 'applications',
+      'demo-applications': 'applications',
       events: 'events',
       event: 'events/9',
       'not-found': 'nothing',
@@ -88,7 +92,7 @@ browserSuite('the dashboard', () => {
     await page.getByRole('button', { name: 'Sign out' }).click()
     await page.getByLabel('Or paste a token').waitFor()
     expect([...problems, ...(await checkLooks(page, 'sign-in'))]).toEqual([])
-    expect((await stage.ask('/v1/holds')).holds.map(({ id }) => id)).toEqual([hold.id])
+    expect((await stage.ask('/v1/holds')).holds.map(({ reason }) => reason).toSorted()).toEqual([markup, 'core dump not copied yet'])
   })
 
   it('shows markup in a label and in a reason as text', async () => {
@@ -112,7 +116,10 @@ browserSuite('the dashboard', () => {
     await page.keyboard.press('Enter')
     expect(await page.getByRole('button', { name: /^Approve/ }).isDisabled()).toBe(true)
     await go(page, 'review')
-    await page.getByRole('button', { name: /^Lift hold/ }).waitFor()
+    await page
+      .getByRole('button', { name: /^Lift hold/ })
+      .first()
+      .waitFor()
     expect(await page.locator('main .actions button:enabled, main td button:enabled').count()).toBe(0)
     expect(await page.evaluate(() => JSON.stringify(localStorage))).not.toContain(secret)
     await stage.run('admin', 'token', 'revoke', token.id)
@@ -143,6 +150,45 @@ browserSuite('the dashboard', () => {
     await receipt.getByText('deleted', { exact: true }).waitFor()
     expect(await receipt.textContent()).toContain('both are leaks')
     expect(await checkLooks(page, 'receipt')).toEqual([])
+  })
+
+  it('finds the most expensive machine and its owner, sorts, and filters events', async () => {
+    const { page } = await signIn()
+    const tile = page.getByRole('link', { name: /^Running machines/ })
+    const shown = Number(await tile.locator('strong').textContent())
+    await tile.click()
+    const rows = page.locator('tbody tr')
+    await expect.poll(() => rows.first().innerText()).toMatch(/model-eval.*retained\s+admin.*\$3\.06/s)
+    expect(await rows.count()).toBe(shown)
+    await page.getByRole('button', { name: 'Cost' }).click()
+    await expect.poll(() => rows.last().innerText()).toContain('model-eval')
+    await go(page, 'events')
+    await page.getByLabel('Subject').selectOption('Holds and freezes')
+    await expect.poll(async () => (await rows.allInnerTexts()).map((text) => text.includes('Hold '))).toEqual([true, true, true, true])
+    await go(page, 'applications')
+    await page.getByRole('row', { name: /shop.*synced/ }).waitFor()
+  })
+
+  it("lets an owner find a lease by its cloud id, renew, extend and stop it, but not another user's", async () => {
+    const { secret } = await stage.ask('/v1/tokens', { name: 'lee', role: 'user' })
+    const { lease } = await stage.ask('/v1/leases', { backend: 'cloud', slug: 'mine' }, secret)
+    const { page } = await open(`http://127.0.0.1:${stage.port}/#/leases/${(await first('leases?search=nightly-load')).id}`)
+    await page.getByLabel('Or paste a token').fill(secret)
+    await page.keyboard.press('Enter')
+    expect(await page.getByRole('button', { name: /^Stop/ }).isDisabled()).toBe(true)
+    await go(page, 'leases')
+    await page.getByRole('searchbox').fill(lease.cloudID)
+    await expect.poll(() => page.getByRole('row').count()).toBe(2)
+    await page.getByRole('link', { name: 'mine' }).click()
+    const act = async (name) => {
+      await page.getByRole('button', { name }).click()
+      await page.getByRole('dialog').getByRole('button', { name }).click()
+      await page.getByRole('dialog').waitFor({ state: 'hidden' })
+      return (await stage.ask(`/v1/leases/${lease.id}`)).lease
+    }
+    expect((await act('Renew')).lastTouchedAt > lease.lastTouchedAt).toBe(true)
+    expect((await act('Extend')).ttlSeconds).toBe(lease.ttlSeconds + 3600)
+    expect(await act('Stop, delete the machine')).toMatchObject({ state: 'released', releaseDeletesServer: true })
   })
 
   it('continues at the address that was asked for after sign-in by link', async () => {

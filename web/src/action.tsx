@@ -1,9 +1,9 @@
-/** The buttons that change something. Each says whether a machine will be deleted, and asks for a reason. */
-import type { JSX } from 'preact'
+/** The buttons that change something. Each says whether a machine will be deleted, and an operator's asks for a reason. */
+import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
-import type { FindingView, FreezeView, HoldView, PlanView } from '../../src/model/wire/index.ts'
+import type { FindingView, FreezeView, HoldView, LeaseView, PlanView } from '../../src/model/wire/index.ts'
 import { at, call, refresh, viewer, type ApiError } from './api.ts'
-import { count, sentence } from './format.ts'
+import { count, duration, sentence } from './format.ts'
 import { changedQuery, replace, route } from './route.ts'
 import { createStore } from './store.ts'
 import { Notice } from './ui.tsx'
@@ -14,21 +14,26 @@ export const lastWarning = createStore<string | null>(null)
 interface ActionProps {
   label: string
   /** Admins have both roles. */
-  role: 'operator' | 'approver'
+  role: 'operator' | 'approver' | 'admin'
+  /** This user may do it without the role, unless they are a reader. */
+  owner?: string
+  /** Replaces the field for the reason. Its value has the name `value`. */
+  field?: ComponentChildren
   /** What happens to machines. */
   effect: string
   deletes?: boolean
   /** The dialog opens when the address has this query key. The user still has to confirm. */
   opensWith?: string
   /** @returns a warning, if the answer has one */
-  send: (reason: string) => Promise<string | undefined | void>
+  send: (value: string) => Promise<string | undefined | void>
 }
 
-const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps): JSX.Element => {
+const Action = ({ label, role, owner, field, effect, deletes, opensWith, send }: ActionProps): JSX.Element => {
   const dialog = useRef<HTMLDialogElement>(null)
   const [state, setState] = useState<{ open?: boolean; busy?: boolean; error?: string }>({})
   const id = useId()
-  const allowed = [role, 'admin'].includes(viewer.use()?.role ?? '')
+  const who = viewer.use()
+  const allowed = who !== null && ([role, 'admin'].includes(who.role) || (who.name === owner && who.role !== 'reader'))
   const isLinked = opensWith !== undefined && opensWith in route.use().query
   useEffect(() => {
     if (!isLinked) return
@@ -40,7 +45,7 @@ const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps):
   const submit = (event: JSX.TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()
     setState({ open: true, busy: true })
-    send(new FormData(event.currentTarget).get('reason') as string).then(
+    send(new FormData(event.currentTarget).get('value') as string).then(
       (warning) => {
         lastWarning.set(warning ?? null)
         dialog.current?.close()
@@ -54,7 +59,7 @@ const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps):
     if (state.busy) document.querySelector('h1')?.focus()
     setState({})
   }
-  const why = allowed ? undefined : `Needs the role ${role} or admin`
+  const why = allowed ? undefined : `Needs the role ${role} or admin${owner ? ', unless you own the lease' : ''}`
   return (
     <>
       <button type="button" class={deletes ? 'danger' : ''} disabled={!allowed} title={why} onClick={() => setState({ open: true })}>
@@ -65,10 +70,12 @@ const Action = ({ label, role, effect, deletes, opensWith, send }: ActionProps):
           <form onSubmit={submit}>
             <h2 id={id}>{label}</h2>
             <Notice tone={deletes ? 'warn' : 'busy'}>{effect}</Notice>
-            <label>
-              Reason, for the audit log
-              <input name="reason" required pattern=".*\S.*" maxLength={500} autocomplete="off" />
-            </label>
+            {field ?? (
+              <label>
+                Reason, for the audit log
+                <input name="value" required pattern=".*\S.*" maxLength={500} autocomplete="off" />
+              </label>
+            )}
             {state.error && <Notice tone="bad">{sentence(state.error)}</Notice>}
             <div class="actions">
               <button type="button" onClick={() => dialog.current?.close()}>
@@ -102,6 +109,56 @@ export const AddHold = ({ type, id }: { type: HoldView['targetType']; id: string
     opensWith="hold"
     effect={`Leasehold will not delete ${id} until the hold is lifted. It keeps costing money.`}
     send={async (reason) => (await call<{ hold: HoldView }>('POST', '/holds', { targetType: type, targetID: id, reason })).hold.warning}
+  />
+)
+
+export const Stop = ({ lease: { id, slug, owner, fleet, keep, endedAt } }: { lease: LeaseView }): JSX.Element => {
+  const returns = Boolean(fleet) && !keep && endedAt === null
+  return (
+    <Action
+      label={returns ? 'Stop, wipe the machine' : 'Stop, delete the machine'}
+      role="operator"
+      owner={owner}
+      field={false}
+      deletes
+      effect={`The machine of ${slug} is ${returns ? 'wiped for its fleet or deleted' : 'deleted'}, and its data is lost. A hold or freeze delays this.`}
+      send={async () => void (await call('POST', at`/leases/${id}/release`, returns ? {} : { delete: true }))}
+    />
+  )
+}
+
+export const Renew = ({ lease: { id, owner, idleTimeoutSeconds } }: { lease: LeaseView }): JSX.Element => (
+  <Action
+    label="Renew"
+    role="operator"
+    owner={owner}
+    field={false}
+    effect={`The idle timeout of ${duration(idleTimeoutSeconds)} starts again. The TTL does not change.`}
+    send={async () => {
+      const { lease } = await call<{ lease: LeaseView }>('POST', at`/leases/${id}/heartbeat`, {})
+      const isCapped = Date.parse(lease.expiresAt) >= Date.parse(lease.createdAt) + lease.ttlSeconds * 1000
+      return isCapped ? `The lease was renewed, but its TTL ends it at ${lease.expiresAt}.` : undefined
+    }}
+  />
+)
+
+export const Extend = ({ lease: { id, owner } }: { lease: LeaseView }): JSX.Element => (
+  <Action
+    label="Extend"
+    role="operator"
+    owner={owner}
+    field={
+      <label>
+        Extend the TTL by
+        <select name="value">
+          {[1, 2, 4, 8].map((hours) => (
+            <option value={hours * 3600}>{count(hours, 'hour')}</option>
+          ))}
+        </select>
+      </label>
+    }
+    effect="The machine may run longer, and keeps costing money. The lease is also renewed."
+    send={async (seconds) => void (await call('POST', at`/leases/${id}/extend`, { bySeconds: Number(seconds) }))}
   />
 )
 

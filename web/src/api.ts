@@ -72,8 +72,8 @@ export interface Loaded<T> {
   error?: ApiError
 }
 
-/** Reads `path`, and again at each revision. */
-export const useData = <T>(path: string | null): Loaded<T> => {
+/** Reads `path`, and again at each revision unless `reads` is `once`. */
+export const useData = <T>(path: string | null, reads: 'live' | 'once' = 'live'): Loaded<T> => {
   const [state, setState] = useState<Loaded<T> & { path?: string }>({})
   const current = revision.use()
   const shown = useRef(0)
@@ -90,7 +90,7 @@ export const useData = <T>(path: string | null): Loaded<T> => {
       (data) => show(() => ({ data })),
       (error: unknown) => show((old) => ({ data: old.path === path ? old.data : undefined, error: error as ApiError })),
     )
-  }, [path, current])
+  }, [path, reads === 'live' && current])
   return state.path === path ? state : {}
 }
 

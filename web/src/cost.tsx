@@ -1,9 +1,9 @@
 /** Prices. One that is not known is shown as unknown, never as zero. */
 import type { JSX } from 'preact'
-import type { CostTotal, Price } from '../../src/model/wire/index.ts'
+import type { CostTotal, Money, Price } from '../../src/model/wire/index.ts'
 import { count } from './format.ts'
 
-const money = (amount: number, currency: string): string =>
+export const money = (amount: number, currency: string): string =>
   amount.toLocaleString('en', { style: 'currency', currency, maximumFractionDigits: amount < 1 ? 4 : 2 })
 
 export const Hourly = ({ of: { price } }: { of: { price: Price | null } }): JSX.Element => {
@@ -12,8 +12,15 @@ export const Hourly = ({ of: { price } }: { of: { price: Price | null } }): JSX.
   return <span title={source}>{money(price.perHour, price.currency)}/h</span>
 }
 
-export const totalText = ({ count: all, perHour }: CostTotal): string =>
-  perHour.map(({ amount, currency }) => money(amount, currency)).join(' + ') || (all === 0 ? '0' : 'unknown')
+export const sumsText = (sums: readonly Money[]): string => sums.map(({ amount, currency }) => money(amount, currency)).join(' + ')
+
+/** For sorting only: currencies are not converted. */
+export const largest = (sums: readonly Money[]): number | null => (sums.length === 0 ? null : Math.max(...sums.map(({ amount }) => amount)))
+
+export const ownerText = ({ owner, project }: { owner: string | null; project: string }): string =>
+  `${owner?.replace(/^fleet:/, 'fleet ') ?? 'no owner'}${project === 'default' ? '' : ` in ${project}`}`
+
+export const totalText = ({ count: all, perHour }: CostTotal): string => sumsText(perHour) || (all === 0 ? '0' : 'unknown')
 
 export const unknownText = ({ unknown }: CostTotal, noun: string): string =>
   unknown === 0 ? '' : `${count(unknown, noun)} without a price`

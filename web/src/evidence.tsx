@@ -4,7 +4,7 @@ import type { ReceiptRemovalView, ReceiptView } from '../../src/model/wire/audit
 import type { EventView, ExplanationNodeView, ExplanationView, HoldView } from '../../src/model/wire/index.ts'
 import { AddHold, LiftHold } from './action.tsx'
 import { at, useData, withQuery } from './api.ts'
-import { sentence, withoutCommands } from './format.ts'
+import { readable, sentence, withoutCommands } from './format.ts'
 import { link } from './route.ts'
 import { Badge, Card, Command, Empty, Fields, Load, Notice, Table, Time } from './ui.tsx'
 
@@ -40,7 +40,7 @@ const Explanation = ({ explanation: { tree, heldBack } }: { explanation: Explana
         {heldBack.map(({ what, until }) => (
           <Notice tone="busy">
             <span>
-              Blocks deletion: {withoutCommands(what)}
+              Blocks deletion: {readable(withoutCommands(what))}
               {until && ', which ends '}
               {until && <Time at={until} />}
             </span>
@@ -86,7 +86,7 @@ export const Timeline = ({ target }: { target: string }): JSX.Element => (
           <ol class="timeline">
             {events.map(({ id, seq, level, message, actor, at: time }) => (
               <li key={id} class={level}>
-                <a href={link('events', String(seq))}>{message}</a>
+                <a href={link('events', String(seq))}>{sentence(message)}</a>
                 <small class="muted">
                   <Time at={time} /> by {actor}
                 </small>
@@ -120,7 +120,7 @@ const Deletion = ({ removal }: { removal: ReceiptRemovalView }): JSX.Element => 
         rows={removal.resources}
         columns={{
           Resource: ({ kind, nativeID }) => `${kind} ${nativeID}`,
-          'Proof of absence': ({ immutableID }) => proofOf(immutableID)?.proof,
+          'Proof of absence': ({ immutableID }) => readable(proofOf(immutableID)?.proof ?? '') || null,
           'Audit chain': ({ immutableID }) => proofOf(immutableID)?.record.chain,
         }}
         empty={<></>}

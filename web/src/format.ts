@@ -29,7 +29,23 @@ export const relative = (time: string, now: number): string => {
 
 export const count = (amount: number, noun: string): string => `${amount.toLocaleString('en')} ${noun}${amount === 1 ? '' : 's'}`
 
-export const sentence = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+const localTime = (text: string): string => new Date(text).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })
+
+const verdictCode =
+  /\b(?:tracked|held|inFlight|settling|orphan|missing|foreign|contradiction|protected|unseen)\.([a-z]+(?:-[a-z]+)*)(?![\w/@]|\.\w)/g
+
+/** The coordinator writes its messages for terminals and logs. This gives them local times and durations, and drops their codes. */
+export const readable = (text: string): string =>
+  text
+    .replace(/\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d)?)(?:\.\d+)?(?:Z| UTC)/g, (_all, day, time) => localTime(`${day}T${time}Z`))
+    .replace(/(?<![\d.])\b(\d{2,}) s\b/g, (_all, seconds) => duration(Number(seconds)))
+    .replace(new RegExp(` ?[[(]${verdictCode.source}[\\])]`, 'g'), '')
+    .replace(verdictCode, (code) => code.replace('.', ', ').replaceAll('-', ' '))
+
+export const sentence = (text: string): string => readable(text).replace(/^./, (first) => first.toUpperCase())
+
+/** A code as words, such as `plan waiting` for `plan-waiting`. */
+export const words = (code: string): string => code.replace(/[.-]/g, ' ')
 
 /** Plan ids are long hashes, and the CLI accepts this prefix. */
 export const shortPlanId = (id: string): string => id.slice(0, 15)

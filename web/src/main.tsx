@@ -13,10 +13,12 @@ import { Fleet, Fleets } from './pages/fleets.tsx'
 import { Lease } from './pages/lease.tsx'
 import { Leases } from './pages/leases.tsx'
 import { Login } from './pages/login.tsx'
+import { Machines } from './pages/machines.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Plan } from './pages/plan.tsx'
 import { Hold, Review } from './pages/review.tsx'
 import { SignIn } from './pages/sign-in.tsx'
+import { Usage } from './pages/usage.tsx'
 import { link, route } from './route.ts'
 import { createStore } from './store.ts'
 import { Load, NotFound, Notice } from './ui.tsx'
@@ -24,7 +26,9 @@ import { Load, NotFound, Notice } from './ui.tsx'
 /** Each section has its first path segments, and the path of its icon. */
 const sections: [name: string, segments: string[], icon: string][] = [
   ['Overview', [''], 'M4 4h6v8H4zM14 4h6v4h-6zM14 12h6v8h-6zM4 16h6v4H4z'],
+  ['Machines', ['machines'], 'M7 7h10v10H7zM10 3v4M14 3v4M10 17v4M14 17v4M3 10h4M3 14h4M17 10h4M17 14h4'],
   ['Leases', ['leases'], 'M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18zM12 7v5l3 2'],
+  ['Usage', ['usage'], 'M5 20v-8M12 20V4M19 20V9'],
   ['Review', ['review', 'findings', 'plans', 'holds', 'removals', 'resources'], 'M5 21V4h13l-3 4.500 3 4.500H5'],
   ['Backends', ['backends', 'sweeps'], 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.010M8 17h.010'],
   ['Fleets', ['fleets'], 'M12 3l9 5-9 5-9-5zM3 12.500l9 5 9-5M3 16.500l9 5 9-5'],
@@ -35,6 +39,8 @@ const sections: [name: string, segments: string[], icon: string][] = [
 /** By first segment and the number of segments after it. */
 const pages: Record<string, (first: string, second: string) => JSX.Element> = {
   '/0': () => <Overview />,
+  'machines/0': () => <Machines />,
+  'usage/0': () => <Usage />,
   'leases/0': () => <Leases />,
   'leases/1': (id) => <Lease id={id} />,
   'login/1': (request) => <Login request={request} />,

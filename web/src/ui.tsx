@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Loaded } from './api.ts'
-import { relative, sentence } from './format.ts'
+import { relative, sentence, words } from './format.ts'
 import { createStore } from './store.ts'
 
 type Children = { children?: ComponentChildren }
@@ -21,14 +21,14 @@ export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => 
 }
 
 const tones: Record<string, RegExp> = {
-  good: /^(active|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create)$/,
-  busy: /^(provisioning|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report)$/,
-  warn: /^(warning|waiting|held|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
+  good: /^(active|leased|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create)$/,
+  busy: /^(provisioning|being deleted|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report)$/,
+  warn: /^(warning|waiting|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
   bad: /^(error|failed|denied|degraded|missing|stuck|stopped|gave-up|refused|broken|contradiction|removal-.*|unexplained-absence)$/,
 }
 
 export const Badge = ({ text }: { text: string }): JSX.Element => (
-  <span class={`badge ${Object.keys(tones).find((tone) => tones[tone]?.test(text)) ?? ''}`}>{text}</span>
+  <span class={`badge ${Object.keys(tones).find((tone) => tones[tone]?.test(text)) ?? ''}`}>{words(text)}</span>
 )
 
 interface PageProps extends Children {
@@ -126,21 +126,55 @@ export const Empty = ({ command, children }: Children & { command?: string }): J
 
 export type Columns<Row> = Record<string, (row: Row) => ComponentChildren>
 
-/** On a phone each row becomes a block, and each cell shows its `data-label`. */
-export const Table = <Row,>({ rows, columns, empty }: { rows: readonly Row[]; columns: Columns<Row>; empty?: JSX.Element }): JSX.Element =>
-  rows.length === 0 && empty ? (
-    empty
-  ) : (
+export interface Order {
+  column: string
+  descending: boolean
+}
+
+interface TableProps<Row> {
+  rows: readonly Row[]
+  columns: Columns<Row>
+  empty?: JSX.Element
+  /** The columns that sort the shown rows, each with its value. */
+  sorts?: Record<string, (row: Row) => string | number | null | undefined>
+  /** For a list that the coordinator sorts. */
+  sorted?: { columns: string[]; order: Order; change: (order: Order) => void }
+}
+
+const compare = (a: string | number, b: string | number): number => (typeof a === 'number' ? a - Number(b) : a.localeCompare(String(b)))
+
+/** On a phone each row becomes a block, and each cell shows its `data-label`. Rows without a value sort last. */
+export const Table = <Row,>({ rows, columns, empty, sorts = {}, sorted }: TableProps<Row>): JSX.Element => {
+  const [own, setOwn] = useState<Order | null>(null)
+  if (rows.length === 0 && empty) return empty
+  const { columns: sortable, order, change } = sorted ?? { columns: Object.keys(sorts), order: own, change: setOwn }
+  const valueOf = own && sorts[own.column]
+  const shown = valueOf
+    ? rows.toSorted((one, other) => {
+        const [a, b] = [valueOf(one), valueOf(other)]
+        return a == null || b == null ? Number(a == null) - Number(b == null) : compare(a, b) * (own.descending ? -1 : 1)
+      })
+    : rows
+  const heading = (column: string): JSX.Element => {
+    if (!sortable.includes(column)) return <th scope="col">{column}</th>
+    const direction = order?.column === column ? (order.descending ? 'descending' : 'ascending') : 'none'
+    const descending = direction === 'none' ? ['Cost', 'Hours', 'Machines'].includes(column) : direction === 'ascending'
+    return (
+      <th scope="col" aria-sort={direction}>
+        <button type="button" onClick={() => change({ column, descending })}>
+          {column}
+          <span aria-hidden="true">{{ none: '↕', ascending: '↑', descending: '↓' }[direction]}</span>
+        </button>
+      </th>
+    )
+  }
+  return (
     <table>
       <thead>
-        <tr>
-          {Object.keys(columns).map((name) => (
-            <th scope="col">{name}</th>
-          ))}
-        </tr>
+        <tr>{Object.keys(columns).map(heading)}</tr>
       </thead>
       <tbody>
-        {rows.map((row, index) => (
+        {shown.map((row, index) => (
           <tr key={(row as { id?: string | null }).id ?? index}>
             {Object.entries(columns).map(([name, cell]) => (
               <td data-label={name}>
@@ -152,6 +186,7 @@ export const Table = <Row,>({ rows, columns, empty }: { rows: readonly Row[]; co
       </tbody>
     </table>
   )
+}
 
 /** Leaves out the fields without a value. */
 export const Fields = ({ of }: { of: Record<string, ComponentChildren> }): JSX.Element => (

@@ -1,11 +1,13 @@
 /** Backends, their sweeps, and what each sweep covered. */
 import type { JSX } from 'preact'
 import type { BackendView, SweepView } from '../../../src/model/wire/index.ts'
+import { untrackedTexts } from '../../../src/model/sweep/untracked.ts'
+import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { Freeze } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'
 import { quoted, sentence, shortPlanId } from '../format.ts'
 import { link } from '../route.ts'
-import { Badge, Card, Empty, Fields, Json, Load, NotFound, Notice, Page, Table, Tags, Time, type Columns } from '../ui.tsx'
+import { Badge, Card, Empty, Fields, Json, Load, NotFound, Notice, Page, Table, Time, type Columns } from '../ui.tsx'
 
 const back: [string, string] = ['#/backends', 'Backends']
 
@@ -81,6 +83,32 @@ const Coverage = ({ sweep: { cells } }: { sweep: SweepView }): JSX.Element => {
   )
 }
 
+const Untracked = ({ sweep: { untracked } }: { sweep: SweepView }): JSX.Element | null => {
+  if (!untracked?.count) return null
+  const { count, resources } = untracked
+  return (
+    <Card
+      title="Untracked resources, which are never deleted"
+      aside={count > resources.length && `The first ${resources.length} of ${count}`}
+    >
+      <Table
+        rows={resources}
+        columns={{
+          Resource: ({ name, target }) => (
+            <>
+              {name}
+              <small class="muted mono">{target}</small>
+            </>
+          ),
+          Owner: ({ owner }) => owner,
+          Why: ({ why }) => sentence(untrackedTexts[why]),
+          Expired: ({ expiredAt }) => <Time at={expiredAt} />,
+        }}
+      />
+    </Card>
+  )
+}
+
 const sweepColumns: Columns<SweepView> = {
   Sweep: ({ id, endedAt }) =>
     id && (
@@ -110,6 +138,7 @@ export const Backend = ({ project, name }: { project: string; name: string }): J
               <Json title="Settings" value={backend.config} />
             </Card>
             {latest && <Coverage sweep={latest} />}
+            {latest && <Untracked sweep={latest} />}
             <Card title="Recent sweeps">
               <Load from={sweeps}>
                 {(data) => (
@@ -142,11 +171,16 @@ export const Sweep = ({ id }: { id: string }): JSX.Element => (
               'Sanity check': sweep.guard,
               'Resources listed': sweep.counts.listed,
               'Machines seen': `${sweep.counts.seen} of ${sweep.counts.expected} expected`,
-              Verdicts: <Tags of={sweep.verdicts} />,
               Plan: sweep.plan?.id && <a href={link('plans', sweep.plan.id)}>{shortPlanId(sweep.plan.id)}</a>,
             }}
           />
+          <Table
+            rows={Object.entries(sweep.verdicts)}
+            columns={{ Groups: ([, groups]) => groups, Verdict: ([code]) => verdictReasons[code as VerdictReason]?.text ?? sentence(code) }}
+            empty={<></>}
+          />
         </Card>
+        <Untracked sweep={sweep} />
       </Page>
     )}
   </Load>

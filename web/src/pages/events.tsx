@@ -1,6 +1,8 @@
 import type { JSX } from 'preact'
 import type { EventView } from '../../../src/model/wire/index.ts'
 import { online, useData, withQuery } from '../api.ts'
+import { Choice, Search } from '../filters.tsx'
+import { sentence, words } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Json, Load, NotFound, Page, Table, Time, type Columns } from '../ui.tsx'
 
@@ -22,30 +24,50 @@ const columns: Columns<EventView> = {
     </a>
   ),
   Level: ({ level }) => <Badge text={level} />,
-  Event: ({ message, code }) => (
-    <>
-      {message}
-      <small class="muted mono">{code}</small>
-    </>
-  ),
+  Event: ({ message }) => sentence(message),
   About: ({ targets }) => <Targets targets={targets.slice(0, 1)} />,
   By: ({ actor }) => actor,
 }
 
+const subjects = {
+  '': 'All subjects',
+  'lease.*,attempt.*,retain.*': 'Leases',
+  'removal.*,terminate.*,plan.*': 'Deletions',
+  'finding.*': 'Findings',
+  'hold.*,freeze.*': 'Holds and freezes',
+  'fleet.*,host.*': 'Fleets and hosts',
+  'application*': 'Applications',
+  'project.*,backend.*,token.*,installation.*,notification.*,sweep.*,clock.*': 'Administration',
+}
+const levels = { '': 'All levels', error: 'Errors', warning: 'Warnings', info: 'Information' }
+
 export const Events = (): JSX.Element => {
-  const { target, before } = route.use().query
-  const loaded = useData<{ events: EventView[] }>(withQuery('/events', { target, before: before ?? 'newest', limit: pageSize }))
+  const { target, code, level, before } = route.use().query
+  const loaded = useData<{ events: EventView[] }>(
+    withQuery('/events', { target, code, level, before: before ?? 'newest', limit: pageSize }),
+  )
   const oldest = loaded.data?.events.at(-pageSize)
   const isLive = online.use() && before === undefined
   return (
     <Page title="Events" lead={`${target ? `About ${target}. ` : ''}${isLive ? 'New events appear as they happen.' : ''}`}>
       <section class="card">
+        <header class="filters">
+          <Search name="target" label="Filter events by name or id" hint="Exact name or id" />
+          <Choice name="code" label="Subject" options={subjects} />
+          <Choice name="level" label="Level" options={levels} />
+        </header>
         <Load from={loaded}>
           {({ events }) => (
             <Table
               rows={events.toReversed()}
               columns={columns}
-              empty={<Empty command="leasehold run -- true">Nothing has happened yet.</Empty>}
+              empty={
+                target || code || level ? (
+                  <Empty>No event matches.</Empty>
+                ) : (
+                  <Empty command="leasehold run -- true">Nothing has happened yet.</Empty>
+                )
+              }
             />
           )}
         </Load>
@@ -64,12 +86,12 @@ export const Event = ({ seq }: { seq: number }): JSX.Element => (
   <Load from={useData<{ events: EventView[] }>(`/events?after=${seq - 1}&limit=1`)}>
     {({ events: [event] }) =>
       event?.seq === seq ? (
-        <Page title={event.code} badge={event.level} back={['#/events', 'Events']} lead={event.message}>
+        <Page title={sentence(words(event.code))} badge={event.level} back={['#/events', 'Events']} lead={sentence(event.message)}>
           <Card title="Details">
             <Fields
               of={{ When: new Date(event.at).toLocaleString(), By: event.actor, Project: event.project, About: <Targets {...event} /> }}
             />
-            <Json title="Payload" value={event.payload} />
+            <Json title="Payload" value={{ code: event.code, ...event.payload }} />
           </Card>
         </Page>
       ) : (

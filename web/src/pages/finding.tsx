@@ -7,7 +7,7 @@ import { Resolve } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { HoldButtons, Receipt, Timeline, Why } from '../evidence.tsx'
-import { count, quoted, sentence, withoutCommands } from '../format.ts'
+import { count, quoted, sentence, withoutCommands, words } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
 import { Badge, Card, Command, Fields, Json, Load, Page, Table, Time } from '../ui.tsx'
 
@@ -22,7 +22,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const actions = state === 'open' && (
     <>
       <Resolve finding={finding} />
-      {isMachine && <HoldButtons type={type} id={id} />}
+      {isMachine && code !== 'untracked' && <HoldButtons type={type} id={id} />}
       {type === 'plan' && (
         <a class="button solid" href={link('plans', id)}>
           Open the plan
@@ -46,7 +46,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
             Subject: address ? <a href={address}>{id}</a> : id,
             Lease: typeof lease === 'string' && <a href={link('leases', lease)}>{lease}</a>,
             Backend: project && backend && <a href={link('backends', project, backend)}>{backend}</a>,
-            Cost: (code === 'orphan' || code === 'protected') && <Hourly of={finding} />,
+            Cost: ['orphan', 'protected', 'untracked'].includes(code) && <Hourly of={finding} />,
             'First seen': <Time at={finding.firstSeenAt} />,
             Seen: count(finding.timesSeen, 'time'),
             'End of quarantine': quarantine && <Time at={quarantine.eligibleAt} />,
@@ -86,10 +86,10 @@ export const Removal = ({ id }: { id: string }): JSX.Element => (
         <Card title="Details">
           <Fields
             of={{
-              Cause: removal.cause,
+              Cause: sentence(words(removal.cause)),
               Lease: removal.leaseID && <a href={link('leases', removal.leaseID)}>{removal.leaseID}</a>,
               Ordered: <Time at={removal.openedAt} />,
-              Problem: removal.reason,
+              Problem: removal.reason && sentence(removal.reason),
               'Held by': removal.heldBy,
               'Next try': removal.retryAt && <Time at={removal.retryAt} />,
               Command: <Command line={`leasehold admin removals show ${quoted(id)}`} />,

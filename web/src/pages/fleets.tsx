@@ -1,6 +1,7 @@
 import type { JSX } from 'preact'
-import type { FleetView } from '../../../src/model/wire/index.ts'
+import type { Costs, FleetView } from '../../../src/model/wire/index.ts'
 import { useData, withQuery } from '../api.ts'
+import { totalText } from '../cost.tsx'
 import { duration, quoted, sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Command, Empty, Fields, Load, NotFound, Notice, Page, Table, Tags } from '../ui.tsx'
@@ -11,6 +12,13 @@ const Ready = ({ fleet: { ready, size } }: { fleet: FleetView }): JSX.Element =>
     {ready} of {size}
   </label>
 )
+
+/** Of the machines that have no lease. */
+const IdleCost = ({ fleet: { project, name } }: { fleet: FleetView }): JSX.Element => {
+  const owners = useData<{ costs: Costs }>('/costs').data?.costs.running.byOwner
+  const total = owners?.find((one) => one.project === project && one.owner === `fleet:${name}`)
+  return total?.perHour.length ? <>{totalText(total)}/h</> : <span class="muted">{total ? 'unknown' : '–'}</span>
+}
 
 export const Fleets = (): JSX.Element => (
   <Page title="Fleets" lead="A fleet is a warm pool of boxes, so that a lease starts at once.">
@@ -26,6 +34,7 @@ export const Fleets = (): JSX.Element => (
               Ready: (fleet) => <Ready fleet={fleet} />,
               Starting: ({ coming }) => coming,
               Leased: ({ taken }) => taken,
+              'Idle cost': (fleet) => <IdleCost fleet={fleet} />,
             }}
             empty={<Empty command="leasehold fleet create ci --size 2">There are no fleets.</Empty>}
           />
@@ -49,6 +58,7 @@ export const Fleet = ({ project, name }: { project: string; name: string }): JSX
                 Ready: <Ready fleet={fleet} />,
                 Starting: fleet.coming,
                 Leased: fleet.taken,
+                'Idle cost': <IdleCost fleet={fleet} />,
                 'Being deleted': fleet.ending,
                 Backend: <a href={link('backends', project, fleet.backend)}>{fleet.backend}</a>,
                 'Longest lease': duration(fleet.ttlSeconds),

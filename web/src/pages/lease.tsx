@@ -1,11 +1,13 @@
 import type { JSX } from 'preact'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
+import { Extend, Renew, Stop } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { HoldButtons, Receipt, Timeline, Why } from '../evidence.tsx'
 import { duration, sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Card, clock, Command, Fields, Load, Notice, Page, Tags } from '../ui.tsx'
+import { stillRunning } from './leases.tsx'
 
 const Clock = ({ name, note, left, seconds }: { name: string; note: string; left: number; seconds: number }): JSX.Element => (
   <label class="clock">
@@ -53,10 +55,17 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
   return (
     <Page
       title={lease.slug}
-      badge={lease.state}
+      badge={stillRunning(lease) ?? lease.state}
       back={['#/leases', 'Leases']}
       lead={lease.progress}
-      actions={cleanup.state !== 'gone' && cleanup.state !== 'returned' && <HoldButtons type="lease" id={id} />}
+      actions={
+        <>
+          {lease.state === 'active' && <Renew lease={lease} />}
+          {lease.state === 'active' && <Extend lease={lease} />}
+          {cleanup.state !== 'gone' && cleanup.state !== 'returned' && <HoldButtons type="lease" id={id} />}
+          {(!endedAt || stillRunning(lease) === 'retained') && <Stop lease={lease} />}
+        </>
+      }
     >
       {problems.map((text) => (
         <Notice tone="warn">{sentence(text)}</Notice>

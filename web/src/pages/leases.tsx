@@ -1,16 +1,31 @@
 import type { JSX } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
 import { useData, viewer, withQuery } from '../api.ts'
-import { Hourly } from '../cost.tsx'
-import { changedQuery, link, replace, route } from '../route.ts'
+import { Hourly, ownerText } from '../cost.tsx'
+import { Choice, Mine, Search } from '../filters.tsx'
+import { words } from '../format.ts'
+import { changedQuery, link, route } from '../route.ts'
 import { Badge, Empty, Load, Page, Table, Time, type Columns } from '../ui.tsx'
 
 const pageSize = 50
 
 const states: Record<string, string | null> = { live: 'provisioning,active', ended: 'released,expired,failed', all: null }
 
-const cleanupText: Record<string, string> = { none: 'kept', gone: 'deleted', returned: 'returned to its fleet' }
+const cleanupText: Record<string, string> = {
+  none: 'no machine',
+  gone: 'deleted',
+  returned: 'returned to its fleet',
+  wiping: 'being wiped',
+}
+
+/** What keeps the machine of an ended lease running; null for a live lease, and if nothing does. */
+export const stillRunning = ({ endedAt, retainedAt, cleanup }: LeaseView): string | null => {
+  if (endedAt === null || cleanup.leftTo !== null || ['gone', 'returned', 'wiping', 'closed'].includes(cleanup.state)) return null
+  if (cleanup.state === 'none') return retainedAt === null ? null : 'retained'
+  return cleanup.heldBy === null ? 'being deleted' : 'held'
+}
+
+const isBilled = (lease: LeaseView): boolean => lease.endedAt === null || stillRunning(lease) !== null
 
 const columns: Columns<LeaseView> = {
   Lease: ({ id, slug }) => (
@@ -19,42 +34,40 @@ const columns: Columns<LeaseView> = {
       <small class="muted mono">{id}</small>
     </>
   ),
-  State: ({ state }) => <Badge text={state} />,
-  Owner: ({ owner, project }) => (project === 'default' ? owner : `${owner} in ${project}`),
+  State: (lease) => <Badge text={stillRunning(lease) ?? lease.state} />,
+  Owner: ownerText,
   Backend: ({ backend, location, machine }) => (
     <>
       {backend}
       <small class="muted">{[location, machine?.type].filter(Boolean).join(', ')}</small>
     </>
   ),
-  Cost: (lease) => <Hourly of={lease} />,
+  Cost: (lease) => (isBilled(lease) ? <Hourly of={lease} /> : null),
   Created: ({ createdAt }) => <Time at={createdAt} />,
-  Ends: ({ endedAt, expiresAt, cleanup }) => (
+  Ends: (lease) => (
     <>
-      <Time at={endedAt ?? expiresAt} />
-      {endedAt && <small class="muted">{cleanupText[cleanup.state] ?? `deletion ${cleanup.state}`}</small>}
+      <Time at={lease.endedAt ?? lease.expiresAt} />
+      {lease.endedAt && (
+        <small class="muted">
+          {isBilled(lease) ? 'still running' : (cleanupText[lease.cleanup.state] ?? `deletion ${words(lease.cleanup.state)}`)}
+        </small>
+      )}
     </>
   ),
 }
 
+const sorts: Record<string, (lease: LeaseView) => string | number | undefined> = {
+  Lease: ({ slug }) => slug,
+  State: (lease) => stillRunning(lease) ?? lease.state,
+  Owner: ownerText,
+  Backend: ({ backend }) => backend,
+  Cost: (lease) => (isBilled(lease) ? lease.price?.perHour : undefined),
+  Created: ({ createdAt }) => createdAt,
+  Ends: ({ endedAt, expiresAt }) => endedAt ?? expiresAt,
+}
+
 export const Leases = (): JSX.Element => {
-  const { search = '', show = 'live', mine, before } = route.use().query
-  const [typed, setTyped] = useState(search)
-  const box = useRef<HTMLInputElement>(null)
-  const filter = (changes: Record<string, string | null>): void => replace(changedQuery({ ...changes, before: null }))
-  useEffect(() => {
-    const timer = setTimeout(() => typed.trim() !== search && filter({ search: typed.trim() }), 250)
-    return () => clearTimeout(timer)
-  }, [typed])
-  useEffect(() => {
-    const focus = (event: KeyboardEvent): void => {
-      if (event.key !== '/' || event.target === box.current) return
-      event.preventDefault()
-      box.current?.focus()
-    }
-    addEventListener('keydown', focus)
-    return () => removeEventListener('keydown', focus)
-  }, [])
+  const { search, show = 'live', mine, before } = route.use().query
   const owner = mine && viewer.get()?.name
   const loaded = useData<{ leases: LeaseView[] }>(withQuery('/leases', { search, state: states[show], owner, before, limit: pageSize }))
   const last = loaded.data?.leases[pageSize - 1]
@@ -70,32 +83,14 @@ export const Leases = (): JSX.Element => {
     <Page title="Leases">
       <section class="card">
         <header class="filters">
-          <input
-            ref={box}
-            type="search"
-            aria-label="Search leases"
-            placeholder="Search by name, id or owner (press /)"
-            maxLength={100}
-            value={typed}
-            onInput={(event) => setTyped(event.currentTarget.value)}
-          />
-          <select aria-label="States" value={show} onChange={(event) => filter({ show: event.currentTarget.value })}>
-            <option value="live">Live</option>
-            <option value="ended">Ended</option>
-            <option value="all">All states</option>
-          </select>
-          <label class="check">
-            <input
-              type="checkbox"
-              checked={Boolean(mine)}
-              onChange={(event) => filter({ mine: event.currentTarget.checked ? '1' : null })}
-            />
-            Mine
-          </label>
+          <Search name="search" label="Search leases" hint="Search by name, id, owner or cloud id" />
+          <Choice name="show" label="States" options={{ '': 'Live', ended: 'Ended', all: 'All states' }} />
+          <Mine />
         </header>
-        <Load from={loaded}>{({ leases }) => <Table rows={leases} columns={columns} empty={empty} />}</Load>
+        <Load from={loaded}>{({ leases }) => <Table rows={leases} columns={columns} sorts={sorts} empty={empty} />}</Load>
         {(before ?? last) && (
           <footer>
+            <span class="muted">Sorting applies to this page.</span>
             {before && <a href={changedQuery({ before: null })}>Newest</a>}
             {last && <a href={changedQuery({ before: last.id })}>Older</a>}
           </footer>

@@ -1,9 +1,10 @@
 /** What runs and what it costs, what will be deleted and why, and what needs review. */
 import type { JSX } from 'preact'
-import type { Costs, ActivityView, FindingView, StatusView } from '../../../src/model/wire/index.ts'
-import { useData } from '../api.ts'
+import { capThreshold, machineKinds } from '../../../src/model/cost.ts'
+import type { ActivityView, CostTotal, FindingView, StatusView } from '../../../src/model/wire/index.ts'
+import { useData, withQuery, type Query } from '../api.ts'
 import { Chart } from '../chart.tsx'
-import { totalText, unknownText } from '../cost.tsx'
+import { largest, money, ownerText, totalText, unknownText } from '../cost.tsx'
 import { count, duration, sentence, withoutCommands } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Empty, Load, Notice, Page, Table, Time } from '../ui.tsx'
@@ -18,24 +19,23 @@ const Tile = (props: { name: string; value: string | number; note: string; href:
 )
 
 const Tiles = ({ status }: { status: StatusView }): JSX.Element => {
-  const { data, error } = useData<{ costs: Costs }>('/costs')
-  const { leases, orphans } = data?.costs ?? {}
+  const { running } = status
   const { active = 0, provisioning = 0 } = status.counts.leases
   const { findings, oldestAgeSeconds } = status.review
   const found = (status.findingsByCode['orphan'] ?? 0) + (status.findingsByCode['protected'] ?? 0)
-  const missing = error ? 'cost could not be read' : 'loading'
-  const wasted = orphans?.perHour.length ? `${totalText(orphans)} an hour` : null
-  const waste = orphans && ([wasted, unknownText(orphans, 'orphan')].filter(Boolean).join(', ') || 'none found')
+  const orphaned = running.byKind.find(({ kind }) => kind === 'orphan')
+  const waste = orphaned?.perHour.length ? `${totalText(orphaned)} an hour` : found > 0 ? 'cost unknown' : 'none found'
   return (
     <div class="tiles">
-      <Tile name="Live leases" value={active + provisioning} note={`${provisioning} starting`} href="#/leases" />
+      <Tile name="Running machines" value={running.count} note="of every kind" href="#/machines" />
       <Tile
         name="Cost per hour"
-        value={leases ? totalText(leases) : '–'}
-        note={leases ? unknownText(leases, 'lease') || 'of live leases' : missing}
-        href="#/leases"
+        value={totalText(running)}
+        note={unknownText(running, 'machine') || 'of all running machines'}
+        href="#/machines"
       />
-      <Tile name="Orphans" value={found} note={waste ?? missing} href="#/review" alert={found > 0} />
+      <Tile name="Live leases" value={active + provisioning} note={`${provisioning} starting`} href="#/leases" />
+      <Tile name="Orphans" value={found} note={waste} href="#/review" alert={found > 0} />
       <Tile
         name="Needs review"
         value={findings}
@@ -46,6 +46,48 @@ const Tiles = ({ status }: { status: StatusView }): JSX.Element => {
     </div>
   )
 }
+
+const Totals = ({ title, rows }: { title: string; rows: (CostTotal & { name: string; query: Query })[] }): JSX.Element => (
+  <Table
+    rows={rows}
+    columns={{
+      [title]: ({ name, query }) => <a href={withQuery('#/machines', query)}>{name}</a>,
+      Machines: ({ count: machines }) => machines.toLocaleString('en'),
+      Cost: (total) => (total.perHour.length > 0 ? `${totalText(total)}/h` : 'unknown'),
+    }}
+    sorts={{ [title]: ({ name }) => name, Machines: (total) => total.count, Cost: ({ perHour }) => largest(perHour) }}
+  />
+)
+
+const Running = ({ running: { byKind, byOwner } }: StatusView): JSX.Element => (
+  <div class="pair">
+    <Card title="Running, by kind">
+      <Totals title="Kind" rows={byKind.map((one) => ({ ...one, name: sentence(machineKinds[one.kind]), query: { kind: one.kind } }))} />
+    </Card>
+    <Card title={byOwner.length > 7 ? 'The most expensive owners' : 'Running, by owner'} aside={<a href="#/usage">Usage</a>}>
+      <Totals
+        title="Owner"
+        rows={byOwner.slice(0, 7).map((one) => ({ ...one, name: ownerText(one), query: { owner: one.owner, project: one.project } }))}
+      />
+    </Card>
+  </div>
+)
+
+const Alerts = ({ caps, notificationTroubles }: StatusView): JSX.Element => (
+  <>
+    {caps
+      .filter((cap) => capThreshold(cap) > 0)
+      .map(({ project, spent, amount, currency }) => (
+        <Notice tone="warn">
+          Project {project} has spent {money(spent, currency)} of its monthly cap of {money(amount, currency)}.
+          {spent >= amount && ' New leases are refused.'}
+        </Notice>
+      ))}
+    {notificationTroubles.map(({ target, message }) => (
+      <Notice tone="warn">{sentence(`notifications to ${target}: ${message}`)}</Notice>
+    ))}
+  </>
+)
 
 const Charts = ({ activity }: { activity: ActivityView[] }): JSX.Element => {
   const hours = activity.map(({ from }) => from)
@@ -68,7 +110,7 @@ const Charts = ({ activity }: { activity: ActivityView[] }): JSX.Element => {
 
 export const Overview = (): JSX.Element => {
   const status = useData<{ status: StatusView }>('/status')
-  const orphans = useData<{ findings: FindingView[] }>('/findings?state=open&code=orphan&limit=5')
+  const orphans = useData<{ findings: FindingView[] }>('/findings?state=open&code=orphan,protected&limit=5')
   const activity = useData<{ activity: ActivityView[] }>('/activity')
   return (
     <Page title="Overview">
@@ -83,7 +125,9 @@ export const Overview = (): JSX.Element => {
               </Notice>
             )}
             {now.expiryPaused && <Notice tone="warn">Expiry is paused: {now.expiryPaused}</Notice>}
+            <Alerts {...now} />
             <Tiles status={now} />
+            {now.running.count > 0 && <Running {...now} />}
             <Card title="Needs review" aside={<a href="#/review">Review {count(now.review.findings, 'finding')}</a>}>
               <Table
                 rows={now.review.items}
@@ -100,10 +144,7 @@ export const Overview = (): JSX.Element => {
                 empty={<Empty>Nothing needs review.</Empty>}
               />
             </Card>
-            <Card
-              title={now.sweeps.some(({ mode }) => mode === 'delete') ? 'To be deleted' : 'Orphans'}
-              aside={<a href="#/review">All orphans and removals</a>}
-            >
+            <Card title="Orphans" aside={<a href="#/review">All orphans and removals</a>}>
               <Load from={orphans}>{({ findings }) => <Orphans findings={findings} status={now} />}</Load>
             </Card>
           </>

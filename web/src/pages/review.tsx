@@ -17,7 +17,11 @@ const Subject = ({ finding: { id, target } }: { finding: FindingView }): JSX.Ele
   </>
 )
 
-const Deletion = ({ finding, status }: { finding: FindingView; status: StatusView }): JSX.Element => {
+const Deletion = ({ finding, status, holds }: { finding: FindingView; status: StatusView; holds: HoldView[] }): JSX.Element => {
+  // A finding shows a new hold only after the next sweep.
+  if (finding.reason === 'protected.hold' || holds.some(({ targetID }) => [finding.target.id, finding.project].includes(targetID)))
+    return <>Not deleted: held</>
+  if (finding.code === 'protected') return <>Not deleted: protected</>
   const mode = status.sweeps.find(({ provider }) => finding.target.id.startsWith(`${provider}/`))?.mode
   const from = finding.quarantine?.eligibleAt
   if (mode !== 'delete') return <>Not deleted: sweeps only report</>
@@ -26,32 +30,36 @@ const Deletion = ({ finding, status }: { finding: FindingView; status: StatusVie
   return Date.parse(from) > Date.parse(status.now) ? <Time at={from} /> : <>At the next sweep</>
 }
 
-export const Orphans = ({ findings, status }: { findings: FindingView[]; status: StatusView }): JSX.Element => (
-  <Table
-    rows={findings}
-    columns={{
-      Orphan: (finding) => <Subject finding={finding} />,
-      Why: ({ message }) => sentence(message),
-      Cost: (finding) => <Hourly of={finding} />,
-      Deletion: (finding) => <Deletion finding={finding} status={status} />,
-    }}
-    empty={<Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>}
-  />
-)
+export const Orphans = ({ findings, status }: { findings: FindingView[]; status: StatusView }): JSX.Element => {
+  const holds = useData<{ holds: HoldView[] }>('/holds').data?.holds ?? []
+  return (
+    <Table
+      rows={findings}
+      columns={{
+        Orphan: (finding) => <Subject finding={finding} />,
+        Why: ({ message }) => sentence(message),
+        Cost: (finding) => <Hourly of={finding} />,
+        Deletion: (finding) => <Deletion finding={finding} status={status} holds={holds} />,
+      }}
+      sorts={{ Orphan: ({ target }) => target.name, Cost: ({ price }) => price?.perHour }}
+      empty={<Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>}
+    />
+  )
+}
 
 const Target = ({ hold: { targetType: type, targetID: id } }: { hold: HoldView }): JSX.Element => {
   const address = linkOfTarget({ type, id })
   return address ? <a href={address}>{id}</a> : <>{`${type} ${id}`}</>
 }
 
-const otherCodes = Object.keys(findingCodes).filter((code) => code !== 'orphan' && code !== 'plan-waiting')
+const otherCodes = Object.keys(findingCodes).filter((code) => !['orphan', 'protected', 'plan-waiting'].includes(code))
 const [few, most] = [25, 500]
 
 export const Review = (): JSX.Element => {
   const limit = route.use().query['more'] ? most : few
   const status = useData<{ status: StatusView }>('/status')
   const plans = useData<{ plans: PlanView[] }>(withQuery('/plans', { state: 'waiting', limit }))
-  const orphans = useData<{ findings: FindingView[] }>(withQuery('/findings', { state: 'open', code: 'orphan', limit }))
+  const orphans = useData<{ findings: FindingView[] }>(withQuery('/findings', { state: 'open', code: 'orphan,protected', limit }))
   const others = useData<{ findings: FindingView[] }>(withQuery('/findings', { state: 'open', code: otherCodes.join(','), limit }))
   const removals = useData<{ removals: RemovalView[] }>(withQuery('/removals', { limit }))
   const holds = useData<{ holds: HoldView[] }>('/holds')
@@ -94,6 +102,7 @@ export const Review = (): JSX.Element => {
                 Message: ({ message }) => sentence(message),
                 Since: ({ firstSeenAt }) => <Time at={firstSeenAt} />,
               }}
+              sorts={{ Subject: ({ target }) => target.name, Finding: ({ code }) => code, Since: ({ firstSeenAt }) => firstSeenAt }}
               empty={<Empty>No findings. One opens when evidence conflicts, such as a copy of a leased machine.</Empty>}
             />
           )}

@@ -1,0 +1,88 @@
+/** Every running machine, whatever keeps it running. */
+import type { JSX } from 'preact'
+import { machineKinds } from '../../../src/model/cost.ts'
+import type { Costs, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
+import { useData, viewer, withQuery } from '../api.ts'
+import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
+import { Choice, filter, Mine, Search } from '../filters.tsx'
+import { count, sentence } from '../format.ts'
+import { changedQuery, linkOfTarget, route } from '../route.ts'
+import { Badge, Empty, Load, Page, Table, Time, type Columns, type Order } from '../ui.tsx'
+
+const pageSize = 50
+
+export const machineColumns: Columns<MachineView> = {
+  Machine: ({ subject, name, cloudID }) => (
+    <>
+      <a href={linkOfTarget(subject) ?? undefined}>{name}</a>
+      <small class="muted mono">{cloudID}</small>
+    </>
+  ),
+  Kind: ({ kind }) => <Badge text={machineKinds[kind]} />,
+  Owner: ownerText,
+  Backend: ({ backend, location }) => (
+    <>
+      {backend}
+      <small class="muted">{location}</small>
+    </>
+  ),
+  Cost: (machine) => <Hourly of={machine} />,
+  Created: ({ createdAt }) => <Time at={createdAt} />,
+}
+
+const sorts: Record<string, MachineSort> = {
+  Machine: 'name',
+  Kind: 'kind',
+  Owner: 'owner',
+  Backend: 'backend',
+  Cost: 'cost',
+  Created: 'created',
+}
+const kinds = { '': 'All kinds', ...Object.fromEntries(Object.entries(machineKinds).map(([kind, text]) => [kind, sentence(text)])) }
+
+const change = ({ column, descending }: Order): void => filter({ sort: sorts[column], order: descending ? 'desc' : 'asc' })
+
+export const Machines = (): JSX.Element => {
+  const { search, kind, mine, project, sort = 'cost', order = 'desc', ...rest } = route.use().query
+  const [owner, offset] = [mine ? viewer.get()?.name : rest['owner'], Number(rest['offset']) || 0]
+  const loaded = useData<{ machines: MachineView[] }>(
+    withQuery('/machines', { search, kind, owner, project, sort, order, offset, limit: pageSize }),
+  )
+  const running = useData<{ costs: Costs }>('/costs').data?.costs.running
+  const cost = running?.perHour.length ? `${totalText(running)} an hour` : ''
+  const lead = running && [`${count(running.count, 'machine')} running`, cost, unknownText(running, 'machine')].filter(Boolean).join(', ')
+  const column = Object.keys(sorts).find((name) => sorts[name] === sort) ?? ''
+  const sorted = { columns: Object.keys(sorts), order: { column, descending: order === 'desc' }, change }
+  const hasMore = loaded.data?.machines.length === pageSize
+  const empty =
+    search || kind || owner || project || offset ? (
+      <Empty>
+        No running machine matches. The <a href={withQuery('#/leases', { search, show: 'all' })}>leases</a> also include deleted ones.
+      </Empty>
+    ) : (
+      <Empty command="leasehold warmup --ttl 1h">No machines are running.</Empty>
+    )
+  return (
+    <Page title="Machines" lead={lead}>
+      <section class="card">
+        <header class="filters">
+          <Search name="search" label="Search machines" hint="Search by name, owner or cloud id" />
+          <Choice name="kind" label="Kind" options={kinds} />
+          <Mine />
+          {project && (
+            <button type="button" class="quiet" onClick={() => filter({ owner: null, project: null })}>
+              Clear filter: {owner ? ownerText({ owner, project }) : `project ${project}`}
+            </button>
+          )}
+        </header>
+        <Load from={loaded}>{({ machines }) => <Table rows={machines} columns={machineColumns} sorted={sorted} empty={empty} />}</Load>
+        {(offset > 0 || hasMore) && (
+          <footer>
+            {offset > 0 && <a href={changedQuery({ offset: Math.max(0, offset - pageSize) })}>Previous</a>}
+            {hasMore && <a href={changedQuery({ offset: offset + pageSize })}>Next</a>}
+          </footer>
+        )}
+      </section>
+    </Page>
+  )
+}
