@@ -20,7 +20,7 @@ export interface LeaseRequest {
   labels?: Record<string, string>
   machine?: MachineSpec
   sshPublicKey?: string
-  /** Commands in the box get no lease token. */
+  /** For untrusted code: commands get no lease token, and the box never returns to its fleet. */
   withholdToken?: boolean
 }
 

@@ -15,7 +15,8 @@ import { until } from '../support/until.ts'
 let root, home, coordinator, token, github, controllers, app
 const api = async (method, path, body) => (await request(coordinator, coordinator.token(), method, path, body)).body
 const leases = async () => (await api('GET', '/v1/leases')).leases
-const allGone = () => until(async () => (await leases()).every(({ cleanup }) => cleanup.state === 'gone'), 'every box is deleted')
+const allGone = () =>
+  until(async () => (await leases()).every(({ cleanup }) => ['gone', 'returned'].includes(cleanup.state)), 'every box is deleted')
 const environment = (set) => ({
   LEASEHOLD_URL: coordinator.url,
   LEASEHOLD_TOKEN: token,
@@ -114,7 +115,7 @@ it('runs a job without any credential, across a kill of the controller, and dele
   expect([readdirSync(join(home, 'claims')), github.setNamed('leasehold').session]).toEqual([[], null])
 })
 
-it("deletes a fleet's box after its job, and leaves other leases alone", { timeout: 90_000 }, async () => {
+it("deletes a fleet's box after its job or a manual release, and leaves other leases alone", { timeout: 90_000 }, async () => {
   await api('POST', '/v1/fleets', { name: 'warm', size: 1 })
   await until(async () => (await api('GET', '/v1/fleets')).fleets.some(({ ready }) => ready === 1), 'a box is ready')
   const labels = { runner_set: 'leasehold', runner_scope: 'another-organisation' }
@@ -127,6 +128,11 @@ it("deletes a fleet's box after its job, and leaves other leases alone", { timeo
   )
   expect([job.result, job.runner.name, job.output]).toEqual(['succeeded', used.id, expect.not.stringContaining('lht_')])
   expect((await api('GET', `/v1/leases/${other.id}`)).lease.state).toBe('active')
+  for (const withholdToken of [true, false]) {
+    const { id } = (await api('POST', '/v1/leases', { fleet: 'warm', withholdToken })).lease
+    const { cleanup } = (await api('POST', `/v1/leases/${id}/release`, {})).lease
+    expect(['wiping', 'returned'].includes(cleanup.state)).toBe(!withholdToken)
+  }
   await api('DELETE', '/v1/fleets/warm')
   await until(async () => (await api('GET', '/v1/fleets')).fleets.every(({ name }) => name !== 'warm'), 'the fleet is deleted')
 })

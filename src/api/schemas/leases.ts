@@ -193,7 +193,10 @@ const createFields = {
   keep: may(flagOrNull({ description: 'Retain the box on a release without `delete`. The TTL and the idle timeout still apply.' })),
   labels: may(textsOrNull({ description: 'User labels. Keys that start with `leasehold` are reserved.' })),
   withholdToken: may(
-    flagOrNull({ description: 'Commands in the box get no `LEASEHOLD_LEASE_TOKEN`. Recorded as the label `lease_token=withheld`.' }),
+    flagOrNull({
+      description:
+        'For untrusted code: commands get no `LEASEHOLD_LEASE_TOKEN`, and the box never returns to its fleet. Recorded as the label `lease_token=withheld`.',
+    }),
   ),
   machine: may(Machine),
   sshPublicKey: may(

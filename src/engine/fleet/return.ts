@@ -1,5 +1,6 @@
 /** Returns a released box to its fleet, by way of a wipe. */
 import { decideReturned } from '../../model/fleet.ts'
+import { withholdsToken } from '../../model/labels.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { fleetOf } from '../../store/fleets.ts'
@@ -12,6 +13,8 @@ import { openRemovals } from '../remove/open.ts'
 
 /** Whether the fleet would accept the box. Changes nothing. */
 export const wouldReturn = async (context: EngineContext, tx: Tx, lease: LeaseRow): Promise<boolean> => {
+  // A box that was not trusted with its token is not trusted with another lease, whoever releases it.
+  if (withholdsToken(lease.labels)) return false
   const [instance] = await instancesByIds(tx, [lease.instance_id])
   if (!instance || instance.lease_id !== lease.id || instance.state !== 'busy' || instance.attempt_id === null) return false
   const fleet = await fleetOf(tx, instance)

@@ -45,7 +45,7 @@ export interface CreateInput {
   machine?: MachineSpec
   /** Required by providers whose boxes are entered over SSH, and ignored by others. */
   sshPublicKey?: string
-  /** Commands in the box get no lease token. */
+  /** For untrusted code: commands get no lease token, and the box never returns to its fleet. */
   withholdToken?: boolean
 }
 
