@@ -19,13 +19,14 @@ const columns: Column<UsageRow>[] = [
 ]
 
 /** One line for each currency. Only an owner's first line has the hours, so that the columns can be summed. */
-const csvOf = (rows: readonly UsageRow[]): string =>
+const csvOf = (rows: readonly UsageRow[], by: string[]): string =>
   csv([
-    ['project', 'owner', 'hours', 'unpriced_hours', 'cost', 'currency'],
-    ...rows.flatMap(({ project, owner, hours, unpricedHours, cost }) =>
+    ['project', 'owner', ...by, 'hours', 'unpriced_hours', 'cost', 'currency'],
+    ...rows.flatMap(({ project, owner, label = null, hours, unpricedHours, cost }) =>
       (cost.length > 0 ? cost : [{ amount: null, currency: null }]).map(({ amount, currency }, index) => [
         project,
         owner,
+        ...by.map(() => label),
         ...(index === 0 ? [hours, unpricedHours] : [null, null]),
         amount,
         currency,
@@ -40,15 +41,26 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--to <date>', 'end of the period, not included (default: now)')
     .option('--project <name>', 'only this project')
     .option('--owner <name>', 'only this owner')
+    .option('--by <label>', 'split each row by this lease label, such as repository')
     .option('--json', 'print JSON; same as -o json')
     .addOption(new Option('-o, --output <format>', 'output format').choices(['text', 'json', 'csv']))
     .on('option:output', (format: string) => command.setOptionValue('json', format === 'json'))
-  examples(withConnection(command), 'usage', 'usage --project web --json', 'usage --from 2026-11 --to 2026-12 -o csv')
+  examples(
+    withConnection(command),
+    'usage',
+    'usage --by repository',
+    'usage --project web --json',
+    'usage --from 2026-11 --to 2026-12 -o csv',
+  )
   act(command, async (flags) => {
-    const given = ['from', 'to', 'project', 'owner'].flatMap((key) => (typeof flags[key] === 'string' ? [[key, flags[key]]] : []))
+    const given = ['from', 'to', 'project', 'owner', 'by'].flatMap((key) => (typeof flags[key] === 'string' ? [[key, flags[key]]] : []))
     const { client } = await cli.session(flags)
     const { usage } = await client.get<{ usage: UsageView }>('/v1/usage', { query: Object.fromEntries(given) as Record<string, string> })
     if (flags.json !== true) cli.say(`${usage.rows.length > 0 ? 'Usage' : 'No usage'} from ${usage.from} to ${usage.to}`)
-    cli.show(flags, usage, ({ rows }) => (flags['output'] === 'csv' ? csvOf(rows) : rows.length > 0 ? cli.table(columns, rows) : ''))
+    const by = typeof flags['by'] === 'string' ? [flags['by']] : []
+    if (by.length > 0 && usage.rows.length > 0 && usage.rows.every(({ label }) => label === null))
+      cli.warn(`no lease in this period has the label "${by[0]}"`)
+    const shown = columns.toSpliced(2, 0, ...by.map((key): Column<UsageRow> => ({ title: key.toUpperCase(), cell: (row) => row.label })))
+    cli.show(flags, usage, ({ rows }) => (flags['output'] === 'csv' ? csvOf(rows, by) : rows.length > 0 ? cli.table(shown, rows) : ''))
   })
 }

@@ -71,6 +71,7 @@ export const sumByCurrency = (parts: readonly { currency: string | null; micros:
 export interface PricedTime {
   project: string
   owner: string | null
+  label: string | null
   currency: string | null
   micros: number | null
   /** The start of its period, in ms. */
@@ -84,12 +85,13 @@ const hoursOf = (times: readonly PricedTime[]): number => Math.round((times.redu
 export const costOf = (times: readonly PricedTime[]): Money[] =>
   sumByCurrency(times.map(({ currency, micros, ms }) => ({ currency, micros: ((micros ?? 0) * ms) / hourMs })))
 
-export const usageRows = (times: readonly PricedTime[], per?: 'day'): UsageRow[] =>
-  [...Map.groupBy(times, ({ project, owner, period }) => JSON.stringify([project, owner, period])).values()].map((some) => {
-    const { project, owner, period } = some[0] as PricedTime
+export const usageRows = (times: readonly PricedTime[], per?: 'day', by?: string): UsageRow[] =>
+  [...Map.groupBy(times, ({ project, owner, label, period }) => JSON.stringify([project, owner, label, period])).values()].map((some) => {
+    const { project, owner, label, period } = some[0] as PricedTime
     const unpriced = some.filter(({ currency }) => currency === null)
     const day = per === 'day' ? { day: new Date(period).toISOString().slice(0, 10) } : {}
-    return { ...day, project, owner, hours: hoursOf(some), unpricedHours: hoursOf(unpriced), cost: costOf(some) }
+    const labelled = by === undefined ? {} : { label }
+    return { ...day, project, owner, ...labelled, hours: hoursOf(some), unpricedHours: hoursOf(unpriced), cost: costOf(some) }
   })
 
 /** The start of a UTC month, `offset` months after the one that contains `ms`. */

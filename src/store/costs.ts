@@ -86,8 +86,14 @@ export const endOrphanCharges = async (tx: Tx, scope: ScopeId, immutableIds: rea
  * Machine time by project, owner, price and period. A machine counts from its create call until its end. A fleet's machine counts for the
  * fleet, and the time of each of its leases is then moved from the fleet to the lease's owner.
  * @param bounds the start of each period and the end of the last, ascending
+ * @param by also group by the value of this label of the lease
  */
-export const machineTimes = async (session: Session, project: string | null, bounds: readonly number[]): Promise<PricedTime[]> => {
+export const machineTimes = async (
+  session: Session,
+  project: string | null,
+  bounds: readonly number[],
+  by?: string,
+): Promise<PricedTime[]> => {
   const [greatest, least] = session.dialect === 'sqlite' ? [sql`max`, sql`min`] : [sql`greatest`, sql`least`]
   const times = bounds.map((ms) => sql`cast(${ms} as bigint)`)
   const [start, end] = [times[0], times.at(-1)]
@@ -99,30 +105,34 @@ export const machineTimes = async (session: Session, project: string | null, bou
   const existed = sql`${inProject('i', project)} and i.created_at < ${end} and (i.terminated_at is null or i.terminated_at > ${start})`
   // A replaced machine counts while it exists, and afterwards if its end was recorded, which older versions did not do.
   const replaced = sql`a.native_id is not null and (a.outcome = 'bound' or a.machine_ended_at is not null)`
+  const valueOf = (key: string): RawBuilder<unknown> =>
+    session.dialect === 'sqlite' ? sql`(select value from json_each(s.labels) where key = ${key})` : sql`s.labels::json ->> ${key}`
+  const label = by === undefined ? sql`cast(null as text)` : valueOf(by)
   const query = sql<PricedTime>`with periods (since, till) as (values ${periods}), leased as (
-      select i.project, i.fleet, s.owner,
+      select i.project, i.fleet, s.owner, ${label} as label,
         ${span(sql`${greatest}(s.created_at, ${called})`, 's.ended_at', 'i.terminated_at', 'a.machine_ended_at')}
       from leases s join instances i on i.id = s.instance_id join attempts a on a.id = i.attempt_id
       where s.fleet is not null and i.fleet is not null and ${existed}
     ), spans as (
-      select i.project, coalesce('fleet:' || i.fleet, s.owner) as owner, ${span(called, 'i.terminated_at', 'a.machine_ended_at')}, 1 as factor
+      select i.project, coalesce('fleet:' || i.fleet, s.owner) as owner, case when i.fleet is null then ${label} end as label,
+        ${span(called, 'i.terminated_at', 'a.machine_ended_at')}, 1 as factor
       from instances i join attempts a on a.instance_id = i.id and (a.id = i.attempt_id or ${replaced})
         left join leases s on s.id = i.lease_id where ${existed}
-      union all select project, owner, currency, micros, since, till, 1 from leased
-      union all select project, 'fleet:' || fleet, currency, micros, since, till, -1 from leased
-      union all select c.project, c.owner, ${span(called, 'c.ended_at', 'a.machine_ended_at')}, 1
+      union all select project, owner, label, currency, micros, since, till, 1 from leased
+      union all select project, 'fleet:' || fleet, null, currency, micros, since, till, -1 from leased
+      union all select c.project, c.owner, null, ${span(called, 'c.ended_at', 'a.machine_ended_at')}, 1
       from compacted c join attempts a on a.ref = c.ref and (${replaced} or a.id = (
         select n.id from attempts n where n.ref = c.ref and n.native_id is not null order by n.number desc limit 1))
       where c.ended_at > ${start} and c.created_at < ${end} and ${inProject('c', project)}
-      union all select o.project, o.owner, ${span(sql`o.started_at`, 'o.ended_at')}, 1
+      union all select o.project, o.owner, null, ${span(sql`o.started_at`, 'o.ended_at')}, 1
       from orphan_charges o join attempts a on a.id = o.attempt_id
       where (o.ended_at is null or o.ended_at > ${start}) and ${inProject('o', project)}
     )
     select * from (
-      select project, owner, currency, micros, p.since as period,
+      select project, owner, label, currency, micros, p.since as period,
         cast(sum(factor * (${least}(m.till, p.till) - ${greatest}(m.since, p.since))) as bigint) as ms
       from spans m cross join periods p where m.since < m.till and m.since < p.till and m.till > p.since
-      group by project, owner, currency, micros, p.since
-    ) sums where ms > 0 order by project, coalesce(owner, ''), period`
+      group by project, owner, label, currency, micros, p.since
+    ) sums where ms > 0 order by project, coalesce(owner, ''), coalesce(label, ''), period`
   return (await query.execute(session.db)).rows
 }

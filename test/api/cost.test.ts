@@ -75,6 +75,22 @@ eachStore('cost', (openStore) => {
     expect((await read('usage', reader)).rows).toEqual([])
   })
 
+  it("splits usage by a label, also one that was added later, and leaves a fleet's own time unlabelled", async () => {
+    await configure(table)
+    await bench.call('POST', '/v1/fleets', { name: 'warm', size: 0 })
+    const pooled = await lease({ fleet: 'warm', ttlSeconds: 5400 })
+    await bench.call('POST', `/v1/leases/${pooled}/labels`, { labels: { 'ci.job': 'build' } })
+    for (const labels of [{ 'ci.job': 'build' }, { 'ci.job': 'test' }, { other: 'x' }]) await lease({ labels })
+    await pricer.run()
+    await advance(bench.store, hour)
+    expect((await read('usage?by=ci.job')).rows).toMatchObject([
+      { label: null, hours: 1, cost: usd(2) },
+      { label: 'build', hours: 2, cost: usd(4) },
+      { label: 'test', hours: 1, cost: usd(2) },
+    ])
+    expect((await read('usage')).rows).toEqual([{ project: 'default', owner: 'admin', hours: 4, unpricedHours: 0, cost: usd(8) }])
+  })
+
   it('retries a failed lookup after an hour', async () => {
     bench.provider.price = vi
       .fn<() => Promise<object>>()

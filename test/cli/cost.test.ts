@@ -34,6 +34,16 @@ it('sends the filters of usage, and prints a table, JSON or CSV', async () => {
   ])
 })
 
+it('adds a column for --by, in which a job name stays text, and warns of an unknown label', async () => {
+  const row = { project: 'web', owner: 'ci', label: '=1+1', hours: 2, unpricedHours: 2, cost: [] }
+  coordinator.override = () => ({ status: 200, body: { usage: { from: 'a', to: 'b', rows: [row] } } })
+  const table = { out: expect.stringMatching(/OWNER +JOB +HOURS.*\nweb +ci +=1\+1 /), err: expect.not.stringContaining('warning') }
+  expect([await box.run(['usage', '--by', 'job']), coordinator.seen[0].query]).toMatchObject([table, { by: 'job' }])
+  expect((await box.run('usage --by job -o csv'.split(' '))).out).toMatch(/^"project","owner","job","hours".*\r\n"web","ci","'=1\+1",2,/)
+  row.label = null
+  expect((await box.run(['usage', '--by', 'jbo'])).err).toContain('no lease in this period has the label "jbo"')
+})
+
 it.each([
   ['monthlyCap', 1, 1],
   ['maxLeasesPerProject', 0, 2],

@@ -29,6 +29,7 @@ const row = closed({
   day: may(text({ description: 'Only with `per=day`.' })),
   project: text(),
   owner: textOrNull(),
+  label: may(textOrNull({ description: 'Only with `by`: the value of that label, or null for time without it.' })),
   hours: Type.Number(),
   unpricedHours: Type.Number(),
   cost: sums,
@@ -100,6 +101,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           from: may(text({ description: 'A UTC date or month: YYYY-MM-DD or YYYY-MM. Default: the start of this month.' })),
           to: may(text({ description: 'The first date or month that is not included. Default: now.' })),
           per: may(oneOf(['day'], { description: 'Split each row by UTC day, for at most 366 days.' })),
+          by: may(text({ minLength: 1, maxLength: 63, description: 'Split each row by the lease label with this key.' })),
         }),
         response: answers({
           200: answer('Sorted by project and owner.', { usage: closed({ from: time(), to: time(), rows: Type.Array(row) }) }),

@@ -92,6 +92,8 @@ export interface UsageInput {
   from?: string
   to?: string
   per?: 'day'
+  /** The key of a lease label. */
+  by?: string
 }
 
 const dateOf = (name: string, text: string): number => {
@@ -110,12 +112,12 @@ export const readUsage = async (context: EngineContext, actor: Actor, input: Usa
   if (asked <= from || now < from)
     throw new LeaseholdError('bad_request', `from: ${iso(from).slice(0, 10)} is not before the end of the period; choose an earlier start`)
   const to = Math.min(asked, now)
-  const { owner, project, per } = input
+  const { owner, project, per, by } = input
   const days = per === 'day' ? Math.max(1, Math.ceil((to - from) / dayMs)) : 1
   if (days > mostDays) throw new LeaseholdError('bad_request', `per: usage by day covers at most ${mostDays} days; choose a shorter period`)
   const bounds = [...Array.from({ length: days }, (_, day) => from + day * dayMs), to]
   const times = await context.store.read(async (session) =>
-    machineTimes(session, await requireKnown(context, session, actor, { project }), bounds),
+    machineTimes(session, await requireKnown(context, session, actor, { project }), bounds, by),
   )
-  return { from: iso(from), to: iso(to), rows: usageRows(times, per).filter((row) => owner === undefined || row.owner === owner) }
+  return { from: iso(from), to: iso(to), rows: usageRows(times, per, by).filter((row) => owner === undefined || row.owner === owner) }
 }

@@ -65,6 +65,8 @@ export interface UsageRow {
   project: string
   /** `fleet:NAME` for the time that a fleet's machines had no lease; null for machines without an owner. */
   owner: string | null
+  /** Only in usage by a label: its value, or null for time without that label. */
+  label?: string | null
   /** Includes `unpricedHours`. */
   hours: number
   unpricedHours: number
