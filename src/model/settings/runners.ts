@@ -1,11 +1,11 @@
 /** The setting `runners`: the scale sets of GitHub Actions runners. */
-import { parseDuration } from '../../lib/duration.ts'
 import { isMapping } from '../../lib/mapping.ts'
 import { capSeconds } from '../clocks.ts'
 import { normaliseMachine, type MachineSpec } from '../machine.ts'
 import { overheadSeconds } from '../runners/scale.ts'
 import { githubScope, type GitHubScope } from '../runners/scope.ts'
 import { parse } from './declared.ts'
+import { secondsOf, type Field } from './fields.ts'
 
 export interface GitHubApp {
   clientId: string | number
@@ -39,10 +39,6 @@ const isPath = matches(/^\//)
 const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
 const isWhole = (value: unknown, least = 1, most = Infinity): boolean =>
   typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
-const secondsOf = (value: unknown): number => {
-  const read = parseDuration(String(value), { bare: 'seconds' })
-  return read.ok ? read.milliseconds / 1000 : 0
-}
 const isApp = (app: unknown): boolean =>
   isMapping(app) &&
   Object.keys(app).length === 3 &&
@@ -50,7 +46,7 @@ const isApp = (app: unknown): boolean =>
   isWhole(app['installationId']) &&
   isPath(app['keyFile'])
 
-const fields: Parameters<typeof parse>[1] = {
+const fields: Record<string, Field> = {
   github: [
     (value) => githubScope(String(value)) !== null,
     'the https:// address of an organisation or repository, such as https://github.com/acme',
