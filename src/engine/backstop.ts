@@ -9,6 +9,7 @@ import type { HoldView, LeaseView } from '../model/wire/index.ts'
 import type { Config, Provider } from '../providers/contract.ts'
 import { attemptsOf, companionsOf, identityOf, recordBackstop, type AttemptRow } from '../store/attempts.ts'
 import { findBackend } from '../store/backends.ts'
+import { findingsAbout } from '../store/findings.ts'
 import { instancesByIds, type InstanceRow } from '../store/instances.ts'
 import { leaseById, leasesByIds, type LeaseRow } from '../store/leases.ts'
 import { readObstacles } from '../store/obstacles.ts'
@@ -162,6 +163,19 @@ const guardWarning = (machines: readonly Machine[]): string | null => {
 const destroying = ({ providers }: EngineContext): string[] =>
   [...providers.values()].filter(({ backstop }) => backstop === 'destroys').map(({ name }) => name)
 
+/** No lease or removal keeps the backstop of an orphan ahead, so a hold blocks only Leasehold's own deletion. */
+const orphanWarning = async (
+  { store }: EngineContext,
+  { targetType, targetID: key }: HoldView,
+  providers: readonly string[],
+): Promise<string | null> => {
+  if (targetType !== 'resource' || !providers.some((name) => key.startsWith(`${name}/`))) return null
+  const findings = await store.read((session) => findingsAbout(session, 'resource', key))
+  return findings.some(({ state, code }) => state === 'open' && (code === 'orphan' || code === 'protected'))
+    ? `this hold blocks sweeps, but the backstop of an orphan may still destroy it: "leasehold explain ${key}" says whether and when`
+    : null
+}
+
 /**
  * Covers the machines of live leases.
  * @param ofRemovals the held machines whose deletion was already requested, and whose backstop did not move
@@ -182,7 +196,8 @@ export const postponeForHold = async (context: EngineContext, hold: HoldView, of
   const machines = (await machinesOf(context, leases)).filter((machine) => isCovered(holds, machine))
   // An expired lease stays live until its removal succeeds, so its machine may be in both lists.
   const others = machines.filter(({ attempt }) => !ofRemovals.some(({ name }) => name === attempt.native_id))
-  if (!context.direct) return unmovedWarning([...ofRemovals, ...(await postponeAll(context, others))])
+  if (!context.direct)
+    return unmovedWarning([...ofRemovals, ...(await postponeAll(context, others))]) ?? orphanWarning(context, hold, providers)
   return [guardWarning(machines), limitWarning(machines)].filter((warning) => warning !== null).join('; ') || null
 }
 

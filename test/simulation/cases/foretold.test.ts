@@ -114,7 +114,10 @@ eachStore('explain', (open) => {
   it('names the hold of an orphan and its backstop, and notices the end of the hold before a sweep does', async () => {
     const one = await start()
     const key = keyOf((await one.orphan()).cloudID)
-    const { id } = await hold(one, 'resource', key)
+    expect((await hold(one, 'resource', keyOf((await one.lease()).cloudID))).warning).toBeUndefined()
+    await one.sweep()
+    const { id, warning } = await hold(one, 'resource', key)
+    expect(warning).toContain('the backstop of an orphan may still destroy it')
     await one.sweep()
     expect(await ask(one, key)).toMatch(
       new RegExp(`^Result: +Will be destroyed .*backstop.*debugging \\(by root\\).*hold remove ${id}`, 'ms'),
