@@ -3,7 +3,7 @@
  * database when somebody asks, and is the same on each of them. Passed in where it is needed; the core never imports it.
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
-import type { CleanupHealth, Costs, CostTotal, NotificationTargetView, StatusView } from '../model/wire/index.ts'
+import type { CleanupHealth, Costs, NotificationTargetView, StatusView } from '../model/wire/index.ts'
 import { applicationMetrics, type ApplicationFacts } from './application-metrics.ts'
 
 /** What is read from the database for each scrape. */
@@ -55,12 +55,13 @@ const stateOf = ({ status, cleanup, costs, notifications }: SharedState): Regist
   single('review_oldest_age_seconds', 'Age of the oldest finding that waits for an operator.', status.review.oldestAgeSeconds)
   single('orphan_oldest_age_seconds', 'Age of the oldest open orphan.', cleanup.oldestOrphanSeconds)
   single('removal_oldest_age_seconds', 'Age of the oldest deletion that is neither verified nor held.', cleanup.oldestRemovalSeconds)
-  const totals: [string, CostTotal][] = Object.entries({ ...costs })
+  // The running total has metrics of its own, so that a sum over `of` counts no machine twice.
+  const totals = Object.entries({ leases: costs.leases, orphans: costs.orphans })
   const hourly = totals.flatMap(([of, { perHour }]) => perHour.map(({ currency, amount }) => [{ of, currency }, amount] as const))
-  gauge('cost_per_hour', 'Hourly price of the running machines, live leases or orphans that have one.', ['of', 'currency'], hourly)
+  gauge('cost_per_hour', 'Hourly price of the live leases or the orphans that have one.', ['of', 'currency'], hourly)
   gauge(
     'unpriced',
-    'Running machines, live leases or orphans without a price.',
+    'Live leases or orphans without a price.',
     ['of'],
     totals.map(([of, { unknown }]) => [{ of }, unknown]),
   )
@@ -71,6 +72,7 @@ const stateOf = ({ status, cleanup, costs, notifications }: SharedState): Regist
     ['kind'],
     byKind.map(({ kind, count }) => [{ kind }, count]),
   )
+  single('machines_unpriced', 'Running machines without a price.', costs.running.unknown)
   const ofKinds = byKind.flatMap(({ kind, perHour }) => perHour.map(({ currency, amount }) => [{ kind, currency }, amount] as const))
   gauge('machine_cost_per_hour', 'Hourly price of the running machines of one kind.', ['kind', 'currency'], ofKinds)
   const ofCell = ['project', 'backend', 'location', 'kind'] as const

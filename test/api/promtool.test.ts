@@ -60,7 +60,7 @@ serviceOr(
       expect(value('orphan_oldest_age_seconds')).toBeGreaterThan(0)
       expect(value('cost_per_hour{of="orphans",currency="USD"}')).toBeGreaterThan(0)
       expect(value('machine_cost_per_hour{kind="orphan",currency="USD"}')).toBe(value('cost_per_hour{of="orphans",currency="USD"}'))
-      expect(value('cost_per_hour{of="running",currency="USD"}')).toBeGreaterThan(value('cost_per_hour{of="leases",currency="USD"}'))
+      expect(value('machine_cost_per_hour{kind="lease",currency="USD"}')).toBeGreaterThan(0)
 
       const [rules, dashboard] = ['prometheus-rules.yaml', 'grafana-dashboard.json'].map((name) =>
         readFileSync(join(root, 'deploy', name), 'utf8'),
