@@ -26,7 +26,7 @@ export interface RemovalWait {
   final: boolean
   /** A hold or a freeze blocks the removal. */
   held: boolean
-  /** Waiting does not help: the removal was closed, needs a person, has exhausted its retries, or belongs to another installation. */
+  /** Waiting does not help: the removal was closed, needs manual review, has exhausted its retries, or belongs to another installation. */
   over: boolean
 }
 
