@@ -75,7 +75,7 @@ it('reports each problem in the check, and refuses to start with it', async () =
     [{ fleet: 'short' }, {}, 2, 'exceed the TTL of fleet "short", 1h'],
     [{ backend: 'none' }, {}, 2, 'has no backend "none"'],
     [{}, { LEASEHOLD_TOKEN: reader }, 2, 'cannot create leases'],
-    [{}, { FAKE_GITHUB_TOKEN: '' }, 2, 'FAKE_GITHUB_TOKEN holds no token'],
+    [{}, { FAKE_GITHUB_TOKEN: '' }, 2, 'FAKE_GITHUB_TOKEN contains no token'],
     [{}, { FAKE_GITHUB_TOKEN: 'dummy-wrong' }, 1, 'GitHub returned 401: Bad credentials. Check'],
     [{ app: { ...app, clientId: 'other' }, tokenEnv: null }, {}, 1, 'could not be decoded. Check clientId'],
     [{ group: 'none' }, {}, 1, 'has no runner group "none"'],

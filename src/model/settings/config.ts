@@ -93,15 +93,17 @@ const cap = (environment: string): Definition<number | null> => ({
   fallback: () => null,
 })
 
-/** Never shown, because an entry may contain a secret. */
-const mapping = (environment: string, parse: (json: string) => unknown): Definition<string | null> => ({
+/** A mapping that contains no secret. */
+const policy = (environment: string, parse: (json: string) => unknown): Definition<string | null> => ({
   environment,
   flag: null,
-  secret: 'whole',
   mapping: true,
   read: readWith(parse),
   fallback: () => null,
 })
+
+/** Never shown, because an entry may contain a secret. */
+const mapping: typeof policy = (environment, parse) => ({ ...policy(environment, parse), secret: 'whole' })
 
 export const defaultRetainDays = 90
 const days = (environment: string): Definition<number> => ({
@@ -151,8 +153,8 @@ const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> 
   localBackend: { environment: 'LEASEHOLD_LOCAL_BACKEND', flag: null, read: readSwitch, fallback: () => true },
   backends: mapping('LEASEHOLD_BACKENDS', parseBackends),
   fleets: mapping('LEASEHOLD_FLEETS', parseFleets),
-  projects: mapping('LEASEHOLD_PROJECTS', parseProjects),
-  sweeps: mapping('LEASEHOLD_SWEEPS', parseSweeps),
+  projects: policy('LEASEHOLD_PROJECTS', parseProjects),
+  sweeps: policy('LEASEHOLD_SWEEPS', parseSweeps),
   logLevel: { environment: 'LEASEHOLD_LOG_LEVEL', flag: '--log-level', read: readLogLevel, fallback: () => 'info' },
   eventsTtlSeconds: { environment: 'LEASEHOLD_EVENTS_TTL_SECONDS', flag: null, read: readSeconds, fallback: () => defaultEventsTtlSeconds },
   retainLeasesDays: days('LEASEHOLD_RETAIN_LEASES_DAYS'),

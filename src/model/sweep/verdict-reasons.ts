@@ -64,7 +64,12 @@ export const verdictReasons = {
     { ...unsettled, ...withFinding },
   ),
   'inFlight.attempt-open': entry('info', 'The create attempt is still in progress.', 'that attempt ending', unsettled),
-  'inFlight.terminating': entry('info', 'The box is being deleted.', 'the removal finishing or exhausting its retries', unsettled),
+  'inFlight.terminating': entry(
+    'info',
+    'Deletion of the box was requested, and is in progress or blocked.',
+    'the removal finishing or exhausting its retries',
+    unsettled,
+  ),
   'inFlight.removal-open': entry('info', 'A removal of the resource is in progress.', 'that removal finishing', unsettled),
   'inFlight.going': entry(
     'info',

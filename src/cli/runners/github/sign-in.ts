@@ -85,7 +85,7 @@ export const createSignIn = ({ github, app, tokenEnv, tokenFile }: RunnerSet, en
     if (installation) return `Bearer ${await installation.get()}`
     const token = tokenFile === undefined ? environment[tokenEnv ?? '']?.trim() : readSecret('tokenFile', tokenFile)
     if (token === undefined || !/^[\x21-\x7e]+$/.test(token))
-      throw usageError(`${tokenFile ?? `the variable ${tokenEnv}`} holds no token. Put a GitHub token in it`)
+      throw usageError(`${tokenFile ?? `the variable ${tokenEnv}`} contains no token. Put a GitHub token in it`)
     return `Bearer ${token}`
   }
 
