@@ -144,7 +144,7 @@ const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
   const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still being retried'
   throw new LeaseholdError(
     'removal_not_stopped',
-    `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its account is unreachable or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
+    `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its credentials reach another account or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
   )
 }
 
