@@ -290,7 +290,7 @@ const defineFaultAdd = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    '\nValues of --effect:\n  error-before  fail without acting\n  error-after   act, then return an error\n  hang          neither act nor respond\n  slow          act and respond after a delay\n  lag           omit new resources from listings\n  ignore        accept a deletion but never perform it\n  denied        return a permission error\n  not-found     report that the resource does not exist\n  throttle      return a rate limit error\n  fail-page     fail one page of a listing\n  empty-page    return an empty page before the real one\n  repeat-page   return a page twice',
+    '\nValues of --effect:\n  error-before  fail without acting\n  error-after   act, then return an error\n  hang          neither act nor respond\n  slow          act and respond after a delay\n  lag           omit new resources from listings\n  ignore        accept a deletion but never perform it\n  denied        return a permission error\n  not-found     report that the location does not exist\n  throttle      return a rate limit error\n  fail-page     fail one page of a listing\n  empty-page    return an empty page before the real one\n  repeat-page   return a page twice',
   )
   act(command, async (flags) => {
     const fault = await withCloud(

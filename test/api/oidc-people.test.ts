@@ -45,7 +45,7 @@ eachStore('sign-in with OIDC', (openStore) => {
     const { flow, query } = await authorize('ann')
     const response = await (await replica({})).inject({ method: 'POST', url: '/v1/oidc/session', payload: { issuer: 'sso', flow, query } })
     const { secret } = response.json()
-    expect(await whoIs(secret)).toEqual({ session: { name: 'sso:ann@example.com', role: 'operator', project: null } })
+    expect(await whoIs(secret)).toEqual({ session: { name: 'sso:ann@example.com', role: 'operator', project: null, owner: 'sso:ann' } })
     expect(response.headers['set-cookie']).toBeUndefined()
     for (const one of [secret, flow, clientSecret, new URLSearchParams(query).get('code')]) expect(lines.join('')).not.toContain(one)
   })

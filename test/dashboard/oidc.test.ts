@@ -14,13 +14,13 @@ browserSuite('sign-in with OIDC', () => {
   const open = useBrowser()
   afterEach(killCoordinators)
 
-  const start = async () => {
+  const start = async (role = 'operator') => {
     const [data, port] = [mkdtempSync(join(tmpdir(), 'oidc-')), await freePort()]
     const url = `http://127.0.0.1:${port}`
     const issuer = await startIssuer({ redirectUri: `${url}/` })
     const clientSecretFile = join(data, 'client-secret')
     writeFileSync(clientSecretFile, `${clientSecret}\n`)
-    const rules = [{ claims: { groups: 'platform' }, project: '*', role: 'operator' }]
+    const rules = [{ claims: { groups: 'platform' }, project: '*', role }]
     const sso = {
       type: 'dashboard',
       label: 'Acme SSO',
@@ -54,6 +54,21 @@ browserSuite('sign-in with OIDC', () => {
     expect(await checkLooks(page, 'oidc-signed-in')).toEqual([])
     await page.getByRole('button', { name: 'Sign out' }).click()
     await button.waitFor()
+  })
+
+  it('lets a user find and stop their own lease', async () => {
+    const { url, page, responses, signIn } = await start('user')
+    await signIn('ann')
+    await page.getByRole('heading', { name: 'Fleets', exact: true }).waitFor()
+    const request = responses.findLast((one) => one.url().endsWith('/v1/session')).request()
+    const headers = { authorization: await request.headerValue('authorization'), 'content-type': 'application/json' }
+    await fetch(`${url}/v1/leases`, { method: 'POST', headers, body: JSON.stringify({ slug: 'own' }) })
+    await page.goto(`${url}/#/leases?mine=1`)
+    await page.getByRole('link', { name: 'own', exact: true }).click()
+    await page.getByRole('button', { name: /^Stop/ }).click()
+    await page.getByRole('dialog').getByRole('button', { name: /^Stop/ }).click()
+    const cleanup = async () => (await (await fetch(`${url}/v1/leases`, { headers })).json()).leases[0].cleanup.state
+    await until(async () => (await cleanup()) === 'gone', 'the box is deleted')
   })
 
   it('signs a terminal in once a person approves its code, until logout', async () => {

@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
 import type { FindingView, FreezeView, HoldView, LeaseView, PlanView } from '../../src/model/wire/index.ts'
-import { at, call, refresh, viewer, type ApiError } from './api.ts'
+import { at, call, ownerName, refresh, viewer, type ApiError } from './api.ts'
 import { count, duration, sentence } from './format.ts'
 import { changedQuery, replace, route } from './route.ts'
 import { createStore } from './store.ts'
@@ -33,7 +33,7 @@ const Action = ({ label, role, owner, field, effect, deletes, opensWith, send }:
   const [state, setState] = useState<{ open?: boolean; busy?: boolean; error?: string }>({})
   const id = useId()
   const who = viewer.use()
-  const allowed = who !== null && ([role, 'admin'].includes(who.role) || (who.name === owner && who.role !== 'reader'))
+  const allowed = who !== null && ([role, 'admin'].includes(who.role) || (ownerName() === owner && who.role !== 'reader'))
   const isLinked = opensWith !== undefined && opensWith in route.use().query
   useEffect(() => {
     if (!isLinked) return

@@ -7,6 +7,8 @@ const storageKey = 'leasehold.session'
 
 export const secret = createStore(localStorage.getItem(storageKey))
 export const viewer = createStore<SessionView | null>(null)
+/** The owner of the viewer's leases. */
+export const ownerName = (): string | undefined => viewer.get()?.owner ?? viewer.get()?.name
 export const online = createStore(true)
 /** Grows whenever the data on the page may be stale. */
 export const revision = createStore(0)

@@ -114,7 +114,7 @@ export const oidcRoutes = (app: Api, { context, oidc, publicUrl, refuseSignIn }:
         summary: "Approve the sign-in of a terminal with the caller's OIDC session",
         params: login,
         body: nothing,
-        response: answers({ 200: answer('The terminal is signed in until this session ends.', {}) }),
+        response: answers({ 200: answer('The terminal is signed in until it signs out or this session would expire.', {}) }),
       },
     },
     async ({ headers, params }) => {

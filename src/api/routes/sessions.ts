@@ -6,7 +6,7 @@ import { tokenIn } from '../authenticate.ts'
 import { answer, closed, flag, may, nothing, oneOf, text, textOrNull, time } from '../schemas/kinds.ts'
 
 const common = { tags: ['sessions'], querystring: nothing }
-const session = closed({ name: text(), role: oneOf(roles), project: textOrNull() })
+const session = closed({ name: text(), role: oneOf(roles), project: textOrNull(), owner: may(text()) })
 
 export const sessionRoutes = (app: Api, { context, forgetTokens, publicUrl, refuseSignIn }: Wiring): void => {
   app.post(
@@ -66,7 +66,7 @@ export const sessionRoutes = (app: Api, { context, forgetTokens, publicUrl, refu
         response: answers({ 200: answer('The caller.', { session }) }),
       },
     },
-    async ({ actor: { name, role, project } }) => ({ session: { name, role, project } }),
+    async ({ actor: { name, role, project, owner } }) => ({ session: { name, role, project, ...(owner ? { owner } : {}) } }),
   )
 
   app.delete(

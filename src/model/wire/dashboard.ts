@@ -7,6 +7,8 @@ export interface SessionView {
   name: string
   role: Role
   project: string | null
+  /** The owner of the caller's leases, if that is not `name`, as after single sign-on. */
+  owner?: string
 }
 
 /** One hour. */

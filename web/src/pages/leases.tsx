@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
-import { useData, viewer, withQuery } from '../api.ts'
+import { ownerName, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText } from '../cost.tsx'
 import { Choice, Mine, Search } from '../filters.tsx'
 import { words } from '../format.ts'
@@ -68,7 +68,7 @@ const sorts: Record<string, (lease: LeaseView) => string | number | undefined> =
 
 export const Leases = (): JSX.Element => {
   const { search, show = 'live', mine, before } = route.use().query
-  const owner = mine && viewer.get()?.name
+  const owner = mine && ownerName()
   const loaded = useData<{ leases: LeaseView[] }>(withQuery('/leases', { search, state: states[show], owner, before, limit: pageSize }))
   const last = loaded.data?.leases[pageSize - 1]
   const empty =

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { machineKinds } from '../../../src/model/cost.ts'
 import type { Costs, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
-import { useData, viewer, withQuery } from '../api.ts'
+import { ownerName, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
 import { Choice, filter, Mine, Search } from '../filters.tsx'
 import { count, sentence } from '../format.ts'
@@ -44,7 +44,7 @@ const change = ({ column, descending }: Order): void => filter({ sort: sorts[col
 
 export const Machines = (): JSX.Element => {
   const { search, kind, mine, project, sort = 'cost', order = 'desc', ...rest } = route.use().query
-  const [owner, offset] = [mine ? viewer.get()?.name : rest['owner'], Number(rest['offset']) || 0]
+  const [owner, offset] = [mine ? ownerName() : rest['owner'], Number(rest['offset']) || 0]
   const loaded = useData<{ machines: MachineView[] }>(
     withQuery('/machines', { search, kind, owner, project, sort, order, offset, limit: pageSize }),
   )
