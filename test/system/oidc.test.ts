@@ -18,7 +18,7 @@ describe('a coordinator with OIDC issuers', () => {
   it.each([
     [
       '{ type: github, audience: a, rules: [{ claims: { repository: acme/web }, project: default }] }',
-      /leasehold.yml:1: .*rule 1: .*gh api repos/,
+      /leasehold.yml:2: .*rule 1: .*gh api repos/,
     ],
     ['{ type: github, rules: [{ claims: { repository_id: 1 }, project: default }] }', /set its audience, or publicUrl/],
     ['{ type: dashboard, issuer: "http://127.0.0.1", clientId: c, rules: [] }', /set publicUrl/],
