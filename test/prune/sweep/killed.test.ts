@@ -42,11 +42,10 @@ it(
       expect([w.service('shop_stranger'), await w.stages()], where).toEqual([stranger, []])
       const item = (await w.prune().service.explain('shop')).find((one) => one.removal !== null)
       const { whole, removals } = await readReceipt(w.context, root, item?.removal ?? '')
-      expect([whole, removals[0]?.state, removals[0]?.calls.map((one) => one.resource.nativeID).toSorted()], where).toEqual([
-        true,
-        'gone',
-        w.wire.deleted.toSorted(),
-      ])
+      const intents = removals[0]?.calls.map((one) => one.resource.nativeID) ?? []
+      expect([whole, removals[0]?.state, [...new Set(intents)].toSorted()], where).toEqual([true, 'gone', w.wire.deleted.toSorted()])
+      // A crash between an intent and its call leaves that one intent to be repeated.
+      expect(intents.length, where).toBeLessThanOrEqual(w.wire.deleted.length + 1)
 
       w.fake.take('service', 'shop_stranger')
       w.declare({ name: 'shop' })
