@@ -90,14 +90,17 @@ export const define = (command: Command, cli: Cli): void => {
       const options = { body: { ...body, ...more }, deadlineMs: dryRun ? dryDeadlineMs : deadlineMs }
       return (await client.call<{ sweeps: SweepView[] }>('POST', '/v1/sweeps', options)).body.sweeps
     }
+    const refusals: ApiError[] = []
     const ofProject = (name: string): Promise<SweepView[]> =>
       request({ project: name }).catch((error: unknown) => {
         if (!(error instanceof ApiError) || error.code !== 'sweep_disabled') throw error
         cli.warn(`project ${name} was not swept: ${error.message}`)
+        refusals.push(error)
         return []
       })
     const sweeping = all ? Promise.all((await projectsWithBackends(client)).map(ofProject)).then((each) => each.flat()) : request()
     const sweeps = await cli.waiting(flags, 'Sweeping', sweeping)
+    if (sweeps.length === 0 && refusals[0]) throw refusals[0]
     const standing = flags['json'] === true ? [] : await findingsForPerson(client, sweeps)
     const flagged = sweeps.some((one) => reviewCount(one) > 0)
     const dismissed = await dismissedIn(client, flags['json'] === true ? [] : sweeps)

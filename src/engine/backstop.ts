@@ -1,4 +1,5 @@
 /** Postpones the backstops that would destroy protected machines, and records when those that cannot be postponed fire. */
+import { eachBounded } from '../lib/bounded.ts'
 import { counted } from '../lib/counted.ts'
 import { withDeadline } from '../lib/deadline.ts'
 import { iso } from '../lib/iso-time.ts'
@@ -81,15 +82,8 @@ export const postponeBackstop = async (
 }
 
 /** Runs `postpone` on a few items at a time. */
-export const postponeEach = async <T>(items: readonly T[], postpone: (item: T) => Promise<Unmoved | null>): Promise<Unmoved[]> => {
-  const unmoved: (Unmoved | null)[] = []
-  const queue = items.values()
-  const work = async (): Promise<void> => {
-    for (const item of queue) unmoved.push(await postpone(item))
-  }
-  await Promise.all(Array.from({ length: atOnce }, work))
-  return unmoved.filter((one) => one !== null)
-}
+export const postponeEach = async <T>(items: readonly T[], postpone: (item: T) => Promise<Unmoved | null>): Promise<Unmoved[]> =>
+  (await eachBounded(items, atOnce, postpone)).filter((one) => one !== null)
 
 /** Says when the first of these machines will be destroyed; null if there are none. */
 export const unmovedWarning = (unmoved: readonly Unmoved[]): string | null => {

@@ -126,7 +126,7 @@ describe('lease release and stop', () => {
   }
   const failure = { removalID: 'rm_1', attempts: 1, retryAt: '2030-01-01T00:05:00.000Z', remaining: ['ip ip-3 in sim-a'] }
 
-  it('stop returns at once with what remains if only a person can lift the failure, even one in the answer to the release', async () => {
+  it('stop returns at once with what remains if the failure needs manual action, even one in the answer to the release', async () => {
     const { status, err } = await failing(
       cleanup('none'),
       cleanup('failed', { ...failure, error: 'blocked by protection', needsPerson: true }),

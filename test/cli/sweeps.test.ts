@@ -333,4 +333,12 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect([out.match(/^backend \w+/gm), err.includes('not swept')]).toEqual([['backend default', 'backend other'], false])
     expect((await box.run(['sweep', '--all-projects', '--project', 'other'])).status).toBe(2)
   })
+
+  it('--all-projects fails like a single sweep if no project can be swept', async () => {
+    Reflect.set(bench.provider, 'list', undefined)
+    const [one, all] = [await box.run(['sweep']), await box.run(['sweep', '--all-projects'])]
+    expect(one.status).not.toBe(0)
+    expect([all.status, all.out]).toEqual([one.status, ''])
+    expect(all.err).toContain('project other was not swept')
+  })
 })

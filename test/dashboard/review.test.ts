@@ -126,6 +126,16 @@ browserSuite('the dashboard', () => {
     await page.getByLabel('Or paste a token').waitFor()
   })
 
+  it('gives no deletion time for orphans while the holds cannot be read', async () => {
+    const { page } = await signIn()
+    const column = page.getByRole('columnheader', { name: 'Deletion' })
+    await column.waitFor()
+    await page.route('**/holds', (call) => call.fulfill({ status: 500, json: { error: 'internal', message: 'holds are unreadable' } }))
+    await page.reload()
+    await page.getByText(/holds are unreadable/i).waitFor()
+    expect(await column.count()).toBe(0)
+  })
+
   it('explains an orphan, holds it, lifts the hold, approves the plan and shows the receipt', async () => {
     const { page } = await signIn()
     await page.getByRole('link', { name: 'deploy-test' }).click()

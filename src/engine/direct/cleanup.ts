@@ -2,6 +2,7 @@
  * `leasehold cleanup`. Claims are read before the providers are listed, so a box created in between is not taken for an orphan. Each lease
  * is then classified under its claim's lock, from the unchanged claim and a fresh read, and deleted before the lock is released.
  */
+import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
@@ -178,14 +179,6 @@ const unrecordedBoxes = async ({ runtime, listings, claims }: CleanupRun, report
   return rows
 }
 
-const eachAtOnce = async <T>(items: Iterable<T>, work: (item: T) => Promise<void>): Promise<void> => {
-  const queue = [...items].values()
-  const worker = async (): Promise<void> => {
-    for (const item of queue) await work(item)
-  }
-  await Promise.all(Array.from({ length: atOnce }, worker))
-}
-
 /** The unclaimed boxes whose listed labels show that they have expired, by their rows. */
 const expiredAmong = async ({ runtime, listings }: CleanupRun, rows: readonly CleanupRow[]): Promise<Map<CleanupRow, Unclaimed>> => {
   const now = surelyReached(await timeOf(runtime))
@@ -202,8 +195,8 @@ const expiredAmong = async ({ runtime, listings }: CleanupRun, rows: readonly Cl
 }
 
 /** Updates the rows. Boxes with the same slug take turns, because only one live lease can have it. */
-const adoptAndClean = (run: CleanupRun, expired: ReadonlyMap<CleanupRow, Unclaimed>): Promise<void> =>
-  eachAtOnce(Map.groupBy(expired, ([row]) => row.slug).values(), async (alike) => {
+const adoptAndClean = (run: CleanupRun, expired: ReadonlyMap<CleanupRow, Unclaimed>): Promise<unknown> =>
+  eachBounded([...Map.groupBy(expired, ([row]) => row.slug).values()], atOnce, async (alike) => {
     for (const [row, box] of alike) {
       const result = await adoptExpired(run.runtime, box, run.listings, run.mode)
       if (!('claim' in result)) {
@@ -226,8 +219,7 @@ export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput)
   const recorded = (await unfinishedLeases(runtime)).filter(wanted).map((lease) => lease.id)
   const listings = await listDirect(runtime, input.provider)
   const run: CleanupRun = { ...input, runtime, listings, claims: new Map(files.claims.map((claim) => [claim.leaseID, claim])) }
-  const rows: CleanupRow[] = []
-  await eachAtOnce(new Set([...claimed, ...recorded]), async (leaseID) => void rows.push(...(await cleanOne(run, leaseID))))
+  const rows = (await eachBounded([...new Set([...claimed, ...recorded])], atOnce, (leaseID) => cleanOne(run, leaseID))).flat()
   rows.push(...(await unrecordedBoxes(run, rows)))
   const expired = await expiredAmong(run, rows)
   const adopts = input.unclaimed === 'adopt-expired'

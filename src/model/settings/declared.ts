@@ -5,7 +5,7 @@ import { currencyPattern } from '../cost.ts'
 import { largestFleet } from '../fleet.ts'
 import type { MachineSpec } from '../machine.ts'
 import type { Money } from '../wire/cost.ts'
-import { checkFields, secondsOf, type Field } from './fields.ts'
+import { checkFields, isBoolean, isInteger, isText, secondsOf, type Field } from './fields.ts'
 
 interface Named {
   project: string
@@ -35,11 +35,6 @@ export interface DeclaredProject {
 /** `NAME` or `PROJECT/NAME`. */
 export const declaredKey = /^(?:([a-z][a-z0-9-]{0,38})\/)?([a-z][a-z0-9-]{0,38})$/
 
-const isText = (value: unknown): boolean => typeof value === 'string' && value !== ''
-const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
-const isInteger = (value: unknown, least: number, most: number): boolean =>
-  typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
-
 const backendFields: Record<string, Field> = {
   provider: [isText, 'the name of a provider', 'required'],
   default: [isBoolean, 'true or false'],
@@ -48,12 +43,12 @@ const backendFields: Record<string, Field> = {
 const fleetFields: Record<string, Field> = {
   size: [(value) => isInteger(value, 0, largestFleet), `an integer from 0 to ${largestFleet}`, 'required'],
   backend: [isText, 'the name of a backend'],
-  ttl: [(value) => isInteger(secondsOf(value), 1, Infinity), 'a duration such as 2h'],
+  ttl: [(value) => isInteger(secondsOf(value)), 'a duration such as 2h'],
   labels: [(value) => isMapping(value) && Object.values(value).every((one) => typeof one === 'string'), 'a mapping of strings'],
   type: [isText, 'a string'],
   image: [isText, 'a string'],
   region: [isText, 'a string'],
-  diskGB: [(value) => isInteger(value, 1, Infinity), 'a positive integer'],
+  diskGB: [isInteger, 'a positive integer'],
   spot: [isBoolean, 'true or false'],
   setup: [isText, 'the text of a script'],
 }

@@ -5,6 +5,11 @@ import { nearest } from '../../lib/nearest.ts'
 
 export type Field = readonly [isValid: (value: unknown) => boolean, expected: string, required?: 'required']
 
+export const isText = (value: unknown): boolean => typeof value === 'string' && value !== ''
+export const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
+export const isInteger = (value: unknown, least = 1, most = Infinity): boolean =>
+  typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
+
 /** NaN if it is not a duration. */
 export const secondsOf = (value: unknown): number => {
   const read = parseDuration(String(value), { bare: 'seconds' })

@@ -5,7 +5,7 @@ import { normaliseMachine, type MachineSpec } from '../machine.ts'
 import { overheadSeconds } from '../runners/scale.ts'
 import { githubScope, type GitHubScope } from '../runners/scope.ts'
 import { parse } from './declared.ts'
-import { secondsOf, type Field } from './fields.ts'
+import { isBoolean, isInteger, isText, secondsOf, type Field } from './fields.ts'
 
 export interface GitHubApp {
   clientId: string | number
@@ -34,16 +34,12 @@ export interface RunnerSet {
 export const mostRunners = 1000
 
 const matches = (pattern: RegExp) => (value: unknown) => typeof value === 'string' && pattern.test(value)
-const isText = matches(/./)
 const isPath = matches(/^\//)
-const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
-const isWhole = (value: unknown, least = 1, most = Infinity): boolean =>
-  typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
 const isApp = (app: unknown): boolean =>
   isMapping(app) &&
   Object.keys(app).length === 3 &&
-  (isText(app['clientId']) || isWhole(app['clientId'])) &&
-  isWhole(app['installationId']) &&
+  (isText(app['clientId']) || isInteger(app['clientId'])) &&
+  isInteger(app['installationId']) &&
   isPath(app['keyFile'])
 
 const fields: Record<string, Field> = {
@@ -61,10 +57,10 @@ const fields: Record<string, Field> = {
   type: [isText, 'a string'],
   image: [isText, 'a string'],
   region: [isText, 'a string'],
-  diskGB: [isWhole, 'a positive integer'],
+  diskGB: [isInteger, 'a positive integer'],
   spot: [isBoolean, 'true or false'],
-  max: [(value) => isWhole(value, 0, mostRunners), `an integer from 0 to ${mostRunners}`],
-  jobTimeout: [(value) => isWhole(secondsOf(value), 60, capSeconds - overheadSeconds), 'a duration from 1m to 23h45m'],
+  max: [(value) => isInteger(value, 0, mostRunners), `an integer from 0 to ${mostRunners}`],
+  jobTimeout: [(value) => isInteger(secondsOf(value), 60, capSeconds - overheadSeconds), 'a duration from 1m to 23h45m'],
   allowProcess: [isBoolean, 'true or false'],
 }
 

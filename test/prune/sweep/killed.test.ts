@@ -12,12 +12,14 @@ it(
     let left = Infinity
     const isDead = (): boolean => left <= 0
     const deaths: string[] = []
-    w.wire.before = () => {
+    let unsent = 0
+    w.wire.before = (call) => {
+      if (isDead() && call.startsWith('DELETE')) unsent++
       if (isDead()) throw new Error('dead')
     }
     w.wire.after = (call) => {
       if (--left === 0) deaths.push(call)
-      w.wire.before(call)
+      if (isDead()) throw new Error('dead')
     }
     // A dead process writes nothing more, not even the outcome of its last call.
     const write = w.store.write.bind(w.store)
@@ -26,6 +28,7 @@ it(
       await w.byHand('service', { Name: 'shop_stranger', Labels: w.service('shop_app')?.labels, TaskTemplate: {} })
       const stranger = w.service('shop_stranger')
       w.wire.deleted = []
+      unsent = 0
       w.declare()
       await w.pass(1, 10_000)
       left = at
@@ -44,8 +47,8 @@ it(
       const { whole, removals } = await readReceipt(w.context, root, item?.removal ?? '')
       const intents = removals[0]?.calls.map((one) => one.resource.nativeID) ?? []
       expect([whole, removals[0]?.state, [...new Set(intents)].toSorted()], where).toEqual([true, 'gone', w.wire.deleted.toSorted()])
-      // A crash between an intent and its call leaves that one intent to be repeated.
-      expect(intents.length, where).toBeLessThanOrEqual(w.wire.deleted.length + 1)
+      // An intent is repeated only if the crash kept its call from being sent.
+      expect(intents.length, where).toBe(w.wire.deleted.length + unsent)
 
       w.fake.take('service', 'shop_stranger')
       w.declare({ name: 'shop' })

@@ -93,7 +93,7 @@ eachStore('billed machines', (openStore) => {
     expect([await hours(), await kinds()]).toEqual([1, {}])
   })
 
-  const stranger = (c, name, tags = {}) => {
+  const launch = (c, name, tags = {}) => {
     const labels = { leasehold: 'true', created_by: 'leasehold', keep: 'false', owner: 'kim', expires_at: String(t0 / 1000 + hour) }
     const own = { leasehold_ref: 'a00000000001', leasehold_installation: 'li_0123456789abcdef', leasehold_attempt: name }
     const all = Object.entries({ ...labels, ...own, ...tags }).filter(([, value]) => value !== null)
@@ -104,13 +104,13 @@ eachStore('billed machines', (openStore) => {
   it('names untracked machines, opens findings only for those long forgotten, and deletes none', async () => {
     const { c, context, kinds } = await open('delete')
     const forgotten = [
-      stranger(c, 'other'),
-      stranger(c, 'unknown', { leasehold_installation: null }),
-      stranger(c, 'bare', { leasehold_ref: null }),
+      launch(c, 'other'),
+      launch(c, 'unknown', { leasehold_installation: null }),
+      launch(c, 'bare', { leasehold_ref: null }),
     ]
-    const spared = [stranger(c, 'held'), stranger(c, 'kept', { keep: 'true' }), stranger(c, 'odd', { expires_at: 'soon' })]
+    const spared = [launch(c, 'held'), launch(c, 'kept', { keep: 'true' }), launch(c, 'odd', { expires_at: 'soon' })]
     c.cloud.rearm(spared[0], 72 * 3_600_000)
-    const unrelated = stranger(c, 'unrelated', { leasehold: null, leasehold_ref: null })
+    const unrelated = launch(c, 'unrelated', { leasehold: null, leasehold_ref: null })
     await c.store.write(({ db }) => db.deleteFrom('cleanups').execute())
     expect(await enrolMissing(context)).toBe(1)
     const { untracked } = await c.sweep(50 * hour)
@@ -142,7 +142,7 @@ eachStore('billed machines', (openStore) => {
 
   it('lists at most 100 untracked machines, and counts all', async () => {
     const { c } = await open()
-    for (let made = 0; made < 101; made++) stranger(c, `m${made}`)
+    for (let made = 0; made < 101; made++) launch(c, `m${made}`)
     const { count, resources } = (await c.dryRun()).untracked
     expect([count, resources.length]).toEqual([101, 100])
   })

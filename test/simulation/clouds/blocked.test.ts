@@ -95,7 +95,7 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
     expect(asked).toEqual([true, false])
   })
 
-  it('no longer needs a person once the protection is lifted', async () => {
+  it('no longer needs manual review once the protection is lifted', async () => {
     const { one, lease } = await expired(protect)
     expect((await one.leaseView(lease.id)).cleanup).toMatchObject({ state: 'failed', needsPerson: true })
     one.hooks.remove = undefined

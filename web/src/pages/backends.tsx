@@ -84,13 +84,14 @@ const Coverage = ({ sweep: { cells } }: { sweep: SweepView }): JSX.Element => {
 }
 
 const Untracked = ({ sweep: { untracked } }: { sweep: SweepView }): JSX.Element | null => {
-  if (!untracked?.count) return null
-  const { count, resources } = untracked
+  if (!untracked?.count && !untracked?.error) return null
+  const { count, resources, error } = untracked
   return (
     <Card
       title="Untracked resources, which are never deleted"
       aside={count > resources.length && `The first ${resources.length} of ${count}`}
     >
+      {error && <Notice tone="warn">This list may be incomplete: {error}</Notice>}
       <Table
         rows={resources}
         columns={{
@@ -104,6 +105,7 @@ const Untracked = ({ sweep: { untracked } }: { sweep: SweepView }): JSX.Element 
           Why: ({ why }) => sentence(untrackedTexts[why]),
           Expired: ({ expiredAt }) => <Time at={expiredAt} />,
         }}
+        empty={<></>}
       />
     </Card>
   )

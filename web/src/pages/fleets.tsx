@@ -15,9 +15,9 @@ const Ready = ({ fleet: { ready, size } }: { fleet: FleetView }): JSX.Element =>
 
 /** Of the machines that have no lease. */
 const IdleCost = ({ fleet: { project, name } }: { fleet: FleetView }): JSX.Element => {
-  const owners = useData<{ costs: Costs }>('/costs').data?.costs.running.byOwner
-  const total = owners?.find((one) => one.project === project && one.owner === `fleet:${name}`)
-  return total?.perHour.length ? <>{totalText(total)}/h</> : <span class="muted">{total ? 'unknown' : '–'}</span>
+  const { data, error } = useData<{ costs: Costs }>('/costs')
+  const total = data?.costs.running.byOwner.find((one) => one.project === project && one.owner === `fleet:${name}`)
+  return total?.perHour.length ? <>{totalText(total)}/h</> : <span class="muted">{total || error ? 'unknown' : '–'}</span>
 }
 
 export const Fleets = (): JSX.Element => (

@@ -30,22 +30,25 @@ const Deletion = ({ finding, status, holds }: { finding: FindingView; status: St
   return Date.parse(from) > Date.parse(status.now) ? <Time at={from} /> : <>At the next sweep</>
 }
 
-export const Orphans = ({ findings, status }: { findings: FindingView[]; status: StatusView }): JSX.Element => {
-  const holds = useData<{ holds: HoldView[] }>('/holds').data?.holds ?? []
-  return (
-    <Table
-      rows={findings}
-      columns={{
-        Orphan: (finding) => <Subject finding={finding} />,
-        Why: ({ message }) => sentence(message),
-        Cost: (finding) => <Hourly of={finding} />,
-        Deletion: (finding) => <Deletion finding={finding} status={status} holds={holds} />,
-      }}
-      sorts={{ Orphan: ({ target }) => target.name, Cost: ({ price }) => price?.perHour }}
-      empty={<Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>}
-    />
-  )
-}
+export const Orphans = ({ findings, status }: { findings: FindingView[]; status: StatusView }): JSX.Element => (
+  <Load from={useData<{ holds: HoldView[] }>('/holds')}>
+    {({ holds }) => (
+      <Table
+        rows={findings}
+        columns={{
+          Orphan: (finding) => <Subject finding={finding} />,
+          Why: ({ message }) => sentence(message),
+          Cost: (finding) => <Hourly of={finding} />,
+          Deletion: (finding) => <Deletion finding={finding} status={status} holds={holds} />,
+        }}
+        sorts={{ Orphan: ({ target }) => target.name, Cost: ({ price }) => price?.perHour }}
+        empty={
+          <Empty command="leasehold sweep">No orphans. A sweep lists an account and finds managed machines that no lease needs.</Empty>
+        }
+      />
+    )}
+  </Load>
+)
 
 const Target = ({ hold: { targetType: type, targetID: id } }: { hold: HoldView }): JSX.Element => {
   const address = linkOfTarget({ type, id })

@@ -19,7 +19,7 @@ import { requireAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { requireKnown } from '../../validate-filters.ts'
 import { ownSince } from '../health/problems.ts'
-import { eachBounded } from '../bounded.ts'
+import { eachBounded } from '../../../lib/bounded.ts'
 import { checkResource, type ResourceCheck, type Subject } from './resource-check.ts'
 
 export interface AuditInput {

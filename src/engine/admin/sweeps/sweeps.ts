@@ -13,7 +13,7 @@ import { refuseBackend, requireKnown } from '../../validate-filters.ts'
 import { statusesOf, subjectsOf } from '../../explain/verdicts.ts'
 import { dryRun } from '../../sweep/dry-run.ts'
 import { unenrolledWork, type SweepWork } from '../../sweep/load.ts'
-import { eachBounded } from '../bounded.ts'
+import { eachBounded } from '../../../lib/bounded.ts'
 import { reportOfRow, reportView, orphanView, pendingView, sweepRowView } from './views.ts'
 
 const pollMs = 500
