@@ -1,7 +1,8 @@
 /** The warning for a coordinator that the current folder's leasehold.yml chose. Opening a session sends no request. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { Readable } from 'node:stream'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { createCli } from '../../src/cli/support/cli.ts'
 import { sandbox } from './run-cli.ts'
 
@@ -55,4 +56,16 @@ it.each([
 it('does not warn if the URL is from a login, whatever else the file sets', async () => {
   const files = { 'repository/leasehold.yml': 'host: 0.0.0.0', 'data/login.json': JSON.stringify({ url, token: 'x' }) }
   expect(await stderrOf(files, { LEASEHOLD_DATA: box.data })).toBe('')
+})
+
+it.each([
+  [[], true],
+  [[url], false],
+])('login %j --with-token warns before it reads the token: %s', async (args, warns) => {
+  writeFileSync(join(box.root, 'repository/leasehold.yml'), `url: ${url}`)
+  // Empty input ends the command before any request.
+  const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from([]))
+  const { err } = await box.run(['login', ...args, '--with-token'], { environment: {} }).finally(() => stdin.mockRestore())
+  expect(err).toContain('standard input must contain one token')
+  expect(err.includes('warning: sending the token to elsewhere.invalid:8443')).toBe(warns)
 })

@@ -134,14 +134,16 @@ export const findToken = (settings: Settings, coordinator: Coordinator): { token
 /**
  * The working directory may be a repository that someone else wrote. Without `url`, its file can still select the coordinator through
  * `data` or `host`. Null if there is nothing to warn about.
+ * @param piped the token is read from standard input
  */
-export const folderUrlWarning = (settings: Settings, folder: string): string | null => {
+export const folderUrlWarning = (settings: Settings, folder: string, piped = false): string | null => {
   const [file, coordinator] = [join(folder, 'leasehold.yml'), findCoordinator(settings)]
   const { token, url, data, host } = settings
-  if (coordinator === null || !token.value || !token.origin.startsWith('environment ') || isLoopback(coordinator.url)) return null
+  const sendsToken = piped || (token.value && token.origin.startsWith('environment '))
+  if (coordinator === null || !sendsToken || isLoopback(coordinator.url)) return null
   const selectedBy = url.value === null ? [data, ...(coordinator.url === localUrl(settings) ? [host] : [])] : [url]
   if (!selectedBy.some(({ origin }) => origin.startsWith(`file ${file}:`))) return null
-  return `sending LEASEHOLD_TOKEN to ${new URL(coordinator.url).host}, which ${file} selects; to silence this warning, set LEASEHOLD_URL or pass --config leasehold.yml`
+  return `sending ${piped ? 'the token' : 'LEASEHOLD_TOKEN'} to ${new URL(coordinator.url).host}, which ${file} selects; to silence this warning, set LEASEHOLD_URL or pass --config leasehold.yml`
 }
 
 /** A coordinator on this machine is reached directly, so that `admin.token` never passes a proxy. */
