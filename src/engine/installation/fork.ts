@@ -98,7 +98,7 @@ export const forkWithin = async (
   by: string,
 ): Promise<{ from: InstallationId; to: InstallationId; left: string[] }> => {
   const to = letterFirst(8) as InstallationId
-  const abandoned = await endWork(tx, `this database was forked from installation ${row.installation_id}, which keeps this resource`, by)
+  const abandoned = await endWork(tx, `this database was forked from installation ${row.installation_id}, and will not delete this box`, by)
   const left = await unknownToOriginal(tx, abandoned)
   await updateInstallation(tx, {
     installation_id: to,
