@@ -86,7 +86,7 @@ it.each([
 
 it('changes nothing for a bad file, a bad folder or PostgreSQL', async () => {
   const id = await lease()
-  await cli('backup good.db')
+  expect((await cli('backup good.db')).stdout).toContain(`${join(data, 'leasehold.db')} to `)
   const good = readFileSync(join(root, 'good.db'))
   writeFileSync(join(root, 'cut.db'), good.subarray(0, good.length / 2))
   writeFileSync(join(root, 'empty.db'), '')
