@@ -20,8 +20,6 @@ export interface Unreached {
   reached: string | null
   /** The provider's failure code, if the account does not exist. */
   missing?: string | undefined
-  /** `why` ends with a next step from the provider. */
-  hasAdvice?: boolean
 }
 export interface BackendAccess extends BackendKey {
   provider: Provider
@@ -38,7 +36,7 @@ export type Reach = (access: BackendAccess, scope: string, signal: AbortSignal, 
 type Reached = ScopeOutcome & { kind: 'known' }
 
 const elsewhere = ({ scope: reached, advice }: Reached, scope: string): Unreached | null =>
-  reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached, hasAdvice: advice !== undefined }
+  reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached }
 
 export const createReach = (
   context: Pick<EngineContext, 'store' | 'log'>,

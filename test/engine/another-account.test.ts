@@ -162,16 +162,19 @@ eachStore('a backend whose credentials reach another account', (open) => {
     expect(w.provider.count('create')).toBe(1)
   })
 
-  it('a lease whose account cannot be identified names the cause while it waits and when it expires', async () => {
+  it.each([
+    [{ kind: 'unknown', error: 'HTTP 403: forbidden' }, /403.*forbidden/],
+    [{ kind: 'known', scope: 'scripted:two', description: 'another' }, /scripted:two/],
+  ])('a lease whose account is unreachable (%j) names the cause while it waits and when it expires', async (scope, cause) => {
     const w = await suite.world('off')
     await leaseOn(w.engine, long)
-    w.provider.scope = async () => ({ kind: 'unknown', error: 'HTTP 403: forbidden' })
+    w.provider.scope = async () => scope
     const { lease } = await createLease(w.engine.context, ann, { backend: 'local', ttlSeconds: 60, idleTimeoutSeconds: 60 })
     await drain(w.engine)
     const view = () => leaseWhen(w.engine, lease.id, () => true)
     // Without a terminal, the CLI prints only the part before the first ": ".
-    expect((await view()).progress.split(': ')[0]).toMatch(/403.*forbidden/)
+    expect((await view()).progress.split(': ')[0]).toMatch(cause)
     await later(w, 'the lease has ended', async () => (await view()).state === 'failed')
-    expect(await view()).toMatchObject({ failureCode: 'lease_expired', failureError: expect.stringMatching(/403.*forbidden/) })
+    expect(await view()).toMatchObject({ failureCode: 'lease_expired', failureError: expect.stringMatching(cause) })
   })
 })

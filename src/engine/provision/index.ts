@@ -225,7 +225,7 @@ export const provisionPipeline = (
       await store.write(async (tx) => {
         if (isNew && missing !== undefined)
           return applyRejected(tx, lock, work, provider, { kind: 'rejected', code: missing, message: why })
-        if (isNew && (unreached.reached === null || unreached.hasAdvice)) await showReason(tx, work, redact(`retrying, because ${why}`))
+        if (isNew) await showReason(tx, work, redact(`retrying, because ${why}`))
         return applyOutOfReach(tx, lock, work, why)
       })
       if (work.lease) signals.changed(work.lease.id)
