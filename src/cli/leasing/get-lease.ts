@@ -9,7 +9,7 @@ import { ApiError, patiently, type Client } from '../support/http.ts'
 export { leasePath, pollLease } from '../../client/leases.ts'
 export { hasFailed, removalIsFinal, waitForRemoval } from '../../client/removal.ts'
 
-const slugAdvice = '(to find an ended lease, use "leasehold list --all" or "leasehold explain")'
+const slugAdvice = '("leasehold list --all" shows the ids)'
 
 /**
  * By id or slug. The API resolves the slug of a lease that is live or being deleted, and a local claim may know the id of another. An id is

@@ -212,14 +212,15 @@ const blocked = (scene: Scene, row: RemovalRow, { removal, block }: Facts, block
   const after = byMode ? reportOnly(scene.mode) : { ...then.outlook, ...(isPolling ? { at: scene.now } : {}) }
   const unnamed = blocks.length === 0 && !byMode ? [{ what: block ?? '', until: null, lift: inspect(row) }] : []
   const outlook = byMode && blocks.length === 0 ? after : whileBlocked([...blocks, ...unnamed], after, scene.now)
-  const [first] = remainingOf(row, removal.attempt.machine)
-  const pending = `${first?.nativeId ?? 'A resource'} may be deleted anyway: its delete call was sent before the block. Everything else: `
+  const [first, ...others] = remainingOf(row, removal.attempt.machine)
+  const rest = others.length === 0 ? '' : ` Everything else: ${outlook.result}`
+  const pending = `${first?.nativeId ?? 'A resource'} may be deleted anyway: its delete call was sent before the block.`
   return {
     verdict: 'held',
     text: blockedText(row, removal),
     heldBack: [...unnamed, ...heldBack],
     change: `lifting the block, which resumes deletion immediately${orClose(row)}`,
-    outlook: hasPendingCall(scene, row) ? { ...outlook, result: pending + outlook.result } : outlook,
+    outlook: hasPendingCall(scene, row) ? { ...outlook, result: pending + rest } : outlook,
   }
 }
 

@@ -87,7 +87,7 @@ const moveBackstop = async (
     // A hold has postponed it further, and must not be undone.
     isHeld ? holdBackstopSeconds(provider) : remaining + backstopSeconds(provider),
   )
-  if (moved === 'stopped') return 'another copy of this database may be using the box'
+  if (moved === 'stopped') return 'another copy of this database may be using the box; see "leasehold admin installation"'
   return moved === 'moved' ? null : why
 }
 
