@@ -4,7 +4,7 @@ import { cancelCreate, releaseLease } from '../client/leases.ts'
 import { closeShared } from '../lib/door/shared-ssh.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isReady } from '../model/direct/claim-file.ts'
-import { unlessLeftByFork } from '../model/stop.ts'
+import { abandonedByForkText, isAbandonedByFork } from '../model/stop.ts'
 import { keepClaims, type ClaimKeeper } from './leasing/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
@@ -100,8 +100,9 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
 /** A closed removal is never retried. Says who closed it, and what is left to delete manually. */
 const closedText = ({ id, cleanup }: LeaseView): string => {
   const { closedBy, mayBeLeft, removalID, leftTo } = cleanup
+  if (isAbandonedByFork(cleanup)) return `${id} was not released: ${abandonedByForkText}`
   if (leftTo !== null)
-    return `${id} has belonged to installation ${leftTo} since this database was forked: release it through that installation's coordinator, ${unlessLeftByFork}`
+    return `${id} has belonged to installation ${leftTo} since this database was forked: release it through that installation's coordinator`
   const by = `the removal of ${id} was closed by ${closedBy ?? 'an unknown user'} and will not be retried`
   if (mayBeLeft === null)
     return `${by}; the provider reported no remaining resources. See "leasehold admin removals show ${removalID ?? ''}"`

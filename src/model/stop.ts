@@ -55,8 +55,11 @@ export const leftByForkText = (left: readonly string[]): string => {
   return `boxes created while removals were stopped may still exist: ${left.slice(0, mostNamed).join(', ')}${more}. Unless the original installation lists them, delete them at the provider`
 }
 
-/** The original does not know a box that the copy created while its removals were stopped. */
-export const unlessLeftByFork = 'unless the installation.forked event lists the box as left'
+/** A fork stores this as the error of each attempt that began while removals were stopped. Stored rows are matched by it, so do not edit it. */
+export const abandonedByForkText =
+  'this database created the box as a copy and was then forked, so neither installation will delete it. Unless the original lists the box, delete it at the provider'
+
+export const isAbandonedByFork = (attempt: { error: string | null } | undefined): boolean => attempt?.error === abandonedByForkText
 
 /** After a fork, everything created earlier belongs permanently to the original installation. */
 export const forkStop = (former: readonly string[], heldSince: number): Stop[] =>

@@ -250,6 +250,13 @@ eachStore('a copied or restored database', (_open, database) => {
     const [{ message, payload }] = (await events(store, 'installation.forked')).map(eventView)
     expect(payload.left).toEqual([expect.stringMatching(`^process/.+/${left.cloudID}$`)])
     for (const text of [message, warning]) expect(text).toContain(payload.left[0])
+    const manually = expect.stringContaining('delete it at the provider')
+    expect(await cleanup(engine, left)).toMatchObject({ state: 'closed', leftTo: null, mayBeLeft: [left.cloudID], error: manually })
+    await expect(releaseLease(engine.context, ann, left.id, { delete: true })).rejects.toMatchObject({
+      code: 'lease_ended',
+      message: manually,
+    })
+    expect(await explainKey(engine.context, root, left.id, new AbortController().signal)).toMatchObject({ change: manually })
   })
 
   it("shows the owner of a removal that an older version's fork left open, and lets an operator close it", async () => {

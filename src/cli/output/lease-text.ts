@@ -3,6 +3,7 @@ import { formatDuration } from '../../lib/duration.ts'
 import { backstopText } from '../../model/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { moneyText } from '../../model/cost.ts'
+import { isAbandonedByFork } from '../../model/stop.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Column } from './table.ts'
@@ -20,6 +21,7 @@ const cleanupText = (lease: LeaseView): string => {
 const ownCleanupText = (lease: LeaseView): string => {
   const { state, stuck, heldBy, closedBy, mayBeLeft, leftTo } = lease.cleanup
   if (leftTo !== null) return `owned by installation ${leftTo}`
+  if (isAbandonedByFork(lease.cleanup)) return 'abandoned by a fork, the box may still exist'
   if (mayBeLeft !== null)
     return `closed by ${closedBy ?? 'an unknown user'}, ${mayBeLeft.length === 0 ? 'resources' : mayBeLeft.join(', ')} may still exist`
   if (lease.retainedAt !== null && state === 'none') return 'retained'

@@ -3,7 +3,7 @@ import { stuckAt } from '../../model/sweep/evidence.ts'
 import { outlooks, stamp, step, whileBlocked, type Outlook } from '../../model/explain-outlook.ts'
 import { capSeconds } from '../../model/clocks.ts'
 import { isLive } from '../../model/lease.ts'
-import { unlessLeftByFork } from '../../model/stop.ts'
+import { abandonedByForkText } from '../../model/stop.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { waitsUntil } from '../../store/due.ts'
@@ -23,7 +23,16 @@ export const concludeForked = (leftTo: string): Conclusion => ({
   text: verdictReasons['foreign.former-installation'].text,
   heldBack: [{ what: `database fork: the resource belongs to installation ${leftTo} and may be in use there`, until: null }],
   change: `nothing here: the coordinator of installation ${leftTo} manages the resource; check there before deleting it manually`,
-  outlook: { ...outlooks.foreign, next: [`Manage the resource through the coordinator of installation ${leftTo}, ${unlessLeftByFork}.`] },
+  outlook: { ...outlooks.foreign, next: [`Manage the resource through the coordinator of installation ${leftTo}.`] },
+})
+
+/** The original has no record of a box that the copy created before it was forked. */
+export const concludeAbandoned = (leftTo: string): Conclusion => ({
+  ...concludeForked(leftTo),
+  text: `The box is tagged for installation ${leftTo}, but was created by this copy of its database.`,
+  heldBack: [{ what: 'database fork: neither installation manages the box', until: null }],
+  change: `nothing here: ${abandonedByForkText}`,
+  outlook: { ...outlooks.foreign, next: [`Unless installation ${leftTo} lists the box, delete it at the provider.`] },
 })
 
 const canExtend = (lease: LeaseRow, provider: Scene['provider']): boolean =>

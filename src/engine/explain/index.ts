@@ -5,6 +5,7 @@
  */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain.ts'
+import { isAbandonedByFork } from '../../model/stop.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
@@ -12,7 +13,7 @@ import type { ExplanationNodeView, ExplanationView } from '../../model/wire/inde
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { concludeAttempt, concludeForked, concludeOwner } from './conclude.ts'
+import { concludeAttempt, concludeAbandoned, concludeForked, concludeOwner } from './conclude.ts'
 import { concludeRemoval } from './conclude-removal.ts'
 import { explainFleet, explainReturned } from './fleet.ts'
 import { explainFinding } from './finding.ts'
@@ -72,7 +73,8 @@ type OfOwner = Extract<Named, { kind: 'owner' }>
 
 const conclude = (named: OfOwner, scene: Scene): Conclusion => {
   const { owner, mode } = scene
-  if (owner.leftTo !== null) return concludeForked(owner.leftTo)
+  if (owner.leftTo !== null)
+    return (owner.attempts.some((one) => isAbandonedByFork(one)) ? concludeAbandoned : concludeForked)(owner.leftTo)
   const removal = owner.removals.find((row) => row.id === named.removalId)
   if (removal) return concludeRemoval(scene, removal)
   const attempt = owner.attempts.find((row) => row.id === named.attemptId)

@@ -7,7 +7,7 @@ import { letterFirst, secret } from '../../lib/ids.ts'
 import type { InstallationId } from '../../model/ids.ts'
 import type { Place } from '../../model/place.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
-import { isIssuedAfter } from '../../model/stop.ts'
+import { abandonedByForkText, isIssuedAfter } from '../../model/stop.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { forgetApplications } from '../../store/prune/applications.ts'
@@ -20,7 +20,7 @@ import { freshKey } from '../keyring.ts'
 
 const parked = { due_at: null, lock_owner: null, lock_until: null } as const
 
-type Abandoned = Pick<AttemptRow, 'instance_id' | 'ref' | 'scope' | 'location' | 'native_id' | 'opened_at' | 'called_at'>
+type Abandoned = Pick<AttemptRow, 'id' | 'instance_id' | 'ref' | 'scope' | 'location' | 'native_id' | 'opened_at' | 'called_at'>
 
 /** Increments the fences, so that workers on these rows write nothing. */
 const endWork = async (tx: Tx, why: string, by: string): Promise<Abandoned[]> => {
@@ -57,7 +57,7 @@ const endWork = async (tx: Tx, why: string, by: string): Promise<Abandoned[]> =>
         where('id', 'in', where.selectFrom('removals').select('attempt_id').where('state', 'not in', ['gone', 'closed'])),
       ]),
     )
-    .returning(['instance_id', 'ref', 'scope', 'location', 'native_id', 'opened_at', 'called_at'])
+    .returning(['id', 'instance_id', 'ref', 'scope', 'location', 'native_id', 'opened_at', 'called_at'])
     .execute()
   await tx.db
     .updateTable('instances')
@@ -72,10 +72,11 @@ const endWork = async (tx: Tx, why: string, by: string): Promise<Abandoned[]> =>
   return abandoned
 }
 
-/** The original database has no record of an attempt that began after a stop. */
-const unknownToOriginal = async (tx: Tx, abandoned: readonly Abandoned[]): Promise<string[]> => {
+/** Marks and names the attempts that began after a stop, of which the original database has no record. */
+const markUnknownToOriginal = async (tx: Tx, abandoned: readonly Abandoned[]): Promise<string[]> => {
   const since = Math.min(...(await listStops(tx)).map((stop) => stop.since_at))
   const own = abandoned.filter((one) => one.called_at !== null && isIssuedAfter({ since }, one.opened_at))
+  for (const { id } of own) await tx.db.updateTable('attempts').set({ error: abandonedByForkText }).where('id', '=', id).execute()
   const ids = own.map((one) => one.instance_id)
   const providers = new Map((await instancesByIds(tx, ids)).map(({ id, provider }) => [id, provider]))
   return own
@@ -99,7 +100,7 @@ export const forkWithin = async (
 ): Promise<{ from: InstallationId; to: InstallationId; left: string[] }> => {
   const to = letterFirst(8) as InstallationId
   const abandoned = await endWork(tx, `this database was forked from installation ${row.installation_id}, and will not delete this box`, by)
-  const left = await unknownToOriginal(tx, abandoned)
+  const left = await markUnknownToOriginal(tx, abandoned)
   await updateInstallation(tx, {
     installation_id: to,
     // The other installation's lease tokens must not be valid here.

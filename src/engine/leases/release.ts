@@ -7,7 +7,7 @@ import type { RemovalCause } from '../remove/request.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
 import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
-import { unlessLeftByFork } from '../../model/stop.ts'
+import { abandonedByForkText, isAbandonedByFork } from '../../model/stop.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { wakeRow } from '../../store/due.ts'
@@ -81,11 +81,12 @@ const requireOwn = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   const to = leftByFork(await readInstallation(tx), lease.created_at)
   if (to === null) return
   const [view] = await leaseViews(tx, [lease])
+  if (isAbandonedByFork(view?.cleanup)) throw new LeaseholdError('lease_ended', `${lease.id} was not released: ${abandonedByForkText}`)
   // A lease whose deletion was verified before the fork needs no error.
   if (!isLive(lease.state) && view?.cleanup.leftTo === null) return
   throw new LeaseholdError(
     'lease_ended',
-    `${lease.id} belongs to installation ${to} since this database was forked: release it through that installation's coordinator, ${unlessLeftByFork}`,
+    `${lease.id} belongs to installation ${to} since this database was forked: release it through that installation's coordinator`,
   )
 }
 

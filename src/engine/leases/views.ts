@@ -2,6 +2,7 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
 import { failingOf, goneOf, isInOtherAccount, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
+import { abandonedByForkText, isAbandonedByFork } from '../../model/stop.ts'
 import { keepsFailing } from '../../model/removal/retry.ts'
 import { cleanupState, isOrphanCause, isOverRemoval } from '../../model/removal/state.ts'
 import { isLive } from '../../model/lease.ts'
@@ -109,7 +110,7 @@ const cleanupOf = (
   return { ...noCleanup, state: 'preparing' }
 }
 
-/** A lease from before a fork belongs to the other installation, where its box may be in use. */
+/** A lease from before a fork belongs to the other installation, where its box may be in use, unless only this copy knew the box. */
 const withForkOwner = (
   lease: LeaseRow,
   attempts: readonly AttemptRow[],
@@ -119,7 +120,10 @@ const withForkOwner = (
   const leftTo = leftByFork(own, lease.created_at)
   const isOver = cleanup.state === 'gone' || cleanup.state === 'returned' || attempts.every((one) => one.outcome === 'absent')
   if (leftTo === null || isOver || isLive(lease.state)) return cleanup
-  return { ...cleanup, state: cleanup.state === 'none' ? 'closed' : cleanup.state, mayBeLeft: null, leftTo }
+  const state = cleanup.state === 'none' ? 'closed' : cleanup.state
+  const abandoned = attempts.filter((one) => isAbandonedByFork(one))
+  if (abandoned.length === 0) return { ...cleanup, state, mayBeLeft: null, leftTo }
+  return { ...cleanup, state, error: abandonedByForkText, mayBeLeft: abandoned.flatMap((one) => one.native_id ?? []) }
 }
 
 /** The flat `cleanup*` fields, each present only when it has a value. */

@@ -20,7 +20,7 @@ import {
 import { isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement, isMissing, missingText } from '../../../model/removal/stopped.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { isLeftByFork } from '../../../model/stop.ts'
+import { isAbandonedByFork, isLeftByFork } from '../../../model/stop.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
@@ -50,7 +50,9 @@ const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted
   unreached: stoppedOf(row)?.unreached === undefined ? null : row.scope,
   contradicted,
   refusal: refusalOf(row),
-  leftTo: leftByFork(own, row.opened_at) ?? (isLeftByFork(row.held_by ?? '') ? leftByFork(own, 0) : null),
+  leftTo: isAbandonedByFork(attempt)
+    ? null
+    : (leftByFork(own, row.opened_at) ?? (isLeftByFork(row.held_by ?? '') ? leftByFork(own, 0) : null)),
   fingerprint: fingerprintOf(row),
   byHand: isOverRemoval(row.state)
     ? ''
