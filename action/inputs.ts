@@ -1,6 +1,6 @@
 /** Reads and checks the inputs that describe the lease and the script. */
 import { realpathSync } from 'node:fs'
-import { workspaceVariable } from '../src/cli/transfer/git.ts'
+import { workspaceVariable } from '../src/box/transfer/git.ts'
 import { readTransfer } from '../src/cli/transfer/options.ts'
 import { messageOf } from '../src/client/errors.ts'
 import type { LeaseRequest } from '../src/client/public.ts'

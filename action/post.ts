@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { messageOf } from '../src/client/errors.ts'
-import { closeShared } from '../src/lib/door/shared-ssh.ts'
+import { closeShared } from '../src/lib/remote/shared-ssh.ts'
 import { openClaims } from '../src/store/claims.ts'
 import { connect } from './connect.ts'
 import { say, state, warn } from './runner.ts'

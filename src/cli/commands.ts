@@ -64,7 +64,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'backend', summary: 'Add, change, test or remove backends', direct: true, load: () => import('./backend.ts') },
     { name: 'notify', summary: 'List or test notification targets', load: () => import('./notify.ts') },
     { name: 'fleet', summary: 'Manage warm pools of boxes', load: () => import('./fleet.ts') },
-    { name: 'runners', summary: 'Run GitHub Actions jobs in leased boxes (preview)', load: () => import('./runners/index.ts') },
+    { name: 'runners', summary: 'Run GitHub Actions jobs in leased boxes (preview)', load: () => import('./runners.ts') },
     { name: 'backup', summary: 'Back up the SQLite database', load: () => import('./backup.ts') },
     { name: 'restore', summary: 'Restore the SQLite database from a backup', load: () => import('./restore.ts') },
     {

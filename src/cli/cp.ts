@@ -1,5 +1,5 @@
 /** `leasehold cp SOURCE... DESTINATION`: copies between this machine and a lease's box. */
-import { sharesFiles } from './leasing/enter-box.ts'
+import { sharesFiles } from '../box/connect.ts'
 import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
@@ -8,7 +8,7 @@ import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
-import { copyIn, copyOut } from './transfer/copy.ts'
+import { copyIn, copyOut } from '../box/transfer/copy.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

@@ -5,7 +5,7 @@ import { iso } from '../lib/iso-time.ts'
 import { isLeaseId } from '../model/ids.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
-import { getLease, leasePath } from './leasing/get-lease.ts'
+import { getLease, leasePath } from '../box/lease/get.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
 

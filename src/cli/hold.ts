@@ -6,7 +6,7 @@ import { keepClaims } from './leasing/claim-keeper.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
-import { getLease } from './leasing/get-lease.ts'
+import { getLease } from '../box/lease/get.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
 import { guardNotHeld, relative } from './output/text.ts'
 

@@ -6,7 +6,7 @@ import { act, type Cli } from './support/cli.ts'
 import { patiently } from './support/http.ts'
 import { defineCreate, defineHeartbeat, defineList, showLease } from './leasing/lease-actions.ts'
 import { describeLease } from './output/lease-text.ts'
-import { getLease, leasePath } from './leasing/get-lease.ts'
+import { getLease, leasePath } from '../box/lease/get.ts'
 import { examples, withConnection, withDelete, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {

@@ -1,7 +1,7 @@
 /** `leasehold stop ID`, also `release`: ends a lease, deletes its box even if it is kept, and waits until that is verified. */
 import { Option, type Command } from 'commander'
 import { cancelCreate, releaseLease } from '../client/leases.ts'
-import { closeShared } from '../lib/door/shared-ssh.ts'
+import { closeShared } from '../lib/remote/shared-ssh.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isReady } from '../model/direct/claim-file.ts'
 import { abandonedByForkText, isAbandonedByFork } from '../model/stop.ts'
@@ -11,7 +11,7 @@ import { CliError, exitCodes } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
 import { backstopWarning, blockedText, describeLease, directRetry, personText, remainingText, retryText } from './output/lease-text.ts'
-import { getLease, hasFailed, waitForRemoval } from './leasing/get-lease.ts'
+import { getLease, hasFailed, waitForRemoval } from '../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs, releaseOptions } from './leasing/release-after-run.ts'
 

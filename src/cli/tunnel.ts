@@ -4,13 +4,13 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import type { Entrance } from './leasing/enter-box.ts'
+import type { Entrance } from '../box/connect.ts'
 import { useBox, type UsedBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { findRelay, forward } from './transfer/forward.ts'
+import { findRelay, forward } from '../box/tunnel/forward.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

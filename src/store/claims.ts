@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { closeShared } from '../lib/door/shared-ssh.ts'
+import { closeShared } from '../lib/remote/shared-ssh.ts'
 import { hex } from '../lib/ids.ts'
 import { sshKeyPair } from '../lib/ssh-key.ts'
 import { syncPath } from '../lib/sync-path.ts'

@@ -6,7 +6,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { download } from '../../src/cli/transfer/download.ts'
+import { download } from '../../src/box/transfer/download.ts'
 import { busyBox, localBox } from './boxes/local.ts'
 
 let root, work, to, box

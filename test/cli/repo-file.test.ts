@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { Ajv } from 'ajv'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { readWorkTree } from '../../src/cli/transfer/work-tree.ts'
+import { readWorkTree } from '../../src/box/transfer/work-tree.ts'
 import { leaseView, startCoordinator } from './coordinator.ts'
 import { openDoor, sandbox } from './run-cli.ts'
 

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { waitForSetup } from '../../src/cli/leasing/setup.ts'
+import { waitForSetup } from '../../src/box/setup.ts'
 import { setupOf, setupVariable } from '../../src/model/setup.ts'
 import { scratchFolder } from '../support/git.ts'
 

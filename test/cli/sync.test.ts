@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { readTransfer } from '../../src/cli/transfer/options.ts'
-import { syncTree } from '../../src/cli/transfer/sync.ts'
+import { syncTree } from '../../src/box/transfer/sync.ts'
 import { planSync } from '../../src/model/sync.ts'
 import { busyBox, localBox } from './boxes/local.ts'
 

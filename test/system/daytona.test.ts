@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { closeShared } from '../../src/lib/door/shared-ssh.ts'
+import { closeShared } from '../../src/lib/remote/shared-ssh.ts'
 import { sshKeyPair } from '../../src/lib/ssh-key.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { boxAt } from '../cli/boxes/box.ts'

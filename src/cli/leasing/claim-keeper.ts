@@ -6,7 +6,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { ClaimChanged, openClaims, type ClaimStore } from '../../store/claims.ts'
 import type { Cli } from '../support/cli.ts'
 import { CliError, messageOf, usageError } from '../support/errors.ts'
-import { removalIsFinal } from './get-lease.ts'
+import { removalIsFinal } from '../../box/lease/get.ts'
 import type { Session } from '../support/session.ts'
 
 export interface ClaimKeeper {

@@ -12,7 +12,7 @@ import type { Direct } from '../support/direct.ts'
 import { CliError, messageOf } from '../support/errors.ts'
 import { NoAnswer, type Client } from '../support/http.ts'
 import { Interrupted } from '../support/interrupts.ts'
-import { leasePath } from './get-lease.ts'
+import { leasePath } from '../../box/lease/get.ts'
 import { printable } from '../output/text.ts'
 
 export interface Created {

@@ -1,5 +1,5 @@
 import { releaseLease } from '../../client/leases.ts'
-import { closeShared } from '../../lib/door/shared-ssh.ts'
+import { closeShared } from '../../lib/remote/shared-ssh.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isCloud } from '../../providers/registry.ts'
 import type { ClaimKeeper } from './claim-keeper.ts'
@@ -8,7 +8,7 @@ import { messageOf } from '../support/errors.ts'
 import { patiently, type CallOptions } from '../support/http.ts'
 import { inAMoment, onceMore, type Interrupts } from '../support/interrupts.ts'
 import { blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
-import { waitForRemoval } from './get-lease.ts'
+import { waitForRemoval } from '../../box/lease/get.ts'
 import type { Session } from '../support/session.ts'
 
 /** How long `run`, `stop` and `cleanup` wait for a deletion to be verified. */

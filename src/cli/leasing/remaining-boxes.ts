@@ -1,7 +1,7 @@
 /** Finds leases whose box is retained or still being deleted. The API cannot filter leases for that, but it can filter their instances. */
 import type { InstanceView, LeaseView } from '../../model/wire/index.ts'
 import type { Client } from '../support/http.ts'
-import { getLease } from './get-lease.ts'
+import { getLease } from '../../box/lease/get.ts'
 
 /** The API's largest page. */
 const mostInstances = 500

@@ -1,7 +1,7 @@
 /** Waits for the command of `run` and passes signals on to it. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { type Fate, passedSignals, watchFate } from '../../lib/door/spawn.ts'
+import { type Fate, passedSignals, watchFate } from '../../lib/remote/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { CliError, exitCodes } from '../support/errors.ts'
 import { inAMoment, onceMore, signalStatus, type Interrupts } from '../support/interrupts.ts'

@@ -8,8 +8,8 @@ import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupt
 import type { Session } from '../support/session.ts'
 import { hasEnded } from '../output/lease-text.ts'
 import { keepClaims, type ClaimKeeper } from './claim-keeper.ts'
-import { enterBox, type Entrance } from './enter-box.ts'
-import { getLease } from './get-lease.ts'
+import { enterBox, type Entrance } from '../../box/connect.ts'
+import { getLease } from '../../box/lease/get.ts'
 
 /** The lease in `flags.id`. @throws CliError unless its box can be entered */
 export const findLease = async ({

@@ -6,7 +6,7 @@ import { namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../mode
 import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import { openClaims, replaceFile } from '../../store/claims.ts'
-import { getLease } from '../leasing/get-lease.ts'
+import { getLease } from '../../box/lease/get.ts'
 import { printable } from '../output/text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'

@@ -4,7 +4,7 @@ import { dirname, posix, resolve } from 'node:path'
 import { unsettable } from '../../lib/shell-variables.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 import type { Io } from '../support/io.ts'
-import { byteSize, checkSize, readWorkTree, type WorkTree } from './work-tree.ts'
+import { byteSize, checkSize, readWorkTree, type WorkTree } from '../../box/transfer/work-tree.ts'
 
 export interface Transfer {
   variables: Record<string, string>
@@ -77,7 +77,7 @@ export const readTransfer = (flags: Readonly<Record<string, unknown>>, io: Pick<
     const folder = (flags['startFolder'] as string | undefined) ?? io.folder
     const tree = await readWorkTree({ folder, environment: io.environment }, limit ?? defaultLimitBytes, list('exclude'))
     if (!flags['syncGit'] || gitFolder === null) return tree
-    await (await import('./git-folder.ts')).addGitFolder(tree, gitFolder, io.environment)
+    await (await import('../../box/transfer/git-folder.ts')).addGitFolder(tree, gitFolder, io.environment)
     checkSize(tree, limit ?? defaultLimitBytes)
     return tree
   }

@@ -3,9 +3,9 @@
  * `enter.ts` exports the result of `execDoor`, and `enter-main.ts` beside it calls `runExecDoor`.
  */
 import type { ChildProcess } from 'node:child_process'
-import { runMarked, type Channel, type Open } from '../../lib/door/marked.ts'
-import { rawTerminal, runDoor, type Relay } from '../../lib/door/relay.ts'
-import { holderVariables, signalDoor, spawnDoor, type DoorOptions, type LoginProblem } from '../../lib/door/spawn.ts'
+import { runMarked, type Channel, type Open } from '../../lib/remote/marked.ts'
+import { rawTerminal, runDoor, type Relay } from '../../lib/remote/relay.ts'
+import { holderVariables, signalDoor, spawnDoor, type DoorOptions, type LoginProblem } from '../../lib/remote/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 
 export type ExecAccess = Access & { kind: 'exec' }

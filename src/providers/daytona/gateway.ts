@@ -1,9 +1,9 @@
 /** Daytona's SSH gateway, through the system's OpenSSH client. The token is the user name. */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { collect, type Channel } from '../../lib/door/marked.ts'
-import { closeShared, isShared, socketName, type SshCall, sshLogin, sshSession } from '../../lib/door/shared-ssh.ts'
-import type { DoorOptions, LoginProblem } from '../../lib/door/spawn.ts'
+import { collect, type Channel } from '../../lib/remote/marked.ts'
+import { closeShared, isShared, socketName, type SshCall, sshLogin, sshSession } from '../../lib/remote/shared-ssh.ts'
+import type { DoorOptions, LoginProblem } from '../../lib/remote/spawn.ts'
 import type { ExecAccess } from '../cloud/exec.ts'
 import { hostKeyFormat } from './config.ts'
 

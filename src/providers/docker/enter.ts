@@ -1,10 +1,10 @@
 /** Runs a command in a container. The CLI connects to the Engine itself, so no byte of a command passes through the coordinator. */
 import type { ChildProcess } from 'node:child_process'
-import type { Open } from '../../lib/door/marked.ts'
-import { type DoorOptions, holderVariables, spawnDoor } from '../../lib/door/spawn.ts'
+import type { Open } from '../../lib/remote/marked.ts'
+import { type DoorOptions, holderVariables, spawnDoor } from '../../lib/remote/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 
-export { signalDoor as signalInBox } from '../../lib/door/spawn.ts'
+export { signalDoor as signalInBox } from '../../lib/remote/spawn.ts'
 
 export const connect = async (access: Access): Promise<Open> => {
   if (access.kind !== 'docker') throw new TypeError('the box is not a container')

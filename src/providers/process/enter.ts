@@ -2,7 +2,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { passedSignals } from '../../lib/door/spawn.ts'
+import { passedSignals } from '../../lib/remote/spawn.ts'
 import { bootId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
 import { stagedVariables } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'

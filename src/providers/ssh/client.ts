@@ -1,6 +1,6 @@
 /** The arguments of the system's OpenSSH client. */
-import { variablesName } from '../../lib/door/marks.ts'
-import { socketName, type SshCall } from '../../lib/door/shared-ssh.ts'
+import { variablesName } from '../../lib/remote/marks.ts'
+import { socketName, type SshCall } from '../../lib/remote/shared-ssh.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
 

@@ -1,7 +1,7 @@
 /** The door program of an SSH box; see `enter.ts`. */
-import { runMarked } from '../../lib/door/marked.ts'
-import { runDoor, type Relay } from '../../lib/door/relay.ts'
-import { sshSession } from '../../lib/door/shared-ssh.ts'
+import { runMarked } from '../../lib/remote/marked.ts'
+import { runDoor, type Relay } from '../../lib/remote/relay.ts'
+import { sshSession } from '../../lib/remote/shared-ssh.ts'
 import { commandLine, sshCall, type SshTarget } from './client.ts'
 
 await runDoor((relay: Relay<SshTarget>) => {

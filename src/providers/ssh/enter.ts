@@ -2,14 +2,14 @@
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Open } from '../../lib/door/marked.ts'
-import { isShared, sshLogin, sshSession } from '../../lib/door/shared-ssh.ts'
-import { type DoorOptions, holderVariables, type LoginProblem, spawnDoor } from '../../lib/door/spawn.ts'
+import type { Open } from '../../lib/remote/marked.ts'
+import { isShared, sshLogin, sshSession } from '../../lib/remote/shared-ssh.ts'
+import { type DoorOptions, holderVariables, type LoginProblem, spawnDoor } from '../../lib/remote/spawn.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { commandLine, hostAlias, keyFile, knownHostsFile, sshCall, type SshTarget } from './client.ts'
 import { loginProblem } from './login-errors.ts'
 
-export { signalDoor as signalInBox } from '../../lib/door/spawn.ts'
+export { signalDoor as signalInBox } from '../../lib/remote/spawn.ts'
 
 /** Checks the address, which ssh may put into a `ProxyCommand`, and pins the host key. */
 const pin = (access: Access, { privateFolder }: DoorOptions): SshTarget => {

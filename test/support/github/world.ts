@@ -1,7 +1,7 @@
 /** The real controller and GitHub client on the fake GitHub, with machines in memory. It needs a virtual clock. */
-import { createGitHub } from '../../../src/cli/runners/github/index.ts'
-import { listen } from '../../../src/cli/runners/listen.ts'
-import { pause } from '../../../src/cli/runners/pause.ts'
+import { createGitHub } from '../../../src/runners/github/index.ts'
+import { listen } from '../../../src/runners/listen.ts'
+import { pause } from '../../../src/runners/pause.ts'
 import { ttlSecondsOf } from '../../../src/model/runners/placement.ts'
 import { bootSeconds } from '../../../src/model/runners/scale.ts'
 import { parseRunners } from '../../../src/model/settings/runners.ts'

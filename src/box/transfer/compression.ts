@@ -1,0 +1,35 @@
+/** Compresses a transfer with the best program that both sides have. */
+import type { Transform } from 'node:stream'
+import { PassThrough } from 'node:stream'
+import type { Box } from '../script.ts'
+
+export type Compression = 'zstd' | 'gzip' | 'none'
+
+const zlib = () => process.getBuiltinModule('node:zlib')
+
+/** Shell text that prints the box's compressors on one line. */
+export const listCompressors = 'for tool in zstd gzip; do ! command -v $tool > /dev/null || printf "%s " $tool; done; echo'
+
+/** @param listed the output of `listCompressors`. Node.js has zstd since 22.15. */
+export const chooseCompression = ({ isLocal }: Box, listed: string): Compression => {
+  if (isLocal) return 'none'
+  if (listed.includes('zstd') && 'createZstdCompress' in zlib()) return 'zstd'
+  return listed.includes('gzip') ? 'gzip' : 'none'
+}
+
+/** Shell functions that apply the `Compression` in `$format`. */
+export const compressionFunctions = `pack() { if [ "$format" = none ]; then cat; else "$format" -1c; fi; }
+unpack() { if [ "$format" = none ]; then cat; else "$format" -dc; fi; }`
+
+const chunkSize = 256 * 1024
+
+export const compressor = (format: Compression): Transform => {
+  if (format === 'none') return new PassThrough()
+  const { constants, createGzip, createZstdCompress } = zlib()
+  return format === 'gzip' ? createGzip() : createZstdCompress({ params: { [constants.ZSTD_c_compressionLevel]: 7 } })
+}
+
+export const decompressor = (format: Compression): Transform => {
+  if (format === 'none') return new PassThrough()
+  return format === 'gzip' ? zlib().createGunzip({ chunkSize }) : zlib().createZstdDecompress({ chunkSize })
+}

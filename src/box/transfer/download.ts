@@ -1,0 +1,159 @@
+/** `--download`: copies paths out of a box. The box is not trusted: only regular files and folders below the requested paths are written. */
+import { chmodSync, existsSync, mkdirSync, readdirSync, realpathSync, rmdirSync, statSync, writeFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import type { ReadEntry } from 'tar'
+import { counted } from '../../lib/counted.ts'
+import { parentOf } from '../../model/sync.ts'
+import { findOnBox, type Found, packOnBox } from './download-steps.ts'
+import type { Box } from '../script.ts'
+import { relativePath } from '../../cli/transfer/options.ts'
+import { someOf, type Transferred } from './report.ts'
+
+const isWithin = (path: string, folder: string): boolean => path === folder || path.startsWith(folder.replace(/\/?$/, '/'))
+
+export const isSame = (a: string, b: string): boolean => existsSync(a) && existsSync(b) && realpathSync(a) === realpathSync(b)
+
+/** Follows links. Null unless the path leads to a regular file. */
+export const fileMode = (path: string): number | null => {
+  const found = existsSync(path) ? statSync(path) : null
+  return found?.isFile() ? found.mode & 0o777 : null
+}
+
+/** Whether the path is one of these, or below one. */
+const isCovered = (path: string, tops: ReadonlySet<string>): boolean =>
+  tops.has(path) || (path !== '.' && isCovered(parentOf(path) || '.', tops))
+
+/** Keeps a new download folder out of commits and of the next `--sync`. An empty one is deleted. */
+export const hideFromGit = (folder: string): void => {
+  if (!existsSync(folder)) return
+  const names = readdirSync(folder)
+  if (names.length === 0) rmdirSync(folder)
+  else if (!names.includes('.gitignore')) writeFileSync(join(folder, '.gitignore'), '*\n')
+}
+
+/** Drops `.` and `..`, which a shell matches with `.*`. @throws if the box names a path that was not requested */
+const checked = (found: readonly Found[], requests: readonly string[]): Found[] => {
+  const known = new Set(requests)
+  return found.flatMap((one) => {
+    const { request } = one
+    const path = relativePath(one.path)
+    if (path !== request && /(^|\/)\.\.(\/|$)|\/\.$/.test(one.path)) return []
+    const pattern = request === '**' ? '.' : request.replace(/\/\*\*$/, '')
+    if (path === null || !known.has(request) || !(path === request || path === pattern || posix.matchesGlob(path, pattern)))
+      throw new Error(`the box sent ${one.path}, which was not requested`)
+    return [{ ...one, path }]
+  })
+}
+
+interface Saved {
+  files: Set<string>
+  folders: Set<string>
+  /** The reason for each path that was not saved, or not whole. */
+  skipped: Map<string, string>
+}
+
+/** An overwritten file gains no permissions for its group or others. @returns the links that the archive listed */
+const extractInto = async (
+  folder: string,
+  input: AsyncIterable<Uint8Array>,
+  tops: ReadonlySet<string>,
+  saved: Saved,
+): Promise<string[]> => {
+  const { extract } = await import('tar')
+  const links: string[] = []
+  const hardLinked = new Map<string, number>()
+  const wanted = (name: string): string | null => {
+    const path = relativePath(name)
+    return path !== null && isCovered(path, tops) ? path : null
+  }
+  const filter = (name: string, entry: ReadEntry): boolean => {
+    const path = wanted(name)
+    if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
+    // tar writes into an existing file, but replaces it if either side is a link.
+    const before = fileMode(join(folder, path))
+    if (before !== null && entry.type === 'File') entry.mode = before
+    // Build tools make their outputs read-only, which would block the next download and the deletion of this one.
+    if (entry.mode !== undefined) entry.mode = (entry.mode & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
+    if (entry.type === 'Directory') return (saved.folders.add(path), true)
+    const isHardLink = entry.type === 'Link' && saved.files.has(wanted(entry.linkpath ?? '') ?? '')
+    if (before !== null && isHardLink) hardLinked.set(join(folder, path), before)
+    if (entry.type === 'File' || isHardLink) return (saved.files.add(path), true)
+    // A hard link that is left refers to a symbolic link or a special file.
+    if (entry.type === 'SymbolicLink' || entry.type === 'Link') links.push(path)
+    else saved.skipped.set(path, 'a special file')
+    return false
+  }
+  await extract({ input, cwd: folder, filter, strict: true, preserveOwner: false })
+  // Hard links share one mode, so it can only be narrowed.
+  for (const [path, before] of hardLinked) chmodSync(path, statSync(path).mode & (before | 0o600))
+  return links
+}
+
+/**
+ * A requested path is followed if it is a link. Below it, a link to a file is saved as that file. A link to a folder is followed only within
+ * the working folder, and only if that folder is not saved anyway, which also ends every cycle.
+ * @param requests results of `relativePath`
+ * @returns also the requests of which nothing was saved, each with the reason
+ */
+export const download = async (
+  box: Box,
+  requests: readonly string[],
+  folder: string,
+  { caller = '--download', sharesFiles = false }: { caller?: '--download' | 'cp'; sharesFiles?: boolean } = {},
+): Promise<Transferred & { files: number; missing: string[] }> => {
+  const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
+  const requested = checked(found, requests)
+  const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map() }
+  const packed: string[] = []
+  mkdirSync(folder, { recursive: true })
+  // Extracting a file onto itself would corrupt it.
+  const inPlace = new Set(requested.map(({ path }) => path).filter((path) => sharesFiles && isSame(join(home, path), join(folder, path))))
+  for (const path of inPlace) saved.folders.add(path)
+  const wanted = requested.filter(({ path }) => !inPlace.has(path))
+  for (let next = wanted.toSorted((a, b) => a.path.length - b.path.length), isFirst = true; next.length > 0; isFirst = false) {
+    const [files, folders, links] = [new Set<string>(), new Set<string>(), [] as string[]]
+    for (const { path, kind, real } of next) {
+      if (kind === 'dangling') saved.skipped.set(path, 'a link without a target')
+      else if (kind === 'special') saved.skipped.set(path, 'a special file')
+      else if (isCovered(path, folders)) continue
+      else if (kind === 'file') files.add(path)
+      else if (isFirst || requested.some((one) => isWithin(one.path, path))) packed.push((folders.add(path), real))
+      else if (packed.some((one) => isWithin(real, one))) saved.skipped.set(path, 'a link to a folder that was saved under its own name')
+      else if (isWithin(real, home) && !packed.some((one) => isWithin(one, real))) packed.push((folders.add(path), real))
+      else saved.skipped.set(path, `a link to the folder ${real}; pass it to ${caller} to follow it`)
+    }
+    // With a final `/.`, tar enters a link to a folder.
+    const archives = [
+      [files, [...files], 'follow'],
+      [folders, [...folders].map((path) => `${path}/.`), 'list'],
+    ] as const
+    for (const [tops, paths, mode] of archives) {
+      const extract = async (input: AsyncIterable<Uint8Array>): Promise<void> => {
+        for (const link of await extractInto(folder, input, tops, saved)) links.push(link)
+      }
+      for (const [name, why] of await packOnBox(box, paths, { compression, links: mode }, extract)) {
+        const path = relativePath(name) ?? name
+        if (!saved.folders.has(path)) saved.skipped.set(path, why)
+      }
+    }
+    const unseen = links.filter((path) => !files.has(path) && !folders.has(path))
+    for (const path of unseen) saved.skipped.set(path, 'deleted while it was read')
+    next = checked((await findOnBox(box, unseen)).found, unseen).filter(({ path, request }) => path === request)
+    for (const { path } of next) saved.skipped.delete(path)
+  }
+  const skipped = [...saved.skipped].map(([path, why]) => `${path} (${why})`)
+  return {
+    files: saved.files.size,
+    summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}${inPlace.size === 0 ? '' : `; ${counted(inPlace.size, 'path is', 'paths are')} already there`}`,
+    warnings: skipped.length === 0 ? [] : [`${caller} skipped or only partly saved: ${someOf(skipped)}`],
+    missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
+  }
+}
+
+/** An empty folder is a result. One that holds only what was skipped is not. */
+const whyMissing = (request: string, requested: readonly Found[], { files, folders, skipped }: Saved): string[] => {
+  const tops = new Set(requested.filter((one) => one.request === request).map(({ path }) => path))
+  const hasAny = (paths: Iterable<string>): boolean => [...paths].some((path) => isCovered(path, tops))
+  if (tops.size === 0) return [`${request}: ${/[*?[]/.test(request) ? 'nothing matches this pattern' : 'No such file or directory'}`]
+  return hasAny(files) || (hasAny(folders) && !hasAny(skipped.keys())) ? [] : [`${request}: it contains nothing that can be saved`]
+}

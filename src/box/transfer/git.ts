@@ -1,0 +1,44 @@
+/** Runs git for `--sync`. */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { usageError } from '../../cli/support/errors.ts'
+import type { Io } from '../../cli/support/io.ts'
+
+/** The GitHub Action sets this to the job's workspace. In a job container that belongs to another user, which git would refuse. */
+export const workspaceVariable = '_lh_workspace'
+
+export type Git = (words: string[], input?: string) => Promise<string>
+
+/** Every version of git trusts a repository that is named explicitly. */
+const trusting = (folder: string, workspace: string | undefined): string[] => {
+  for (let at = folder; workspace && `${at}/`.startsWith(`${workspace}/`); at = dirname(at))
+    if (existsSync(join(at, '.git'))) return [`--git-dir=${join(at, '.git')}`, `--work-tree=${at}`]
+  return []
+}
+
+const failure = (folder: string, stderr: string): Error => {
+  const why = stderr
+    .replaceAll(/^fatal: /gm, '')
+    .trim()
+    .replaceAll(/\s*\n\s*/g, ' ')
+  return usageError(
+    /not a git repository/.test(why)
+      ? `--sync needs a git work tree, and ${folder} is not in one. Change to a repository, or run "git init"`
+      : `--sync needs a git work tree, and git failed in ${folder}: ${why}`,
+  )
+}
+
+/** The result throws a usage error with git's own message. */
+export const gitIn =
+  (folder: string, environment: Io['environment']): Git =>
+  (words, input) =>
+    new Promise((resolve, reject) => {
+      const options = { cwd: folder, env: { ...environment, LC_ALL: 'C' }, maxBuffer: Infinity }
+      execFile('git', [...trusting(folder, environment[workspaceVariable]), ...words], options, (error, stdout, stderr) => {
+        if (error === null) resolve(stdout)
+        else reject(error.code === 'ENOENT' ? usageError('--sync needs git, which was not found; install it') : failure(folder, stderr))
+      })
+        .stdin?.on('error', () => {})
+        .end(input)
+    })

@@ -1,0 +1,117 @@
+/** Lists the tracked and unignored files of a git work tree, without following links. */
+import { existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
+import { join, relative } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { parentOf } from '../../model/sync.ts'
+import { usageError } from '../../cli/support/errors.ts'
+import type { Io } from '../../cli/support/io.ts'
+import { gitIn } from './git.ts'
+
+export interface LocalFile {
+  size: number
+  /** Differs after any change to the content or the mode. Empty if the file is so new that a further change could keep its times. */
+  version: string
+  /** Where to read it, if that is not its path in the work tree. */
+  source?: string
+}
+
+export interface WorkTree {
+  root: string
+  /** The caller's folder below the root; empty at the root. */
+  prefix: string
+  files: Map<string, LocalFile>
+  /** Tracked paths that are not checked out. */
+  absent: { sparse: string[]; submodules: string[] }
+}
+
+/** The coarsest timestamps of a file system. */
+const resolutionMs = 2000
+
+/** A small integer, which is much cheaper to format. It repeats after 12 days. */
+const millis = (ms: number): number => ms & 0x3fff_ffff
+
+export const localFile = ({ size, ino, ctimeMs, mtimeMs }: Stats, nowMs: number): LocalFile => ({
+  size,
+  version: nowMs - ctimeMs < resolutionMs ? '' : `${ino} ${size} ${millis(ctimeMs)} ${millis(mtimeMs)}`,
+})
+
+/** The patterns as a repository at `below` reads them. One with a slash before its end is relative to the outer root. */
+const excludeOptions = (patterns: readonly string[], below: string): string[] =>
+  patterns.flatMap((pattern) => {
+    if (below === '' || !/\/./.test(pattern) || pattern.startsWith('**/')) return [`--exclude=${pattern}`]
+    const path = pattern.replace(/^\//, '')
+    return path.startsWith(below) ? [`--exclude=/${path.slice(below.length)}`] : []
+  })
+
+/** Includes submodules and nested repositories, each by its own ignore rules. @param below empty, or a folder with a final slash */
+const listFiles = async (tree: WorkTree, below: string, env: Io['environment'], patterns: readonly string[]): Promise<void> => {
+  const git = gitIn(join(tree.root, below), env)
+  const excludes = excludeOptions(patterns, below)
+  const excluded = new Set(excludes.length === 0 ? [] : (await git(['ls-files', '-z', '--cached', '--ignored', ...excludes])).split('\0'))
+  const statOf = (path: string): Stats | undefined => lstatSync(`${tree.root}/${path}`, { throwIfNoEntry: false })
+  const folders = new Map([['', true]])
+  const isFolder = (path: string): boolean => {
+    let known = folders.get(path)
+    if (known === undefined) folders.set(path, (known = isFolder(parentOf(path)) && statOf(path)?.isDirectory() === true))
+    return known
+  }
+  const [nested, notFiles, nowMs] = [new Set<string>(), new Set<string>(), Date.now()]
+  const add = async (...which: string[]): Promise<void> => {
+    const lines = (await git(['ls-files', '-z', '-t', ...which])).split('\0')
+    for (let at = 0, parent = ''; at < lines.length - 1; at += 1) {
+      // The box is listed meanwhile, and its streams need the event loop.
+      if (at % 1000 === 999) await nextTurn()
+      const line = lines[at] as string
+      if (excluded.size > 0 && excluded.has(line.slice(2))) continue
+      const path = below + line.slice(2, line.endsWith('/') ? -1 : undefined)
+      // Git still lists the tracked files of a folder that was replaced by a link.
+      if (path.lastIndexOf('/') !== parent.length || !path.startsWith(parent)) parent = parentOf(path)
+      const stat = isFolder(parent) ? statOf(path) : undefined
+      if (stat?.isFile() || stat?.isSymbolicLink()) tree.files.set(path, localFile(stat, nowMs))
+      else if (stat === undefined && path.includes('\uFFFD'))
+        throw usageError(`--sync cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
+      else if (stat?.isDirectory() && existsSync(join(tree.root, path, '.git'))) nested.add(path)
+      else if (line.startsWith('S')) tree.absent.sparse.push(path)
+      else notFiles.add(path)
+    }
+  }
+  await Promise.all([add('--cached'), add('--others', '--exclude-standard', ...excludes)])
+  if (notFiles.size > 0 && existsSync(join(tree.root, below, '.gitmodules')))
+    for (const [, name = ''] of (await git(['ls-files', '-z', '--stage'])).matchAll(/(?<=^|\0)160000 [^\t]+\t([^\0]+)/g))
+      if (notFiles.has(below + name)) tree.absent.submodules.push(below + name)
+  // In a git hook these variables name the outer repository.
+  const { GIT_DIR: _folder, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...rest } = env
+  for (const path of nested) await listFiles(tree, `${path}/`, rest, patterns)
+}
+
+export const byteSize = (bytes: number): string => {
+  const power = Math.min(3, Math.floor(Math.log10(Math.max(1, bytes)) / 3))
+  return `${Number((bytes / 1000 ** power).toFixed(1))} ${['B', 'kB', 'MB', 'GB'][power]}`
+}
+
+/** @throws a usage error if the files exceed `limitBytes` */
+export const checkSize = ({ files }: WorkTree, limitBytes: number): void => {
+  let total = 0
+  for (const { size } of files.values()) total += size
+  if (total <= limitBytes) return
+  const largest = [...files].toSorted(([, a], [, b]) => b.size - a.size).slice(0, 3)
+  throw usageError(
+    `--sync would send ${byteSize(total)}, which is above the limit of ${byteSize(limitBytes)}. The largest files are ` +
+      `${largest.map(([path, { size }]) => `${path} (${byteSize(size)})`).join(', ')}. Add files to .gitignore or --exclude, or raise --sync-limit`,
+  )
+}
+
+/** @throws a usage error outside a work tree, or if the files exceed `limitBytes` */
+export const readWorkTree = async (
+  { folder, environment }: Pick<Io, 'folder' | 'environment'>,
+  limitBytes: number,
+  excludes: readonly string[] = [],
+): Promise<WorkTree> => {
+  const root = (await gitIn(folder, environment)(['rev-parse', '--show-toplevel'])).replace(/\n$/, '')
+  const prefix = relative(realpathSync.native(root), realpathSync.native(folder))
+  const isOutside = prefix === '..' || prefix.startsWith('../')
+  const tree: WorkTree = { root, prefix: isOutside ? '' : prefix, files: new Map(), absent: { sparse: [], submodules: [] } }
+  await listFiles(tree, '', environment, excludes)
+  checkSize(tree, limitBytes)
+  return tree
+}

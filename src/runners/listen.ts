@@ -1,0 +1,89 @@
+/** Keeps the session of one scale set, and feeds its messages to the pool. */
+import { hostname } from 'node:os'
+import { errorText } from '../lib/redact.ts'
+import { isLeaseId } from '../model/ids.ts'
+import { jobLabels } from '../model/runners/jobs.ts'
+import { GitHubError, isRefusal } from './github/http.ts'
+import type { Session } from './github/session.ts'
+import { pause } from './pause.ts'
+import { createPool, type PoolParts, type Tenure } from './pool.ts'
+
+const retryMs = (failures: number): number => Math.min(30_000, 500 * 2 ** failures)
+
+/** Runs until `stop`. Started runners and the scale set outlive it. */
+export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void> => {
+  const { github, machines, log, meter } = parts
+  const pool = createPool(parts)
+  let failures = 0
+
+  /** A refusal would recur with the repeated message, and block the queue. */
+  const warnOfRefusal = (error: unknown): void => {
+    if (!isRefusal(error)) throw error
+    log.warn(error.message)
+  }
+
+  /** A message is acknowledged last, so that GitHub repeats it after a crash. */
+  const receive = async (session: Session, tenure: Tenure): Promise<void> => {
+    const message = await session.next(tenure.end.signal)
+    if (message !== null) {
+      const available = message.jobs.filter(({ messageType }) => messageType === 'JobAvailable')
+      const started = message.jobs.filter(({ messageType, runnerName = '' }) => messageType === 'JobStarted' && isLeaseId(runnerName))
+      await Promise.all([
+        ...(available.length > 0 ? [session.acquire(available.map((job) => job.runnerRequestId)).catch(warnOfRefusal)] : []),
+        ...started.map((job) => machines.label(job.runnerName ?? '', jobLabels(job))),
+      ])
+      pool.update(message.statistics, message.jobs)
+    }
+    tenure.healthy = true
+    pool.reconcile()
+    if (message !== null) await session.acknowledge(message)
+  }
+
+  const serve = async (session: Session): Promise<void> => {
+    const tenure: Tenure = { setId: session.setId, end: new AbortController(), healthy: false }
+    const end = (): void => tenure.end.abort(stop.reason)
+    stop.addEventListener('abort', end)
+    try {
+      stop.throwIfAborted()
+      await pool.adopt(tenure)
+      pool.update(session.statistics, [])
+      tenure.healthy = true
+      pool.reconcile()
+      log.info({ scaleSet: session.setId }, 'listening for jobs')
+      for (;;) {
+        meter.connected(tenure.healthy)
+        try {
+          await receive(session, tenure)
+          failures = 0
+        } catch (error) {
+          tenure.end.signal.throwIfAborted()
+          if (isRefusal(error)) throw error
+          tenure.healthy = false
+          meter.connected(false)
+          log.warn(`${errorText(error)}; retrying`)
+          await pause(retryMs(++failures), tenure.end.signal)
+        }
+      }
+    } finally {
+      stop.removeEventListener('abort', end)
+      end()
+      meter.connected(false)
+      // The next holder of the session must not find a start in progress.
+      await pool.settle()
+      await session.close().catch((error: unknown) => log.debug(errorText(error)))
+    }
+  }
+
+  const timer = setInterval(() => pool.reconcile(), 1000)
+  while (!stop.aborted) {
+    try {
+      await serve(await github.connect(hostname()))
+    } catch (error) {
+      if (stop.aborted) break
+      const isTaken = error instanceof GitHubError && error.status === 409
+      log.warn(`${errorText(error)}; ${isTaken ? 'waiting until the other controller stops or its session expires' : 'retrying'}`)
+      await pause(retryMs(failures++), stop).catch(() => {})
+    }
+  }
+  clearInterval(timer)
+}

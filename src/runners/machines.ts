@@ -1,0 +1,157 @@
+/** The leases of a runner set and their boxes, through the coordinator. */
+import { ApiError, isTransient } from '../client/errors.ts'
+import { beat, heartbeatWarning, keepBeating } from '../client/heartbeat.ts'
+import { patiently } from '../client/index.ts'
+import { hasEnded, leasePath, releaseLease } from '../client/leases.ts'
+import { sha256 } from '../lib/sha256.ts'
+import { ttlSecondsOf } from '../model/runners/placement.ts'
+import { bootSeconds } from '../model/runners/scale.ts'
+import type { RunnerSet } from '../model/settings/runners.ts'
+import type { LeaseView } from '../model/wire/index.ts'
+import { keepClaims } from '../cli/leasing/claim-keeper.ts'
+import { createLease } from '../cli/leasing/create-lease.ts'
+import type { Entered } from '../box/detached/index.ts'
+import { enterBox } from '../box/connect.ts'
+import type { Cli } from '../cli/support/cli.ts'
+import { messageOf } from '../cli/support/errors.ts'
+import type { Session } from '../cli/support/session.ts'
+import { installRunner, runnerEnd, startRunner } from './box.ts'
+import type { Download } from './github/index.ts'
+import { pause } from './pause.ts'
+
+export interface KnownLease {
+  id: string
+  /** `unstarted`: no runner was started in it. `started`: one may have been. */
+  stage: 'unstarted' | 'started' | 'ended'
+  /** When it entered that stage, in ms. */
+  since: number
+  hasJob: boolean
+}
+
+export interface Machines {
+  /** The set's live leases, and ended ones whose runner may still be registered. */
+  list(): Promise<KnownLease[]>
+  /** Creates or resumes the lease and installs the runner. @returns a function that starts the runner with its secret */
+  prepare(id: string, how: 'create' | 'resume', signal: AbortSignal): Promise<(secret: string) => Promise<void>>
+  /** Whether the runner still runs, and otherwise how it or its lease ended. @throws if that is unknown */
+  check(id: string, signal: AbortSignal): Promise<{ process: 'running' | 'ended' | 'gone'; end: string }>
+  /** @throws only if a retry may help */
+  label(id: string, labels: Record<string, string>): Promise<void>
+  /** Deletes the box. */
+  release(id: string): Promise<void>
+}
+
+const pageSize = 500
+/** All that a process box inherits. The rest of the environment holds the controller's credentials. */
+const inherited = /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|LC_\w+|TZ)$/
+
+/** @param backend as checked at the start, so that a change of the project's default does not move the jobs */
+export const createMachines = (
+  cli: Cli,
+  session: Session,
+  set: RunnerSet,
+  backend: string,
+  downloads: () => Promise<Download[]>,
+): Machines => {
+  const { client } = session
+  const keeper = keepClaims(cli, session)
+  const ttlSeconds = ttlSecondsOf(set)
+  // GitHub would report the runner of another organisation's lease as absent, so the labels name the organisation too.
+  const labels = { runner_set: set.name, runner_scope: sha256(`${set.github.url.toLowerCase()} ${set.project}`).slice(0, 16) }
+  const isOwn = (found: Record<string, string>): boolean => Object.entries(labels).every(([key, value]) => found[key] === value)
+  const read = async (id: string, signal?: AbortSignal): Promise<LeaseView> =>
+    (await client.get<{ lease: LeaseView }>(leasePath(id), { ...patiently, signal })).lease
+  const endOf = (lease: LeaseView): string => `its lease is ${lease.state}${lease.failureError === null ? '' : `: ${lease.failureError}`}`
+
+  const enter = async (lease: LeaseView, signal: AbortSignal, flags = {}): Promise<Entered> => {
+    const isProcess = lease.provider === 'process'
+    if (isProcess && !set.allowProcess) throw new Error(`backend "${lease.backend}" uses the process provider, and allowProcess is not set`)
+    const environment = Object.fromEntries(Object.entries(cli.io.environment).filter(([name]) => !isProcess || inherited.test(name)))
+    const visitor = { cli: { ...cli, io: { ...cli.io, environment } }, session, claims: keeper.store, lease, flags, say: () => {} }
+    return { entrance: await enterBox(visitor, signal), leaseID: lease.id, signal }
+  }
+  const create = async (fixedID: string, signal: AbortSignal): Promise<LeaseView> => {
+    const place = set.fleet === undefined ? { backend, machine: set.machine } : { fleet: set.fleet }
+    const request = { ...place, project: set.project, ttlSeconds, idleTimeoutSeconds: bootSeconds, labels, withholdToken: true }
+    return (await createLease({ quiet: true }, { cli, client, keeper, request, fixedID, signal })).lease
+  }
+  const resume = async (id: string, signal: AbortSignal): Promise<LeaseView> => {
+    while ((await read(id, signal)).state === 'provisioning') await pause(1000, signal)
+    return beat(client, id, {}, { ...patiently, signal })
+  }
+
+  return {
+    async list() {
+      const live: LeaseView[] = []
+      const query = { project: set.project, mine: true, state: 'provisioning,active', limit: pageSize }
+      for (let more = true; more;) {
+        const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', {
+          ...patiently,
+          query: { ...query, before: live.at(-1)?.id },
+        })
+        live.push(...leases)
+        more = leases.length === pageSize
+      }
+      const known = live
+        .filter((lease) => isOwn(lease.labels))
+        .map((lease): KnownLease => {
+          const isStarted = lease.idleTimeoutSeconds >= lease.ttlSeconds
+          const since = Date.parse(isStarted ? lease.lastTouchedAt : lease.createdAt)
+          return { id: lease.id, stage: isStarted ? 'started' : 'unstarted', since, hasJob: 'job' in lease.labels }
+        })
+      const ended = keeper.store
+        .list()
+        .claims.filter((claim) => isOwn(claim.labels) && claim.coordinator === client.url && !known.some(({ id }) => id === claim.leaseID))
+      return [...known, ...ended.map(({ leaseID: id }): KnownLease => ({ id, stage: 'ended', since: Date.now(), hasJob: false }))]
+    },
+
+    async prepare(id, how, signal) {
+      const lease = await (how === 'create' ? create : resume)(id, signal)
+      if (lease.ttlSeconds < ttlSeconds)
+        throw new Error(`its TTL of ${lease.ttlSeconds} s is too short for jobTimeout. Check the maxTtl of project "${set.project}"`)
+      const beats = keepBeating(
+        client,
+        lease,
+        () => {},
+        (error, last) => cli.warn(heartbeatWarning(error, last)),
+      )
+      try {
+        const entered = await enter(lease, signal)
+        const folder = await installRunner(entered, downloads)
+        return async (secret) => {
+          // From here on the lease needs no heartbeat, so a job outlives the controller.
+          await beat(client, id, { idleTimeoutSeconds: lease.ttlSeconds }, { ...patiently, signal })
+          await startRunner({ ...entered, signal: AbortSignal.timeout(60_000) }, folder, secret)
+        }
+      } finally {
+        beats.stop()
+      }
+    },
+
+    async check(id, signal) {
+      const lease = await read(id, signal)
+      if (hasEnded(lease)) return { process: 'gone', end: endOf(lease) }
+      const end = await runnerEnd(await enter(lease, signal, { id }))
+      return end === null ? { process: 'running', end: '' } : { process: 'ended', end }
+    },
+
+    async label(id, added) {
+      await client.call('POST', `${leasePath(id)}/labels`, { ...patiently, body: { labels: added } }).catch((error: unknown) => {
+        if (isTransient(error)) throw error
+        cli.warn(`the job of ${id} was not recorded: ${messageOf(error)}`)
+      })
+    },
+
+    async release(id) {
+      try {
+        // A box whose lease has ended is being deleted already, or an operator has chosen to retain it.
+        if (!hasEnded(await read(id))) await releaseLease(client, id, { delete: true })
+      } catch (error) {
+        // Its create never arrived.
+        if (!(error instanceof ApiError && error.code === 'not_found')) throw error
+      }
+      const found = keeper.store.read(id)
+      if (found.kind === 'claim') await keeper.drop(found.claim)
+    },
+  }
+}
