@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import { messageOf } from '../src/client/errors.ts'
 import type { Lease } from '../src/client/public.ts'
@@ -62,6 +63,12 @@ export const installClientFor = async (provider: string, cli: string, signal: Ab
 /** The script travels in a variable, because argument lists are visible to other users and it may contain secrets. */
 const evaluate = `shell=sh; ! command -v bash >/dev/null || shell='bash -o pipefail'; exec $shell -ec 'eval "$_leasehold_script"'`
 
+/** The inputs select the coordinator, so a `leasehold.yml` in the workspace has nothing to add. */
+const runnerConfig = (): string => {
+  const own = ['leasehold.yml', 'leasehold.yaml'].map((name) => join(homedir(), '.config', 'leasehold', name))
+  return process.env['LEASEHOLD_CONFIG'] || (own.find((file) => existsSync(file)) ?? '/dev/null')
+}
+
 /** Writes `leasehold-run`, `leasehold-shell` and the SSH key into the private `folder`. @returns the folder of the two commands */
 export const writeCommands = (folder: string, cli: string, url: string, lease: Lease): string => {
   const [bin, data] = [join(folder, 'bin'), join(folder, 'data')]
@@ -70,7 +77,13 @@ export const writeCommands = (folder: string, cli: string, url: string, lease: L
     writeFileSync(file, text, { mode })
   }
   if (lease.sshPrivateKey !== null) write(openClaims(data).privateFiles(lease.id).sshKey, lease.sshPrivateKey, 0o600)
-  const settings = { LEASEHOLD_URL: url, LEASEHOLD_TOKEN: lease.leaseToken, LEASEHOLD_DATA: data, LEASEHOLD_NODE: process.execPath }
+  const settings = {
+    LEASEHOLD_URL: url,
+    LEASEHOLD_TOKEN: lease.leaseToken,
+    LEASEHOLD_DATA: data,
+    LEASEHOLD_CONFIG: runnerConfig(),
+    LEASEHOLD_NODE: process.execPath,
+  }
   const run = join(bin, 'leasehold-run')
   // --reclaim: steps may run in different repositories.
   write(

@@ -57,7 +57,7 @@ const shapes: Partial<Record<SettingName, Schema>> = {
       properties: {
         clientId: { type: ['string', 'integer'] },
         installationId: { type: 'integer', minimum: 1 },
-        keyFile: text("The absolute path of the App's private key."),
+        keyFile: text("The file with the App's private key."),
       },
     },
     tokenEnv: text('The variable that holds a GitHub token, in place of app.'),

@@ -6,6 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { repoSchema } from '../src/cli/repo/keys.ts'
 import { eventCodes, eventText, findingCodes, type EventCode, type EventPayload } from '../src/model/codes.ts'
+import { keyTrust } from '../src/model/settings/trust.ts'
 import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName, type Settings } from '../src/model/settings/config.ts'
 import { errorCodes } from '../src/model/errors.ts'
 import { rateVariables } from '../src/model/settings/rate.ts'
@@ -25,7 +26,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   token: {
     flag: null,
-    text: 'The bearer token. Default: `admin.token`, for a local coordinator only. Secrets have no flag, because other users can read command lines.',
+    text: 'The bearer token. Default: `admin.token`, for its own coordinator only. Secrets have no flag, because other users can read command lines.',
   },
   databaseUrl: { flag: null, text: 'A PostgreSQL URL (version 14 or newer). Default: SQLite in the data folder.' },
   adminTokenFile: {
@@ -84,7 +85,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   appsetDir: { flag: '--appset-dir', text: 'A folder to which another process publishes the app set.' },
   appsetRepo: {
     flag: '--appset-repo',
-    text: "The app set's repository: an HTTPS URL without credentials, an SSH remote or an absolute path.",
+    text: "The app set's repository: an HTTPS URL without credentials, an SSH remote, or a path that starts with `/`, `./` or `../`.",
   },
   appsetRevision: { flag: '--appset-revision', text: 'A branch, tag or full commit id. Required with `appsetRepo`.' },
   appsetPath: { flag: '--appset-path', text: "The app set's path within `appsetDir` or `appsetRepo`. Default: `applications.yaml`." },
@@ -228,7 +229,7 @@ shows each value and its source, and [\`leasehold init\`](../guide/configure.md)
 ${table(
   ['Key', 'Variable', 'Flag', 'Default', 'Description'],
   settingNames.map((name) => [
-    code(name),
+    `${code(name)}${keyTrust[name] === 'approval' ? ' †' : ''}`,
     code(environmentOf(name)),
     settings[name].flag === null ? 'none' : code(settings[name].flag),
     defaultOf(name),
@@ -239,12 +240,23 @@ ${table(
 
 ## Configuration file
 
-Leasehold reads one file: \`--config\`, else \`./leasehold.yml\`, else \`~/.config/leasehold/leasehold.yml\`. An unknown key or invalid value exits 2,
-even if it is overridden. An empty value selects the default. A relative \`data\` path is resolved from the file's folder.
+Leasehold reads the file that \`--config\` or \`LEASEHOLD_CONFIG\` names, else \`./leasehold.yml\`, else \`~/.config/leasehold/leasehold.yml\`.
+The extension may also be \`.yaml\`. In the working directory's file, the keys marked † need
+[approval](../guide/repository.md#a-leaseholdyml-in-the-working-directory). An unknown key or invalid value exits 2, even if it is overridden.
+
+| Value | Is read as |
+| --- | --- |
+| Empty | The default |
+| Number | Decimal, with or without quotes |
+| Boolean | \`true\`, \`yes\`, \`on\`, \`1\`, or \`false\`, \`no\`, \`off\`, \`0\`, in any letter case |
+| Mode, type, role, provider, currency | In any letter case. Names are case-sensitive |
+| Path | Relative to the file's folder, or in a flag or variable to the working directory. \`~/\` is your home folder |
+
+These rules also apply inside mappings, including the \`config\` of a built-in provider.
 
 ## Swarms
 
-\`swarms\` maps names to Docker addresses; \`""\` is the default Swarm. TCP needs TLS files, given as absolute paths.
+\`swarms\` maps names to Docker addresses; \`""\` is the default Swarm. TCP needs TLS files.
 
 \`\`\`yaml
 swarms:

@@ -64,7 +64,7 @@ export const makeStage = async (settings: Record<string, string>): Promise<Stage
   writeFileSync(join(folder, 'leasehold.yml'), '# Nothing is set here: it keeps your own configuration out of the demo.\n')
   const port = await freePort()
   const place = { LEASEHOLD_DATA: data, LEASEHOLD_PORT: String(port) }
-  const env = environment({ ...settings, ...place })
+  const env = environment({ ...settings, ...place, LEASEHOLD_CONFIG: join(folder, 'leasehold.yml') })
   const children = new Set<ChildProcess>()
   let coordinator: ChildProcess | null = null
   let cleared = false

@@ -7,7 +7,7 @@ import { defineAdopt } from './claims-adopt.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { labelsText, relative } from './output/text.ts'
+import { jsonText, labelsText, relative } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   const list = command
@@ -22,7 +22,7 @@ export const define = (command: Command, cli: Cli): void => {
     if (problems.length > 0) cli.exitCode = exitCodes.usage
     if (flags.json) {
       const more = problemsOmitted > 0 ? { problemsOmitted } : {}
-      cli.io.out(`${JSON.stringify({ version: 1, source: 'local-claims', claims, problems, ...more }, null, 2)}\n`)
+      cli.io.out(jsonText({ version: 1, source: 'local-claims', claims, problems, ...more }, 2))
       return
     }
     const now = cli.io.now()

@@ -43,6 +43,12 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
   ],
   'Inspect:': [
     { name: 'dashboard', summary: 'Open the dashboard in a browser', load: () => import('./dashboard.ts') },
+    {
+      name: 'machines',
+      summary: 'List running machines, their cost and what ends them',
+      direct: true,
+      load: () => import('./machines.ts'),
+    },
     { name: 'explain', summary: 'Show whether a resource will be deleted, when and why', load: () => import('./explain.ts') },
     { name: 'receipt', summary: 'Show the audit trail of a deletion', direct: true, load: () => import('./receipt.ts') },
     { name: 'usage', summary: 'Show machine hours and cost by project and owner', load: () => import('./usage.ts') },

@@ -1,6 +1,5 @@
 /** `leasehold completion SHELL`: collects what can be typed after each visible command. */
 import { Argument, Option, type Command } from 'commander'
-import { join } from 'node:path'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { completionScripts, type Grammar } from './support/completion-scripts.ts'
 import { load } from './support/mount.ts'
@@ -11,10 +10,8 @@ const kindOf = (syntax: string): string | undefined =>
   syntax.includes('id|slug') ? 'leases' : /<backend>|^leasehold backend \w+ name$/.test(syntax) ? 'backends' : undefined
 
 const readNames = async (cli: Cli, flags: Flags, kind: string): Promise<string[]> => {
-  const { client, settings } = await cli.session(flags)
-  // Pressing Tab in someone else's repository must not send a token to an address that it names.
-  const localFile = `file ${join(cli.io.folder, 'leasehold.yml')}`
-  if ([settings.url, settings.host].some(({ origin }) => origin.startsWith(localFile))) return []
+  // Pressing Tab must not prompt.
+  const { client } = await cli.session({ ...flags, unapproved: 'ignore' })
   const query = kind === 'leases' ? { state: 'active', fields: 'slug' } : {}
   const answer = await client.get<Record<string, { slug?: string; name?: string }[]>>(`/v1/${kind}`, { query, deadlineMs: 2000 })
   // A shell expands its candidates.

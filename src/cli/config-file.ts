@@ -1,15 +1,14 @@
-/** Finds and reads `leasehold.yml`: `--config`, else `./leasehold.yml`, else `~/.config/leasehold/leasehold.yml`. */
-import { createReadStream } from 'node:fs'
-import { join, resolve } from 'node:path'
+/** Reads `leasehold.yml` and other YAML files of settings. */
+import { createReadStream, existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { isMapping } from '../lib/mapping.ts'
 import { decodeText } from '../lib/text.ts'
 import type { Document } from '../model/prune/document.ts'
 import type { Fault } from '../model/prune/fault.ts'
 import type { ConfigSources } from '../model/settings/config.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
-import type { Io } from './support/io.ts'
 
-type ConfigFile = NonNullable<ConfigSources['file']>
+export type ConfigFile = NonNullable<ConfigSources['file']>
 
 const refuse = (message: string): never => {
   throw new CliError(message, exitCodes.usage)
@@ -17,10 +16,11 @@ const refuse = (message: string): never => {
 
 const mostBytes = 256 * 1024
 
-/** Null if there is no file. A missing `--config` file, or an unreadable or invalid one, is a usage error. */
-export const readConfigFile = async (named: string | undefined, io: Pick<Io, 'folder' | 'home'>): Promise<ConfigFile | null> => {
-  if (named !== undefined) return (await read(resolve(io.folder, named))) ?? refuse(`${named}: no such file`)
-  return (await read(join(io.folder, 'leasehold.yml'))) ?? (await read(join(io.home, '.config', 'leasehold', 'leasehold.yml')))
+/** `NAME.yml` in the folder, else `NAME.yaml`. Null if there is neither. */
+export const findYamlFile = (folder: string, name: string, warn: (text: string) => void): string | null => {
+  const [file = null, ignored] = [`${name}.yml`, `${name}.yaml`].map((one) => join(folder, one)).filter((one) => existsSync(one))
+  if (ignored !== undefined) warn(`${ignored} is ignored, because ${file} exists; merge the two files`)
+  return file
 }
 
 /** Stops one byte past the limit, because the path may be a pipe or a device. */
@@ -45,6 +45,8 @@ export const readYamlFile = async (path: string): Promise<Document | null> => {
   const { parseYaml } = await import('../prune/yaml.ts')
   const parsed = parseYaml(path, text, 'settings')
   if (!parsed.ok) {
+    const fence = text.split(/\r\n?|\n/).findIndex((one) => one.startsWith('```'))
+    if (fence >= 0) return refuse(`${path}:${fence + 1}: found a Markdown code fence. Delete the lines that start with \`\`\``)
     const [{ line, message, fix }] = parsed.faults as [Fault]
     return refuse(`${path}:${line}: ${message}${fix === null ? '' : `. ${fix}`}`)
   }
@@ -54,7 +56,8 @@ export const readYamlFile = async (path: string): Promise<Document | null> => {
   return document
 }
 
-const read = async (path: string): Promise<ConfigFile | null> => {
+/** Null if there is no file. An unreadable or invalid one is a usage error. */
+export const readConfigFile = async (path: string): Promise<ConfigFile | null> => {
   const document = await readYamlFile(path)
   if (document === null) return null
   const entries = Object.entries(document.value ?? {}) as [string, Document['value']][]

@@ -1,15 +1,19 @@
 /** `leasehold admin config`: every setting, its value and where it comes from. Secrets are `***`. */
 import { Option, type Command } from 'commander'
+import { isMapping, parseMapping } from '../lib/mapping.ts'
 import type { InstallationId } from '../model/ids.ts'
+import { warningOf } from '../model/limit-gaps.ts'
 import { unknownVariables, unknownVariableText } from '../model/settings/environment.ts'
 import { environmentOf, settingNames, shownValue } from '../model/settings/config.ts'
-import { act, type Cli } from './support/cli.ts'
+import { ineffectiveSettings, projectsWithoutBackend } from '../model/settings/ineffective.ts'
+import type { SweepSettings } from '../model/settings/sweep.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { checkDeclared } from './settings/declared.ts'
 import { messageOf } from './support/errors.ts'
 import { examples, withAppSet, withConnection, withJson } from './support/options.ts'
 import { readPruneSettings } from './prune/config.ts'
 import { loadProviders, providerNames } from '../providers/registry.ts'
-import { findCoordinator, findToken } from './support/session.ts'
+import { findCoordinator, findToken, type Coordinator } from './support/session.ts'
 import { whoseSweeps } from './settings/sweep-source.ts'
 import { rateRows, readRateSettings } from './settings/rate-config.ts'
 import { readSweepSettings, sweepRows } from './settings/sweep-config.ts'
@@ -31,6 +35,25 @@ const problemOf = (read: () => unknown): string | null => {
   }
 }
 
+const longestShown = 80
+
+/** A row for each value of a mapping, named by its path. */
+const leavesOf = (row: Row, value: unknown = parseMapping(String(row.value)) ?? row.value): Row[] => {
+  const isNested = isMapping(value) || (Array.isArray(value) && value.some(isMapping))
+  const entries = isNested ? Object.entries(value) : []
+  if (entries.length > 0) return entries.flatMap(([key, inner]) => leavesOf({ ...row, name: `${row.name}.${key}` }, inner))
+  if (value === row.value || typeof value === 'boolean' || value === null) return [{ ...row, value: value as Row['value'] }]
+  const text = typeof value === 'string' ? value : JSON.stringify(value)
+  return [{ ...row, value: text.length > longestShown ? `${text.slice(0, longestShown - 1)}…` : text }]
+}
+
+/** Showing a file does not approve it, so a coordinator that only an unapproved file selects gets no request. */
+const compareSweeps = async (cli: Cli, flags: Flags, shown: Coordinator, sweeps: Map<string, SweepSettings>): Promise<string> => {
+  const approved = await cli.settings({ ...flags, unapproved: 'ignore' })
+  if (findCoordinator(approved)?.url === shown.url) return whoseSweeps((await cli.connect(approved)).client, sweeps)
+  return `${shown.url} was not contacted, because this folder's configuration file is not approved; other commands ask first`
+}
+
 export const define = (command: Command, cli: Cli): void => {
   command
     .option('--host <address>', 'address that serve listens on')
@@ -41,7 +64,7 @@ export const define = (command: Command, cli: Cli): void => {
   withJson(withConnection(withAppSet(command)))
   examples(command, 'admin config', 'admin config --json')
   act(command, async (flags) => {
-    const settings = await cli.settings(flags)
+    const settings = await cli.settings({ ...flags, unapproved: 'use' })
     if (settings.backends.value !== null) {
       const data = settings.data.value
       checkDeclared(settings, await loadProviders({ dataFolder: data, boxesFolder: data, installation: '' as InstallationId }))
@@ -58,7 +81,8 @@ export const define = (command: Command, cli: Cli): void => {
     })
     const sweeps = readSweepSettings(cli.io.environment, true, settings.sweeps)
     for (const one of unknownVariables(cli.io.environment, providerNames)) cli.warn(unknownVariableText(one))
-    if (flags['json'] !== true && coordinator !== null) cli.warn(await whoseSweeps((await cli.connect(flags, settings)).client, sweeps))
+    if (flags['json'] !== true && coordinator !== null) cli.warn(await compareSweeps(cli, flags, coordinator, sweeps))
+    for (const one of [...ineffectiveSettings(settings), ...projectsWithoutBackend(settings)]) cli.warn(warningOf(one))
     for (const refused of [
       flags['allowZeroGrace'] === true ? null : problemOf(() => readSweepSettings(cli.io.environment, false, settings.sweeps)),
       problemOf(() => readPruneSettings(settings, cli.io.environment).warnings.forEach((one) => cli.warn(one))),
@@ -66,7 +90,11 @@ export const define = (command: Command, cli: Cli): void => {
       if (refused !== null) cli.warn(`serve would fail to start: ${refused}`)
     cli.list(
       flags,
-      [...rows, ...sweepRows(sweeps), ...rateRows(readRateSettings(cli.io.environment))],
+      [
+        ...(flags.json ? rows : rows.flatMap((row) => leavesOf(row))),
+        ...sweepRows(sweeps),
+        ...rateRows(readRateSettings(cli.io.environment)),
+      ],
       [
         { title: 'SETTING', cell: (row) => row.name },
         { title: 'VALUE', cell: (row) => (typeof row.value === 'boolean' ? (row.value ? 'on' : 'off') : row.value) },

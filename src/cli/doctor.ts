@@ -3,13 +3,16 @@ import { accessSync, constants, statSync } from 'node:fs'
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { isLinux } from '../lib/host.ts'
+import type { Gap } from '../model/limit-gaps.ts'
 import type { Settings } from '../model/settings/config.ts'
+import { parseProjects, projectDrift } from '../model/settings/declared.ts'
 import { unknownVariables, unknownVariableText } from '../model/settings/environment.ts'
-import type { DoctorCheck } from '../model/wire/index.ts'
+import { ignoredInDirectMode } from '../model/settings/ineffective.ts'
+import type { DoctorCheck, ProjectView } from '../model/wire/index.ts'
 import { openClaims } from '../store/claims.ts'
-import { act, type Cli, type Flags } from './support/cli.ts'
+import { act, type Cli } from './support/cli.ts'
 import { asCliError, exitCodes, messageOf, usageError } from './support/errors.ts'
-import { ApiError } from './support/http.ts'
+import { ApiError, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { isCloud, providerNames } from '../providers/registry.ts'
 import { findCoordinator, readAdminToken } from './support/session.ts'
@@ -27,11 +30,7 @@ export const define = (command: Command, cli: Cli): void => {
     const checks = [
       ...localChecks(settings),
       environmentCheck(cli),
-      ...(await cli.waiting(
-        flags,
-        'Running checks',
-        direct ? directChecks(cli, settings, provider) : coordinatorChecks(cli, flags, settings),
-      )),
+      ...(await cli.waiting(flags, 'Running checks', direct ? directChecks(cli, settings, provider) : coordinatorChecks(cli, settings))),
     ]
     if (checks.some(({ level }) => level === 'error')) cli.exitCode = exitCodes.failure
     cli.list(
@@ -48,6 +47,8 @@ export const define = (command: Command, cli: Cli): void => {
 }
 
 const good = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
+
+const limitCheck = (gap: Gap): DoctorCheck => ({ name: 'limits', level: 'warning', ...gap })
 
 const localChecks = (settings: Settings): DoctorCheck[] => [
   dataCheck(settings.data.value),
@@ -127,7 +128,12 @@ const directChecks = async (cli: Cli, settings: Settings, provider: string | und
   try {
     const { direct } = await cli.direct(settings)
     const platform = isLinux || provider !== undefined ? [] : [platformCheck]
-    return [good('coordinator', 'none (direct mode)'), ...platform, ...(await direct.doctor(provider))]
+    return [
+      good('coordinator', 'none (direct mode)'),
+      ...platform,
+      ...ignoredInDirectMode(settings).map(limitCheck),
+      ...(await direct.doctor(provider)),
+    ]
   } catch (error) {
     if (error instanceof ApiError && error.status === 400) throw error
     const remedy = `check that your user can read and write ${settings.data.value} and that its database is not corrupt`
@@ -135,12 +141,25 @@ const directChecks = async (cli: Cli, settings: Settings, provider: string | und
   }
 }
 
-const coordinatorChecks = async (cli: Cli, flags: Flags, settings: Settings): Promise<DoctorCheck[]> => {
+/** The limits in this machine's settings that the coordinator does not have. */
+const unappliedProjects = async (client: Client, { projects: setting }: Settings): Promise<Gap[]> => {
+  if (setting.value === null) return []
+  const { projects } = await client.get<{ projects: ProjectView[] }>('/v1/projects')
+  const remedy = `the coordinator reads only its own configuration, when it starts: restart it with this one (${setting.origin})`
+  return parseProjects(setting.value).flatMap((declared) => {
+    const found = projects.find(({ name }) => name === declared.name)
+    const drifts = found ? projectDrift({ monthlyCap: null, ...found }, declared) : ['it does not exist, or this token cannot read it']
+    const messages = drifts.map((drift) => `project "${declared.name}": ${drift}`)
+    return messages.map((message) => ({ message, remedy }))
+  })
+}
+
+const coordinatorChecks = async (cli: Cli, settings: Settings): Promise<DoctorCheck[]> => {
   const name = 'coordinator'
   try {
-    const { client } = await cli.connect(flags, settings)
+    const { client } = await cli.connect(settings)
     const { checks } = await client.get<{ checks: DoctorCheck[] }>('/v1/doctor', { deadlineMs: 60_000 })
-    return [good(name, client.url), ...checks]
+    return [good(name, client.url), ...checks, ...(await unappliedProjects(client, settings)).map(limitCheck)]
   } catch (error) {
     return [{ name, level: 'error', ...troubleOf(error) }]
   }

@@ -6,7 +6,7 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf } from './support/errors.ts'
 import { isTransient, type Client } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
-import { paint, printable, stateStyle } from './output/text.ts'
+import { jsonText, paint, printable, stateStyle } from './output/text.ts'
 
 const pageSize = 500
 /** The API holds a long poll for at most 50 s. */
@@ -94,7 +94,7 @@ const follow = async (cli: Cli, client: Client, flags: Flags, limit: number): Pr
   for (let failures = 0; left > 0;) {
     try {
       const page = await readPage(client, flags, after, left, pollSeconds)
-      for (const event of page.events) cli.io.out(flags.json ? `${JSON.stringify(event)}\n` : line(cli, event))
+      for (const event of page.events) cli.io.out(flags.json ? jsonText(event) : line(cli, event))
       left -= page.events.length
       after = page.after
       if (failures > 0) cli.say('reconnected to the coordinator')

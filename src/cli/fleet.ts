@@ -118,9 +118,10 @@ const defineScale = (command: Command, cli: Cli): void => {
       ...(flags['pause'] ? { paused: true } : {}),
       ...(flags['resume'] ? { paused: false } : {}),
     }
-    const { fleet } = (
-      await client.call<{ fleet: FleetView }>('PATCH', `/v1/fleets/${segment(name)}`, { body, query: { project: settings.project.value } })
-    ).body
+    const request = { body, query: { project: settings.project.value } }
+    const updated = await client.call<{ fleet: FleetView; warnings?: string[] }>('PATCH', `/v1/fleets/${segment(name)}`, request)
+    const { fleet, warnings = [] } = updated.body
+    for (const warning of warnings) cli.warn(warning)
     cli.show(flags, fleet, () => `Updated fleet ${fleet.name} (${fleet.state}): ${fleet.ready} of ${fleet.size} boxes ready.\n`)
   })
 }

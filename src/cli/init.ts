@@ -1,6 +1,6 @@
 /** `leasehold init`. */
 import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -37,13 +37,13 @@ const install = (source: string, file: string): void => {
   }
 }
 
-const writeConfig = (cli: Cli, flags: Flags, name: string | undefined): void => {
+const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Promise<void> => {
   const isRepo = flags['repo'] === true
   if (isRepo && name !== undefined) throw usageError("--repo takes no file: it writes .leasehold.yml at the repository's root")
   const file = isRepo ? join(repositoryRoot(cli.io.folder), '.leasehold.yml') : resolve(cli.io.folder, name ?? 'leasehold.yml')
   const config = flags['schemaOnly'] ? null : file
   const schema = join(dirname(file), `${isRepo ? '.' : ''}leasehold.schema.json`)
-  const existing = [file, ...(isRepo ? [file.replace(/yml$/, 'yaml')] : [])].find(exists)
+  const existing = [file, ...(name === undefined ? [file.replace(/yml$/, 'yaml')] : [])].find(exists)
   if (config !== null && existing !== undefined)
     throw usageError(
       `${existing} already exists and was not changed: ${isRepo ? 'edit it' : 'name another file'}, or refresh its schema with --schema-only`,
@@ -51,6 +51,7 @@ const writeConfig = (cli: Cli, flags: Flags, name: string | undefined): void => 
   const template = isRepo ? 'leasehold-repo' : 'leasehold'
   install(`docs/reference/${template}.schema.json`, schema)
   if (config !== null) install(`docs/examples/${template}.yml`, config)
+  if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) (await import('./settings/load.ts')).approveNewFile(config, cli.io)
   const next = isRepo ? 'leasehold run --job test' : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
   cli.show(flags, { config, schema }, () =>
     config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. Edit it, then run "${next}".\n`,

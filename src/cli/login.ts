@@ -14,7 +14,7 @@ import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { patiently, type Client } from './support/http.ts'
 import { loginFile, readLogin } from './support/login-file.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { clientWith, findCoordinator, findToken, folderUrlWarning } from './support/session.ts'
+import { clientWith, findCoordinator, findToken } from './support/session.ts'
 
 const waitMs = 600_000
 const pollMs = 1000
@@ -71,8 +71,6 @@ export const login = (command: Command, cli: Cli): void => {
     const coordinator = findCoordinator(settings)
     if (coordinator === null) throw usageError('no coordinator is configured: leasehold login URL')
     const connect = (token: string | null): Client => clientWith(coordinator, { token, hint: 'nothing was stored' }, cli.io.environment)
-    const warning = flags['withToken'] && flags.config === undefined ? folderUrlWarning(settings, cli.io.folder, true) : null
-    if (warning !== null) cli.warn(warning)
     const token = flags['withToken'] ? await readToken() : await signInWithBrowser(cli, connect(null), flags['open'] !== false)
     const who = await whoIs(connect(token))
     replaceFile(loginFile(settings.data.value), `${JSON.stringify({ url: who.url, token })}\n`)

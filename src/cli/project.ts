@@ -1,6 +1,7 @@
 /** `leasehold admin project create|list|update|delete`. */
 import { Option, type Command } from 'commander'
 import { formatDuration } from '../lib/duration.ts'
+import { roundedText } from '../model/cost.ts'
 import type { ProjectView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
@@ -9,7 +10,7 @@ import { examples, wholeSeconds, withConnection, withJson } from './support/opti
 import { relative } from './output/text.ts'
 
 const capText = ({ monthlyCap: cap }: ProjectView): string | null =>
-  cap ? `${cap.amount} ${cap.currency} (${cap.spent.toFixed(2)} spent)` : null
+  cap ? `${cap.amount} ${cap.currency} (${roundedText(cap.spent, 'total', String)} spent)` : null
 
 const maxTtlText = ({ maxTtlSeconds: max }: ProjectView): string | null => (max ? formatDuration(max * 1000) : null)
 const retainText = ({ allowRetain }: ProjectView): string => (allowRetain === false ? 'off' : 'on')
@@ -22,6 +23,7 @@ export const define = (command: Command, cli: Cli): void => {
     const { client } = await cli.session(flags)
     const { project } = (await client.call<{ project: ProjectView }>('POST', '/v1/projects', { body: { name } })).body
     cli.show(flags, project, () => `Created project ${project.name}.\n`)
+    if (!flags.json) cli.say(`its leases need a backend: leasehold backend add NAME --project ${project.name} --provider PROVIDER`)
   })
 
   const list = command.command('list').summary('List projects').description('List projects.')
@@ -78,7 +80,9 @@ export const define = (command: Command, cli: Cli): void => {
       ...(allowRetain === undefined ? {} : { allowRetain: allowRetain === 'on' }),
     }
     const { client } = await cli.session(flags)
-    const { project } = (await client.call<{ project: ProjectView }>('PATCH', `/v1/projects/${segment(name)}`, { body })).body
+    const updated = await client.call<{ project: ProjectView; warnings?: string[] }>('PATCH', `/v1/projects/${segment(name)}`, { body })
+    const { project, warnings = [] } = updated.body
+    for (const warning of warnings) cli.warn(warning)
     cli.show(
       flags,
       project,

@@ -1,7 +1,7 @@
 /** `leasehold runners`. */
 import type { Command } from 'commander'
 import type { Column } from './output/table.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import type { RunnerCheck } from '../runners/check.ts'
@@ -28,7 +28,8 @@ export const define = (command: Command, cli: Cli): void => {
     'runners',
     'runners --config /etc/leasehold/leasehold.yml --metrics-port 7401',
   )
-  act(command, async (flags) => {
+  act(command, async (given) => {
+    const flags: Flags = { ...given, unapproved: 'use' }
     if (flags.json && !flags['check']) throw usageError('--json needs --check. The log is JSON whenever stderr is not a terminal')
     const { checkRunners, runRunners } = await import('../runners/controller.ts')
     if (!flags['check']) return runRunners(cli, flags)

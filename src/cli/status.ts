@@ -129,6 +129,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ],
     ['expiry', status.expiryPaused === null ? null : `paused: ${status.expiryPaused}`],
     ...(running && url !== directAddress ? runningFields(running) : []),
+    ['machines', url !== directAddress && running?.count ? 'list them with "leasehold machines"' : null],
     ...caps.map((one): [string, string] => ['monthly cap', capText(one)]),
     ['leases', counts(status.counts.leases)],
     ['box records', counts(status.counts.instances)],

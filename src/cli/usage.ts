@@ -1,5 +1,6 @@
 /** `leasehold usage`. */
 import { Option, type Command } from 'commander'
+import { amountText } from '../model/cost.ts'
 import type { UsageRow, UsageView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { csv } from './output/csv.ts'
@@ -13,7 +14,7 @@ const columns: Column<UsageRow>[] = [
   { title: 'UNPRICED HOURS', cell: (row) => row.unpricedHours.toFixed(2), align: 'right' },
   {
     title: 'COST',
-    cell: (row) => row.cost.map(({ amount, currency }) => `${amount.toFixed(2)} ${currency}`).join(' + ') || 'unknown',
+    cell: (row) => row.cost.map((sum) => amountText(sum, 'total')).join(' + ') || 'unknown',
     align: 'right',
   },
 ]

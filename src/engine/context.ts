@@ -2,6 +2,8 @@
 import type { InstallationRow } from '../store/installation.ts'
 import type { Store } from '../store/store.ts'
 import type { Provider } from '../providers/contract.ts'
+import type { Gap } from '../model/limit-gaps.ts'
+import type { DeclaredProject } from '../model/settings/declared.ts'
 import type { AdmissionCaps } from '../model/admission.ts'
 import type { SweepSettings } from '../model/settings/sweep.ts'
 import type { LimitPolicy } from '../model/sweep/limits.ts'
@@ -55,6 +57,10 @@ export interface EngineContext {
   skipped?: () => readonly string[]
   /** Why each declared backend or fleet has not been applied. */
   unapplied?: ReadonlyMap<string, string>
+  /** What the configuration declares, which the next start applies again. Backends and fleets are `backend PROJECT/NAME` and the like. */
+  declared?: { entries: ReadonlySet<string>; projects: readonly DeclaredProject[] }
+  /** The settings of this process that cannot take effect. */
+  ineffective?: readonly Gap[]
   /** After a stall of this process, extends the idle deadlines that fell into it. Undefined if there was no stall. */
   catchUp(): Promise<void> | undefined
 }

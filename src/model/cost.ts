@@ -14,6 +14,17 @@ export const machineKinds: Record<MachineKind, string> = {
   orphan: 'orphaned',
 }
 
+/** What ends a machine of each kind. */
+export const machineEnds: Record<MachineKind, string> = {
+  lease: 'release or expiry',
+  retained: '"leasehold stop"',
+  held: 'lifting the hold or freeze',
+  deleting: 'its pending deletion',
+  pool: 'scaling its fleet down',
+  host: '"leasehold admin hosts release"',
+  orphan: 'a sweep in delete mode',
+}
+
 export const toMicros = (amount: number): number => Math.round(amount * 1e6)
 const fromMicros = (micros: number): number => Math.round(micros) / 1e6
 
@@ -116,7 +127,20 @@ export const monthlyCapOf = (row: CapColumns, now: number): (Money & { spent: nu
 export const capThreshold = ({ amount, spent }: { amount: number; spent: number }): 0 | 80 | 100 =>
   spent >= amount ? 100 : toMicros(spent) * 5 >= toMicros(amount) * 4 ? 80 : 0
 
-/** At least two decimals, and up to four for a small amount. */
+/** Tables and totals round alike in the CLI and the dashboard. */
+export const decimals = { hourly: 4, total: 2 } as const
+export type AmountKind = keyof typeof decimals
+
+/** An amount above zero is never shown as zero. @param format adds the currency to the rounded amount */
+export const roundedText = (amount: number, kind: AmountKind, format: (rounded: string) => string): string => {
+  const rounded = amount.toFixed(decimals[kind])
+  return amount > 0 && Number(rounded) === 0 ? `<${format((10 ** -decimals[kind]).toFixed(decimals[kind]))}` : format(rounded)
+}
+
+export const amountText = ({ amount, currency }: Money, kind: AmountKind): string =>
+  roundedText(amount, kind, (rounded) => `${rounded} ${currency}`)
+
+/** For sentences: at least two decimals, and up to four for a small amount. */
 export const moneyText = ({ amount, currency }: Money): string =>
   `${amount.toFixed(amount < 1 ? 4 : 2).replace(/(\.\d\d\d*?)0+$/, '$1')} ${currency}`
 
@@ -128,7 +152,7 @@ export const capRefusal = (project: string, row: CapColumns, now: number): Lease
   const resetsAt = new Date(monthStart(now, 1)).toISOString()
   return new LeaseholdError(
     'cap_reached',
-    `project "${project}" has spent ${spent.toFixed(2)} ${currency} this month, and its monthly cap is ${amount} ${currency}. Existing leases keep running. Wait until ${resetsAt}, or ask an admin to run "leasehold admin project update ${project} --monthly-cap AMOUNT --currency ${currency}"`,
+    `project "${project}" has spent ${amountText({ amount: spent, currency }, 'total')} this month, and its monthly cap is ${amount} ${currency}. Existing leases keep running. Wait until ${resetsAt}, or ask an admin to run "leasehold admin project update ${project} --monthly-cap AMOUNT --currency ${currency}", or to change monthlyCap in leasehold.yml if the project is declared there`,
     { cap: 'monthlyCap', limit: amount, spent, currency, resetsAt, retryAfterSeconds: 60 },
   )
 }

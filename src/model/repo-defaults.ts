@@ -26,6 +26,8 @@ export interface RepoOptions {
 const placeKeys = ['backend', 'provider', 'fleet'] as const
 const machineKeys = ['type', 'image', 'region', 'disk', 'spot'] as const
 export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle'] as const
+/** The top-level keys of the file. */
+export const repoKeys: readonly string[] = [...leaseKeys, 'sync', 'syncLimit', 'exclude', 'env', 'download', 'jobs']
 
 export const without = <T extends object>(options: T, keys: readonly string[]): T =>
   Object.fromEntries(Object.entries(options).filter(([key]) => !keys.includes(key))) as T

@@ -183,7 +183,7 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
   } else if (isSeq(node)) {
     for (const [index, item] of node.items.entries()) walk(item, [...path, index], to)
   } else if (isScalar(node)) {
-    keepText(node, to.scalars === 'settings' && typedSettings.has(path[0]) ? 'compose' : to.scalars)
+    keepText(node, to.scalars === 'settings' && isBackendConfig(path) ? 'compose' : to.scalars)
     checkSpaces(node, path, to)
     const problem = scalarProblem(node)
     if (problem) to.faults.push(faultAt(to.spot(startOf(node)), problem.message, problem.fix))
@@ -212,8 +212,8 @@ const checkSpaces = (node: Scalar, path: Path, to: Walk): void => {
   list.push(spaceFault(spot, source))
 }
 
-/** Settings whose numbers and booleans keep their type, as in the API. */
-const typedSettings: ReadonlySet<unknown> = new Set(['backends', 'fleets', 'projects', 'runners'])
+/** A provider's settings keep their numbers and booleans, as in the API. */
+const isBackendConfig = (path: Path): boolean => path[0] === 'backends' && path.includes('config', 2)
 
 /** Compose keys whose numbers are commonly written with extra zeros. */
 const numericKeys: ReadonlySet<unknown> = new Set(['mode', 'max_failure_ratio'])

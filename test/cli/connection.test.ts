@@ -266,7 +266,7 @@ describe('leasehold config', () => {
 
   it('keeps an all-digit token as a string', async () => {
     write(join(box.root, 'repository/leasehold.yml'), `token: 0123456789012345678901\nurl: ${coordinator.url}\n`)
-    await box.run(['list'], { environment: {} })
+    await box.run(['list', '--config', 'leasehold.yml'], { environment: {} })
     expect(coordinator.seen[0]?.authorization).toBe('Bearer 0123456789012345678901')
   })
 })

@@ -220,7 +220,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
       refused('LEASEHOLD_URL'),
     )
     writeFileSync(join(world.elsewhere, 'leasehold.yml'), `url: ${url}\n`)
-    expect(await world.run('machine cleanup', { folder: world.elsewhere })).toEqual(refused('leasehold.yml'))
+    expect(await world.run('machine cleanup --config leasehold.yml', { folder: world.elsewhere })).toEqual(refused('leasehold.yml'))
     writeFileSync(join(world.data, 'admin.token'), 'secret\n')
     expect(await world.run('cleanup --direct')).toEqual(refused('admin.token'))
     expect(world.machines()).toEqual([lease.cloudID])

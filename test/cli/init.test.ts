@@ -22,7 +22,10 @@ it('writes a file that changes nothing, and whose examples pass both the schema 
   expect([config, parse(text), (await box.run(['admin', 'config'])).status]).toEqual([file, null, 0])
   const edited = text.slice(text.indexOf('\n\n')).replaceAll(/^# /gm, '')
   writeFileSync(file, edited)
-  expect(await box.run(['admin', 'config'])).toMatchObject({ status: 0, out: expect.stringMatching(/^backends +\*\*\* +file /m) })
+  expect(await box.run(['admin', 'config'])).toMatchObject({
+    status: 0,
+    out: expect.stringMatching(/^backends\.ec2\.provider +aws +file /m),
+  })
   const isValid = new Ajv({ allowUnionTypes: true }).compile(JSON.parse(readFileSync(schema, 'utf8')))
   expect([isValid(parse(edited)), isValid.errors]).toEqual([true, null])
   for (const wrong of [{ prot: 1 }, { port: 'x' }, { backends: { a: {} } }, { fleets: { a: { size: 1, sise: 1 } } }]) {

@@ -59,7 +59,7 @@ describe('the settings of applications', () => {
     expect(result.status).toBe(0)
     expect(shown(result, 'appsetFile')).toContain(join(box.root, 'repository', 'apps/applications.yaml'))
     expect(shown(result, 'controllerId')).toMatch(/\| prod \| file .*leasehold\.yml:2/)
-    expect(shown(result, 'swarms')).toContain('ssh://ops@west')
+    expect(shown(result, 'swarms.west')).toContain('ssh://ops@west')
     expect(result.err).toBe('')
   })
 

@@ -40,7 +40,7 @@ it('shows what needs review in status, with a command that dismisses it for late
   const { store, boxes, run, sweep, findings, id } = await withClone()
   await advance(store, 300_000)
   const { out } = await run('status')
-  expect(out).toMatch(/^needs review +1 resource, .* 5m$/m)
+  expect(out).toMatch(/^needs review +1 finding, .* 5m$/m)
   expect(out).toMatch(/^ +contradiction: process\/here\/clone, .* 5m$/m)
   expect(out).toContain('Check who owns')
   expect((await run(`explain ${id}`)).out).toContain(`findings dismiss ${id} --reason`)

@@ -39,7 +39,7 @@ browserSuite('the dashboard', () => {
   it('loads its first page in under 150 kB, and keeps no cookie and no code in the address', async () => {
     const { page, responses } = await signIn()
     await page.getByText('Time to verified deletion').waitFor()
-    await page.getByText('$0.50 an hour').waitFor()
+    await page.getByText('$0.5000 an hour').waitFor()
     await page.evaluate(() => document.fonts.ready)
     const finished = responses.filter((response) => !response.url().includes('/events'))
     const sizes = await Promise.all(finished.map(async (response) => (await response.request().sizes()).responseBodySize))

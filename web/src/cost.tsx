@@ -1,18 +1,22 @@
 /** Prices. One that is not known is shown as unknown, never as zero. */
 import type { JSX } from 'preact'
+import { decimals, roundedText, type AmountKind } from '../../src/model/cost.ts'
 import type { CostTotal, Money, Price } from '../../src/model/wire/index.ts'
 import { count } from './format.ts'
 
-export const money = (amount: number, currency: string): string =>
-  amount.toLocaleString('en', { style: 'currency', currency, maximumFractionDigits: amount < 1 ? 4 : 2 })
+export const money = (amount: number, currency: string, kind: AmountKind = 'total'): string =>
+  roundedText(amount, kind, (rounded) =>
+    Number(rounded).toLocaleString('en', { style: 'currency', currency, minimumFractionDigits: decimals[kind] }),
+  )
 
 export const Hourly = ({ of: { price } }: { of: { price: Price | null } }): JSX.Element => {
   if (!price) return <span class="muted">unknown</span>
   const source = price.source === 'cloud' ? "From the cloud's price list" : 'From your price table'
-  return <span title={source}>{money(price.perHour, price.currency)}/h</span>
+  return <span title={source}>{money(price.perHour, price.currency, 'hourly')}/h</span>
 }
 
-export const sumsText = (sums: readonly Money[]): string => sums.map(({ amount, currency }) => money(amount, currency)).join(' + ')
+export const sumsText = (sums: readonly Money[], kind: AmountKind = 'total'): string =>
+  sums.map(({ amount, currency }) => money(amount, currency, kind)).join(' + ')
 
 /** For sorting only: currencies are not converted. */
 export const largest = (sums: readonly Money[]): number | null => (sums.length === 0 ? null : Math.max(...sums.map(({ amount }) => amount)))
@@ -20,7 +24,7 @@ export const largest = (sums: readonly Money[]): number | null => (sums.length =
 export const ownerText = ({ owner, project }: { owner: string | null; project: string }): string =>
   `${owner?.replace(/^fleet:/, 'fleet ') ?? 'no owner'}${project === 'default' ? '' : ` in ${project}`}`
 
-export const totalText = ({ count: all, perHour }: CostTotal): string => sumsText(perHour) || (all === 0 ? '0' : 'unknown')
+export const totalText = ({ count: all, perHour }: CostTotal): string => sumsText(perHour, 'hourly') || (all === 0 ? '0' : 'unknown')
 
 export const unknownText = ({ unknown }: CostTotal, noun: string): string =>
   unknown === 0 ? '' : `${count(unknown, noun)} without a price`

@@ -1,8 +1,10 @@
 /** Hourly totals, usage and monthly caps. */
 import { Type } from 'typebox'
+import { readLimitGaps } from '../../engine/admin/access/limit-gaps.ts'
 import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
 import { listMachines, readCosts, readUsage } from '../../engine/cost/index.ts'
 import { capSeconds } from '../../model/clocks.ts'
+import { warningOf } from '../../model/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byName } from '../schemas/admin.ts'
 import { machineKind, money, price, running, sums, total } from '../schemas/cost.ts'
@@ -126,12 +128,19 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           maxTtlSeconds: may(orNull(Type.Integer({ minimum: 1, maximum: capSeconds }))),
           allowRetain: may(flag({ description: 'False refuses `keep`, and a release that would retain its box.' })),
         }),
-        response: answers({ 200: answer('The project.', { project: ref(Project) }) }),
+        response: answers({
+          200: answer('The project.', {
+            project: ref(Project),
+            warnings: may(Type.Array(text(), { description: 'One for each reason why a limit may not take effect or last.' })),
+          }),
+        }),
       },
     },
     async ({ actor, params, body: { monthlyCap, ...limits } }) => {
       if (monthlyCap !== undefined) await setMonthlyCap(context, actor, params.name, monthlyCap)
-      return { project: await setLeaseLimits(context, actor, params.name, limits) }
+      const project = await setLeaseLimits(context, actor, params.name, limits)
+      const warnings = (await readLimitGaps(context, actor, params.name)).map(warningOf)
+      return { project, ...(warnings.length > 0 ? { warnings } : {}) }
     },
   )
 }

@@ -1,6 +1,7 @@
 /** Fleets: warm pools of boxes. */
 import { Type } from 'typebox'
 import { createFleet, deleteFleet, listFleets, scaleFleet } from '../../engine/admin/index.ts'
+import { declaredWarnings } from '../../engine/admin/access/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byName, fleetBody, fleetChangeBody, ofProject } from '../schemas/admin.ts'
 import { answer, may, ref, nothing, text, withoutNulls } from '../schemas/kinds.ts'
@@ -50,12 +51,19 @@ export const fleetRoutes = (app: Api, { context }: Wiring): void => {
         params: byName,
         querystring: ofProject,
         body: fleetChangeBody,
-        response: answers({ 200: answer('The updated fleet.', { fleet: ref(Fleet) }) }),
+        response: answers({
+          200: answer('The updated fleet.', {
+            fleet: ref(Fleet),
+            warnings: may(Type.Array(text(), { description: 'One if the size is declared.' })),
+          }),
+        }),
       },
     },
-    async (request) => ({
-      fleet: await scaleFleet(context, request.actor, request.params.name, withoutNulls(request.body), request.query.project),
-    }),
+    async ({ actor, params, body, query }) => {
+      const fleet = await scaleFleet(context, actor, params.name, withoutNulls(body), query.project)
+      const warnings = body.size == null ? [] : declaredWarnings(context, 'fleet', fleet.project, fleet.name)
+      return { fleet, ...(warnings.length > 0 ? { warnings } : {}) }
+    },
   )
   app.delete(
     '/v1/fleets/:name',

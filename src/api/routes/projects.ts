@@ -95,7 +95,11 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
         response: answers({
           201: answer('The backend.', {
             backend: ref(Backend),
-            warnings: may(Type.Array(text(), { description: 'One for each tag that acts as a keep label.' })),
+            warnings: may(
+              Type.Array(text(), {
+                description: 'One for each tag that acts as a keep label, and one if the monthly cap does not count the backend.',
+              }),
+            ),
           }),
         }),
       },
@@ -143,7 +147,7 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
             warnings: may(
               Type.Array(text(), {
                 description:
-                  'One for each removed region that still has leases or undeleted resources, and for each tag that acts as a keep label.',
+                  'One for each removed region that still has leases or undeleted resources, and for each tag that acts as a keep label. One if the monthly cap does not count the backend, and one if it is declared.',
               }),
             ),
           }),

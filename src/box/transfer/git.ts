@@ -35,7 +35,9 @@ export const gitIn =
   (words, input) =>
     new Promise((resolve, reject) => {
       const options = { cwd: folder, env: { ...environment, LC_ALL: 'C' }, maxBuffer: Infinity }
-      execFile('git', [...trusting(folder, environment[workspaceVariable]), ...words], options, (error, stdout, stderr) => {
+      // An unpacked archive brings its own .git/config, in which this key names a program.
+      const safely = ['-c', 'core.fsmonitor=false', ...trusting(folder, environment[workspaceVariable])]
+      execFile('git', [...safely, ...words], options, (error, stdout, stderr) => {
         if (error === null) resolve(stdout)
         else reject(error.code === 'ENOENT' ? usageError('--sync needs git, which was not found; install it') : failure(folder, stderr))
       })

@@ -2,7 +2,7 @@ import { hasEnded } from '../../client/leases.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { backstopText } from '../../model/backstop.ts'
 import { waitText } from '../../model/budget.ts'
-import { moneyText } from '../../model/cost.ts'
+import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/stop.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -60,7 +60,7 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
   { title: 'OWNER', cell: (lease) => lease.owner },
   {
     title: 'COST/H',
-    cell: (lease) => (lease.price && !isHistory(lease) ? moneyText({ ...lease.price, amount: lease.price.perHour }) : null),
+    cell: (lease) => (isHistory(lease) ? null : hourlyCell(lease.price)),
   },
   { title: 'CREATED', cell: (lease) => relative(lease.createdAt, nowMs) },
   { title: 'ENDS', cell: (lease) => (hasEnded(lease) ? relative(lease.endedAt, nowMs) : relative(lease.expiresAt, nowMs)) },

@@ -4,8 +4,11 @@ import { briefDuration } from '../../lib/duration.ts'
 import type { ReviewQueueView } from '../../model/wire/status.ts'
 import { printable } from './text.ts'
 
-export const reviewSummary = ({ resources, oldestAgeSeconds }: ReviewQueueView): string =>
-  resources === 0 ? 'nothing' : `${counted(resources, 'resource')}, the oldest for ${briefDuration(oldestAgeSeconds * 1000)}`
+export const reviewSummary = ({ findings, resources, oldestAgeSeconds }: ReviewQueueView): string => {
+  if (findings === 0) return 'nothing'
+  const about = resources === findings ? '' : ` about ${counted(resources, 'resource')}`
+  return `${counted(findings, 'finding')}${about}, the oldest for ${briefDuration(oldestAgeSeconds * 1000)}`
+}
 
 const copyAdvice: readonly string[] = [
   'Adopt only if the coordinator of the original database is stopped for good. For a test copy, run instead:',

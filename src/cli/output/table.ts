@@ -12,28 +12,58 @@ const blankToDash = (value: string | number | null | undefined): string => {
   return text === '' ? '-' : text
 }
 
-/** A table for people: a heading, columns as wide as their widest cell, two spaces between. Ends with a line break. */
-export const renderTable = <Row>(columns: readonly Column<Row>[], rows: readonly Row[], colours: boolean): string => {
+const gap = '  '
+/** A last column is not wrapped into less than this. */
+const narrowestWrap = 30
+
+/** Breaks at spaces, and inside a word only if it is longer than a line. */
+const wrap = (text: string, width: number): string[] =>
+  text.match(new RegExp(`\\S.{0,${Math.max(0, width - 1)}}(?= |$)|\\S{1,${Math.max(1, width)}}`, 'gu')) ?? []
+
+/** How many leading columns fit side by side; at least one. */
+const fitting = (widths: readonly number[], limit: number): number => {
+  const tooWide = widths.findIndex((_, at) => widths.slice(0, at + 1).reduce((sum, one) => sum + one, gap.length * at) > limit)
+  return tooWide === -1 ? widths.length : Math.max(1, tooWide)
+}
+
+/**
+ * A table for people: a heading, columns as wide as their widest cell, two spaces between. Ends with a line break.
+ * Nothing is cut to fit `limit`: the last column wraps, and columns without room follow their row as `title: value`.
+ */
+export const renderTable = <Row>(columns: readonly Column<Row>[], rows: readonly Row[], colours: boolean, limit = Infinity): string => {
   const cells = rows.map((row) => columns.map((column) => blankToDash(column.cell(row))))
-  const widths = columns.map((column, at) => Math.max(column.title.length, ...cells.map((line) => (line[at] as string).length)))
-  const place = (text: string, at: number): string =>
-    columns[at]?.align === 'right'
-      ? text.padStart(widths[at] as number)
-      : at === columns.length - 1
-        ? text
-        : text.padEnd(widths[at] as number)
-  const heading = columns.map((column, at) => paint(colours, 'bold', place(column.title, at))).join('  ')
-  const lines = cells.map((line, row) =>
-    line
-      .map((text, at) => {
-        const style = columns[at]?.style?.(rows[row] as Row) ?? null
-        const placed = place(text, at)
+  const widths = columns.map((column, at) => cells.reduce((most, line) => Math.max(most, line[at]?.length ?? 0), column.title.length))
+  const last = columns.length - 1
+  const lastStart = widths.slice(0, last).reduce((sum, one) => sum + one + gap.length, 0)
+  const fits = fitting(widths, limit)
+  const wrapsLast = fits === last && limit - lastStart >= narrowestWrap
+  const shown = wrapsLast ? columns.length : fits
+  const join = (texts: readonly string[], styleOf: (column: Column<Row>) => Style | null): string =>
+    columns
+      .slice(0, shown)
+      .map((column, at) => {
+        const [text = '', width = 0] = [texts[at], widths[at]]
+        const placed = column.align === 'right' ? text.padStart(width) : text.padEnd(at === shown - 1 ? 0 : width)
+        const style = styleOf(column)
         return style === null ? placed : paint(colours, style, placed)
       })
-      .join('  ')
-      .trimEnd(),
+      .join(gap)
+      .trimEnd()
+  const linesOf = (texts: string[], row: Row): string[] => {
+    const styleOf = (column: Column<Row>): Style | null => column.style?.(row) ?? null
+    if (wrapsLast) {
+      const [first = '', ...more] = wrap(texts[last] ?? '', limit - lastStart)
+      return [join(texts.with(last, first), styleOf), ...more.map((line) => ' '.repeat(lastStart) + line)]
+    }
+    const below = columns.flatMap(({ title }, at) => (at < shown || texts[at] === '-' ? [] : `${title.toLowerCase()}: ${texts[at]}`))
+    const more = below.length === 0 ? [] : wrap(below.join('; '), limit - gap.length)
+    return [join(texts, styleOf), ...more.map((line) => gap + line)]
+  }
+  const heading = join(
+    columns.map(({ title }) => title),
+    () => 'bold',
   )
-  return `${[heading.trimEnd(), ...lines].join('\n')}\n`
+  return `${[heading, ...cells.flatMap((texts, at) => linesOf(texts, rows[at] as Row))].join('\n')}\n`
 }
 
 /** Names and values below each other, for one object. Lines without a value are left out. */

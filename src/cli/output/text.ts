@@ -11,6 +11,12 @@ export const printable = (text: string): string =>
     return code < 0x100 ? `\\x${code.toString(16).padStart(2, '0')}` : `\\u${code.toString(16)}`
   })
 
+/** JSON and a line break. It also escapes the control and direction characters that JSON allows in a string. */
+export const jsonText = (value: unknown, indent?: number): string => {
+  const escape = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return `${JSON.stringify(value, null, indent)}\n`.replace(/[\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g, escape)
+}
+
 export const paint = (colours: boolean, style: Style, text: string): string =>
   colours ? styleText(style, text, { validateStream: false }) : text
 

@@ -1,15 +1,11 @@
 /** Asks before `.leasehold.yml` forwards variables or runs code on this machine. Approvals are stored outside the repository. */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
-import { sha256 } from '../../lib/sha256.ts'
 import { namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo-defaults.ts'
 import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
-import { openClaims, replaceFile } from '../../store/claims.ts'
+import { openClaims } from '../../store/claims.ts'
 import { getLease } from '../../box/lease/get.ts'
-import { printable } from '../output/text.ts'
+import { askApproval, isApproved } from '../support/approvals.ts'
 import type { Cli, Flags } from '../support/cli.ts'
-import { usageError } from '../support/errors.ts'
 import type { Session } from '../support/session.ts'
 
 /**
@@ -41,12 +37,8 @@ export const approverOf = (cli: Cli, flags: Flags, file: string, applied: RepoOp
   return async (session, provider) => {
     if (flags['trust'] || (!namesPlace(applied) && toApprove(applied, 'local').actions.length === 0)) return
     const { actions, entries } = toApprove(applied, await runsIn(session, provider))
-    const record = join(session.settings.data.value, 'approvals', sha256(JSON.stringify([file, entries])))
-    if (actions.length === 0 || existsSync(record)) return
+    if (actions.length === 0 || isApproved(cli.io, { file, entries })) return
     const request = `${file} ${actions.join(', and ')}`
-    if (!cli.io.ask) throw usageError(`${request}. That needs approval: run this once in a terminal, or pass --trust if you trust the file`)
-    const answer = await cli.io.ask(`${printable(request)}.\nAllow that until these entries change? [y/N] `)
-    if (!/^y(es)?$/i.test(answer.trim())) throw usageError('not approved, so nothing was run; --no-defaults ignores the file')
-    replaceFile(record, `${request}\n`)
+    await askApproval(cli, { file, entries }, { request, trustFlag: '--trust', ignoreFlag: '--no-defaults' })
   }
 }

@@ -1,9 +1,8 @@
 /** Fills in the flags of `run` and `warmup` from `.leasehold.yml`. */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import type { Command } from 'commander'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { forwardedBy, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo-defaults.ts'
+import { findYamlFile } from '../config-file.ts'
 import { idleSeconds } from '../leasing/request.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
@@ -14,7 +13,7 @@ import { defaultKeys, variablesOf } from './keys.ts'
 export const withRepoOptions = (command: Command): Command =>
   command
     .optionsGroup("Defaults from the repository's .leasehold.yml (flags win):")
-    .option('--trust', 'approve, for this call, that the file forwards variables or runs code on this machine')
+    .option('--trust', "approve this file, and the working directory's leasehold.yml, for this call")
     .option('--no-spot', "ignore the file's spot; a backend's spot setting still applies")
     .option('--no-defaults', 'ignore the file')
 
@@ -57,10 +56,9 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   if (flags['defaults'] === false && name !== undefined) throw usageError('--job cannot be combined with --no-defaults')
   if (flags['defaults'] === false) return { flags, words }
   const root = repositoryRoot(cli.io.folder)
-  const file = ['.leasehold.yml', '.leasehold.yaml'].map((one) => join(root, one)).find((one) => existsSync(one))
-  if (file === undefined && name !== undefined)
-    throw usageError(`--job needs ${root}/.leasehold.yml: write one with "leasehold init --repo"`)
-  if (file === undefined) return { flags, words }
+  const file = findYamlFile(root, '.leasehold', cli.warn)
+  if (file === null && name !== undefined) throw usageError(`--job needs ${root}/.leasehold.yml: write one with "leasehold init --repo"`)
+  if (file === null) return { flags, words }
   const content = await readRepoFile(file)
   const job = name === undefined ? {} : jobOf(file, content, name)
   const [wanted, given] = [layered(content.defaults, job), givenIn(flags)]

@@ -3,6 +3,7 @@ import { isMapping } from '../../lib/mapping.ts'
 import { unsettable } from '../../lib/shell-variables.ts'
 import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
 import type { RepoOptions } from '../../model/repo-defaults.ts'
+import { switchOf } from '../../model/settings/sweep.ts'
 import { gigabytes } from '../leasing/request.ts'
 import { wholeSeconds } from '../support/options.ts'
 import { bytes, excludePattern } from '../transfer/flags.ts'
@@ -28,10 +29,8 @@ const word = (value: unknown): string => {
 
 const list = (value: unknown): string[] => (Array.isArray(value) ? value : [value]).map(scalar)
 
-const boolean = (value: unknown, expected = 'true or false'): boolean => {
-  if (/^(true|yes|on)$/i.test(word(value))) return true
-  return /^(false|no|off)$/i.test(word(value)) ? false : refuse(`expected ${expected}, not ${JSON.stringify(value)}`)
-}
+const boolean = (value: unknown, expected = 'true or false'): boolean =>
+  switchOf(word(value)) ?? refuse(`expected ${expected}, not ${JSON.stringify(value)}`)
 
 /** `NAME=VALUE` sets a variable, and `NAME` forwards it. */
 export const variablesOf = (entries: readonly string[]): Record<string, string | null> =>

@@ -15,6 +15,8 @@ import { guardScript } from '../../guard/script.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { warningOf } from '../../model/limit-gaps.ts'
+import { ignoredInDirectMode } from '../../model/settings/ineffective.ts'
 import { sweepsOff } from '../../model/settings/sweep.ts'
 import { openClaims } from '../../store/claims.ts'
 import { openSqliteStore } from '../../store/sqlite/index.ts'
@@ -98,6 +100,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     client: directClient(runtime, answer),
     direct: {
       create(input, signal, newID) {
+        for (const gap of ignoredInDirectMode(settings)) cli.warnOnce(warningOf(gap))
         isCreating = true
         return answer(createDirect(runtime, input, signal, newID)).finally(() => (isCreating = false))
       },

@@ -23,7 +23,7 @@ export const withServe = (command: Command): Command =>
 
 /** @throws CliError exit 2 for an invalid setting, which stops the start */
 export const serveOptions = async (cli: Cli, flags: Flags, work: ServeOptions['work']): Promise<ServeOptions> => {
-  const settings = await cli.settings(flags)
+  const settings = await cli.settings({ ...flags, unapproved: 'approve' })
   const unknown = unknownVariables(cli.io.environment, providerNames)
   const refused = refusedVariables(unknown)
   if (refused !== null) throw usageError(refused)

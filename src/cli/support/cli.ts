@@ -5,20 +5,28 @@ import type { DirectSession } from './direct.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
 import { createProgress, type Progress } from '../output/progress.ts'
-import type { Session, SettingFlags } from './session.ts'
+import type { Session } from './session.ts'
+import type { SettingFlags, Unapproved } from '../settings/load.ts'
 import { renderFields, renderTable, type Column } from '../output/table.ts'
-import { printable } from '../output/text.ts'
+import { jsonText, printable } from '../output/text.ts'
 
 /** Every option of a command line as commander gathers them. */
-export type Flags = Record<string, unknown> & { json?: boolean; url?: string; data?: string; config?: string }
+export type Flags = Record<string, unknown> & {
+  json?: boolean
+  url?: string
+  data?: string
+  config?: string
+  /** Set by a command, not by the user. Default: `ask`. */
+  unapproved?: Unapproved
+}
 
 export interface Cli {
   io: Io
   settings(flags: Flags): Promise<Settings>
   /** The settings and their coordinator, or direct mode if none is configured and the command supports that. */
   session(flags: Flags): Promise<Session>
-  /** The configured coordinator. Warns once if the working directory's file selects where the token is sent. */
-  connect(flags: Flags, settings: Settings): Promise<Session>
+  /** The configured coordinator. */
+  connect(settings: Settings): Promise<Session>
   /** The direct door, whatever is configured. */
   direct(settings: Settings): Promise<DirectSession>
   /** Can the called command work without a coordinator? */
@@ -33,7 +41,9 @@ export interface Cli {
   table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string
   /** A line for people, on stderr. */
   say(text: string): void
-  warn(text: string): void
+  warn: (text: string) => void
+  /** For a warning whose cause a command may meet more than once. */
+  warnOnce: (text: string) => void
   waiting: Progress['during']
   /** The exit code of a command that went through; 0 unless set. */
   exitCode: number
@@ -81,39 +91,40 @@ export const createCli = (io: Io): Cli => {
     progress.clear()
     io.err(`leasehold: ${printable(text)}\n`)
   }
-  let hasWarned = false
+  const warned = new Set<string>()
   const cli: Cli = {
     io,
     exitCode: 0,
     worksDirect: false,
     atEnd: [],
     // Loaded when first needed: the help of a command needs neither files nor network.
-    settings: async (flags) => await (await import('./session.ts')).loadSettings(settingFlags(flags), io),
+    settings: async (flags) => {
+      const { loadSettings } = await import('../settings/load.ts')
+      return loadSettings(cli, settingFlags(flags), flags.unapproved ?? (flags['trust'] ? 'use' : 'ask'))
+    },
     session: async (flags) => {
       const { findCoordinator } = await import('./session.ts')
       const settings = await cli.settings(flags)
       if (cli.worksDirect && (flags['direct'] || findCoordinator(settings) === null)) return cli.direct(settings)
       if (flags['direct']) throw usageError('direct mode does not support this command, which needs a coordinator: omit --direct')
-      return cli.connect(flags, settings)
+      return cli.connect(settings)
     },
-    connect: async (flags, settings) => {
-      const { connect, folderUrlWarning } = await import('./session.ts')
-      const warning = hasWarned || flags.config !== undefined ? null : folderUrlWarning(settings, io.folder)
-      if (warning !== null) cli.warn(warning)
-      hasWarned ||= warning !== null
-      return connect(settings, io.environment)
-    },
+    connect: async (settings) => (await import('./session.ts')).connect(settings, io.environment),
     direct: async (settings) => (await import('../serve/direct.ts')).openDirect(cli, settings),
-    show: (flags, value, forPeople) => io.out(flags.json ? `${JSON.stringify(value, null, 2)}\n` : forPeople(value)),
+    show: (flags, value, forPeople) => io.out(flags.json ? jsonText(value, 2) : forPeople(value)),
     list: (flags, rows, columns, empty) => {
-      if (flags.json) io.out(`${JSON.stringify(rows, null, 2)}\n`)
+      if (flags.json) io.out(jsonText(rows, 2))
       else if (rows.length === 0) cli.say(empty)
-      else io.out(renderTable(columns, rows, io.colours))
+      else io.out(cli.table(columns, rows))
     },
     fields: (fields) => renderFields(fields, io.colours),
-    table: (columns, rows) => renderTable(columns, rows, io.colours),
+    table: (columns, rows) => renderTable(columns, rows, io.colours, io.columns),
     say,
     warn: (text) => say(`warning: ${text}`),
+    warnOnce: (text) => {
+      if (!warned.has(text)) cli.warn(text)
+      warned.add(text)
+    },
     waiting: progress.during,
   }
   return cli

@@ -33,6 +33,8 @@ export interface Io {
   home: string
   /** Is stdout a terminal that takes colours? */
   colours: boolean
+  /** The width of stdout, if it is a terminal. */
+  columns?: number
   /** Is stderr a terminal, where a line may be written over? */
   terminal?: boolean
   /** Asks a question and answers the line that was typed. Missing: there is no terminal to ask on. */
@@ -81,6 +83,7 @@ export const processIo = (): Io => {
     },
     home: homedir(),
     colours: process.stdout.isTTY === true && (noColour === undefined || noColour === '') && terminal !== 'dumb',
+    ...(process.stdout.isTTY && process.stdout.columns > 0 ? { columns: process.stdout.columns } : {}),
     terminal: process.stderr.isTTY === true && terminal !== 'dumb',
     ...(isatty(0) && isatty(2) ? { ask } : {}),
     now: Date.now,

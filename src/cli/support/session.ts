@@ -1,20 +1,14 @@
-/** Where the settings come from, and the coordinator that they lead to. */
+/** The coordinator and the token that the settings lead to. */
 import { readFileSync } from 'node:fs'
 import { hostname, networkInterfaces } from 'node:os'
-import { dirname, join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { withLeaseTokens } from '../../client/lease-token.ts'
-import { resolveConfig, type SettingName, type Settings } from '../../model/settings/config.ts'
-import { readConfigFile } from '../config-file.ts'
+import type { Settings } from '../../model/settings/config.ts'
 import type { Direct } from './direct.ts'
-import { CliError, exitCodes, messageOf, usageError } from './errors.ts'
+import { CliError, exitCodes, messageOf } from './errors.ts'
 import { createClient, type Client } from './http.ts'
 import type { Io } from './io.ts'
 import { loginFile, readLogin } from './login-file.ts'
-
-/** The flags that every command takes, and those that are settings besides. */
-export interface SettingFlags extends Partial<Record<SettingName, string | undefined>> {
-  config?: string | undefined
-}
 
 export interface Coordinator {
   url: string
@@ -25,35 +19,6 @@ export interface Session {
   client: Client
   /** Missing: the client speaks to a coordinator. */
   direct?: Direct
-}
-
-/** Flags over environment over file over defaults; a problem ends the program with exit 2. */
-export const loadSettings = async (flags: SettingFlags, io: Io): Promise<Settings> => {
-  const { config, ...rest } = flags
-  const file = await readConfigFile(config, io)
-  const result = resolveConfig({
-    flags: rest,
-    environment: io.environment,
-    file,
-    home: io.home,
-    absolute: (path, from) => {
-      const expanded = path === '~' || path.startsWith('~/') ? join(io.home, path.slice(1)) : path
-      return resolve(from === 'file' && file ? dirname(file.path) : io.folder, expanded)
-    },
-  })
-  if (!result.ok) throw usageError(result.problem)
-  const { value: packages, origin } = result.settings.providerPackages
-  if (packages !== null) {
-    const namedIn = file && origin.startsWith('file ') ? file.path : null
-    // The working directory may be a repository that someone else wrote.
-    if (config === undefined && namedIn === join(io.folder, 'leasehold.yml'))
-      throw usageError(
-        `${origin}: providerPackages runs code, so it is not read from the working directory. If you trust the file, pass --config leasehold.yml`,
-      )
-    const names = packages.split(',').map((name) => name.trim())
-    await (await import('../settings/provider-packages.ts')).loadProviderPackages(names, origin, namedIn)
-  }
-  return result.settings
 }
 
 export type AdminToken =
@@ -76,7 +41,7 @@ export const readAdminToken = (data: string): AdminToken => {
 const bracketed = (host: string): string => (host.includes(':') ? `[${host}]` : host)
 
 /** The address that a coordinator of this machine with these settings listens on. */
-const localUrl = (settings: Settings): string => {
+export const localUrl = (settings: Settings): string => {
   const host = settings.host.value
   const reachable = ['0.0.0.0', '::', 'localhost'].includes(host) ? '127.0.0.1' : host
   return `http://${bracketed(reachable)}:${settings.port.value}`
@@ -110,40 +75,53 @@ const isLoopback = (url: string): boolean => /^127(?:\.\d+){3}$|^\[::1\]$|^local
 
 const isThisMachine = (url: string): boolean => {
   const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
-  if (isLoopback(url) || host === hostname()) return true
+  if (isLoopback(url) || ['0.0.0.0', '::', hostname()].includes(host)) return true
   return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host))
 }
 
-/** LEASEHOLD_TOKEN, the key `token`, the credential of a `login` to this URL, else `admin.token`, which is sent to no other machine. */
+const normal = (url: string): string => new URL(url).href.replace(/\/+$/, '')
+export const sameUrl = (known: string | undefined, url: string): boolean => known !== undefined && normal(known) === normal(url)
+
+/** Whether a request to `url` arrives at a server of this machine that listens on `listening`. */
+const reaches = (url: string, listening: string): boolean => {
+  const [to, at] = [new URL(url), new URL(listening)]
+  if (!isThisMachine(url) && to.hostname !== at.hostname) return false
+  const hosts = [to.hostname, at.hostname]
+  const isAlias = hosts.includes('localhost') && hosts.some((host) => host === '127.0.0.1' || host === '[::1]')
+  const isSameHost = to.hostname === at.hostname || isAlias || ['0.0.0.0', '[::]'].includes(at.hostname)
+  return isSameHost && to.protocol === at.protocol && to.port === at.port
+}
+
+/** Whether the running coordinator of this data folder listens at the URL. */
+export const isServedAt = (data: string, url: string): boolean => {
+  const served = servedUrl(data)
+  return served !== null && reaches(url, served.url)
+}
+
+/** The coordinator of the data folder is at the address that it published, or else at the user's `host` and `port`. */
+const isOwnCoordinator = (settings: Settings, url: string): boolean => {
+  if (isServedAt(settings.data.value, url)) return true
+  const portApplies = settings.port.origin !== 'default' || servedUrl(settings.data.value) === null
+  return portApplies && reaches(url, localUrl(settings))
+}
+
+/** LEASEHOLD_TOKEN, the key `token`, the credential of a `login` to this URL, else `admin.token` for the coordinator that made it. */
 export const findToken = (settings: Settings, coordinator: Coordinator): { token: string | null; origin: string; hint: string } => {
   if (settings.token.value !== null) {
     return { token: settings.token.value, origin: settings.token.origin, hint: `the token is from ${settings.token.origin}` }
   }
   const [login, file] = [readLogin(settings.data.value), loginFile(settings.data.value)]
-  const normal = (url: string): string => new URL(url).href.replace(/\/+$/, '')
-  if (login !== null && normal(login.url) === normal(coordinator.url))
+  if (login !== null && sameUrl(login.url, coordinator.url))
     return { token: login.token, origin: `file ${file}`, hint: `the credential is from ${file}; run "leasehold login"` }
+  const none = (hint: string): ReturnType<typeof findToken> => ({ token: null, origin: 'default', hint })
+  const advice = 'set LEASEHOLD_TOKEN or run "leasehold login"'
+  if (!isThisMachine(coordinator.url)) return none(`no token is set; ${advice}`)
   const admin = readAdminToken(settings.data.value)
-  if (!isThisMachine(coordinator.url))
-    return { token: null, origin: 'default', hint: 'no token is set; set LEASEHOLD_TOKEN or run "leasehold login"' }
-  if (admin.kind === 'token') return { token: admin.token, origin: `file ${admin.file}`, hint: `the token is from ${admin.file}` }
-  const why = admin.kind === 'none' ? `${admin.file} does not exist` : admin.why
-  return { token: null, origin: 'default', hint: `no token is set (LEASEHOLD_TOKEN), and ${why}` }
-}
-
-/**
- * The working directory may be a repository that someone else wrote. Without `url`, its file can still select the coordinator through
- * `data` or `host`. Null if there is nothing to warn about.
- * @param piped the token is read from standard input
- */
-export const folderUrlWarning = (settings: Settings, folder: string, piped = false): string | null => {
-  const [file, coordinator] = [join(folder, 'leasehold.yml'), findCoordinator(settings)]
-  const { token, url, data, host } = settings
-  const sendsToken = piped || (token.value && token.origin.startsWith('environment '))
-  if (coordinator === null || !sendsToken || isLoopback(coordinator.url)) return null
-  const selectedBy = url.value === null ? [data, ...(coordinator.url === localUrl(settings) ? [host] : [])] : [url]
-  if (!selectedBy.some(({ origin }) => origin.startsWith(`file ${file}:`))) return null
-  return `sending ${piped ? 'the token' : 'LEASEHOLD_TOKEN'} to ${new URL(coordinator.url).host}, which ${file} selects; to silence this warning, set LEASEHOLD_URL or pass --config leasehold.yml`
+  if (admin.kind !== 'token')
+    return none(`no token is set (LEASEHOLD_TOKEN), and ${admin.kind === 'none' ? `${admin.file} does not exist` : admin.why}`)
+  if (!isOwnCoordinator(settings, coordinator.url))
+    return none(`no token is set, and ${admin.file} is sent only to the coordinator of that data folder; ${advice}`)
+  return { token: admin.token, origin: `file ${admin.file}`, hint: `the token is from ${admin.file}` }
 }
 
 /** A coordinator on this machine is reached directly, so that `admin.token` never passes a proxy. */

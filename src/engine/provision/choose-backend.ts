@@ -39,7 +39,11 @@ const pick = (rows: readonly BackendRow[], project: string, wanted: { backend?: 
   }
   return (
     usable.find((row) => row.is_default === 1) ??
-    unavailable(`project "${project}" has no default backend; specify "backend", or set a default`)
+    unavailable(
+      usable.length === 0
+        ? `project "${project}" has no backend; an admin can add one with "leasehold backend add NAME --project ${project} --provider PROVIDER"`
+        : `project "${project}" has no default backend; pass --backend, or run "leasehold backend update ${usable[0]?.name} --project ${project} --default"`,
+    )
   )
 }
 

@@ -44,7 +44,7 @@ export const oidcSchema = {
       audience: text("CI only: the token's required aud claim. Default: publicUrl."),
       clientId: text('Dashboard only, required: the client id. Register publicUrl with a trailing slash as its redirect URI.'),
       clientSecretEnv: { ...text('Dashboard only: the environment variable with the client secret.'), pattern: '^[A-Z_][A-Z0-9_]*$' },
-      clientSecretFile: { ...text('Dashboard only: the absolute path of a file with the client secret.'), pattern: '^/' },
+      clientSecretFile: text('Dashboard only: the file with the client secret.'),
       scopes: {
         type: 'array',
         items: { type: 'string', pattern: '^\\S+$' },

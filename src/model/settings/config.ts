@@ -2,39 +2,18 @@
  * Resolves each setting and its origin from flags, the environment and the parsed file, without I/O. The precedence is flag, environment,
  * file, default. An empty environment variable counts as unset, except for the token.
  */
-import { parsePostgresUrl } from '../../lib/postgres-url.ts'
+import { parseMapping } from '../../lib/mapping.ts'
 import { oddSpaceNote } from '../../lib/text.ts'
-import { defaultLeaseCheckSeconds } from '../lease-check.ts'
-import { defaultLimits } from '../sweep/limits.ts'
-import { defaultControllerId } from '../prune/owner.ts'
-import { parseTargets } from '../notify/targets.ts'
-import { parseIssuers } from '../oidc/issuers.ts'
-import { parseBackends, parseFleets, parseProjects } from './declared.ts'
-import { parseSweeps } from './declared-sweeps.ts'
+import { repoKeys } from '../repo-defaults.ts'
+import { definitions, isServiceLink, settingNames, type UserFacts } from './definitions.ts'
 import { unknownKey } from './fields.ts'
-import { parseRunners } from './runners.ts'
-import { defaultGraceMs } from './sweep.ts'
 import type { Setting, SettingName, Settings } from './index.ts'
-import {
-  bad,
-  readControllerId,
-  readDatabaseUrl,
-  readEngines,
-  readInterval,
-  readLogLevel,
-  readNetworks,
-  readPort,
-  readSeconds,
-  readSwitch,
-  readToken,
-  readUrl,
-  readWhole,
-  readWith,
-  text,
-  type Read,
-} from './readers.ts'
+import { bad, type Read } from './readers.ts'
+import { normalised, shapes } from './shapes.ts'
 
 export * from './index.ts'
+export { defaultEventsTtlSeconds, defaultRetainDays, environmentOf, isServiceLink, settingNames } from './definitions.ts'
+export { shownValue } from './shown.ts'
 
 export interface FileEntry {
   key: string
@@ -43,245 +22,15 @@ export interface FileEntry {
   /** Of a mapping: the line of each of its keys. */
   lines?: Record<string, number>
 }
-export interface ConfigSources {
+export interface ConfigSources extends UserFacts {
   /** By setting name. Absent or undefined means not given. */
   flags: Partial<Record<SettingName, string | undefined>>
-  environment: Readonly<Record<string, string | undefined>>
   file: { path: string; entries: readonly FileEntry[] } | null
-  /** The user's home folder. */
-  home: string
   /** Makes a path absolute against the folder that its source is relative to. */
   absolute: (path: string, from: 'flag' | 'environment' | 'file') => string
 }
 
 export type ConfigResult = { ok: true; settings: Settings } | { ok: false; problem: string }
-
-interface Definition<T> {
-  environment: string
-  /** Null if there is no flag: a secret would show in the process table, and a site policy belongs in the file. */
-  flag: string | null
-  secret?: 'whole' | 'password'
-  isPath?: true
-  /** A failed secret lookup leaves its variable empty, which must not fall back to the admin token. */
-  emptyIsGiven?: true
-  /** In the file it may be a mapping, which is read as its JSON. */
-  mapping?: true
-  /** In the file it may be a list, which is read as its items separated by commas. */
-  list?: true
-  read: (text: string) => Read<T>
-  fallback: (sources: ConfigSources) => T
-}
-
-/** Kubernetes sets `NAME_PORT=tcp://10.0.0.1:7400` in every container for each service of its namespace. */
-export const isServiceLink = (name: string, value: string): boolean => name.endsWith('_PORT') && /^(?:tcp|udp|sctp):\/\//.test(value)
-
-/** Deletion events and audit records are kept forever, regardless of this setting. */
-export const defaultEventsTtlSeconds = 30 * 86_400
-
-const path = (environment: string, flag: string | null, what: string): Definition<string | null> => ({
-  environment,
-  flag,
-  isPath: true,
-  read: text(/^[^\0]+$/, `must be ${what}`),
-  fallback: () => null,
-})
-
-const cap = (environment: string): Definition<number | null> => ({
-  environment,
-  flag: null,
-  read: readWhole(1, 1_000_000),
-  fallback: () => null,
-})
-
-/** A mapping that contains no secret. */
-const policy = (environment: string, parse: (json: string) => unknown): Definition<string | null> => ({
-  environment,
-  flag: null,
-  mapping: true,
-  read: readWith(parse),
-  fallback: () => null,
-})
-
-/** Never shown, because an entry may contain a secret. */
-const mapping: typeof policy = (environment, parse) => ({ ...policy(environment, parse), secret: 'whole' })
-
-export const defaultRetainDays = 90
-const days = (environment: string): Definition<number> => ({
-  environment,
-  flag: null,
-  read: readWhole(1, 36_500),
-  fallback: () => defaultRetainDays,
-})
-
-const definitions: { [Name in SettingName]: Definition<Settings[Name]['value']> } = {
-  data: {
-    environment: 'LEASEHOLD_DATA',
-    flag: '--data',
-    isPath: true,
-    read: text(/^[^\0]+$/, 'must be a directory'),
-    fallback: ({ environment, home }) => {
-      const state = environment['XDG_STATE_HOME']
-      // The XDG specification: a relative path there is to be ignored.
-      return `${state?.startsWith('/') ? state.replace(/\/+$/, '') : `${home}/.local/state`}/leasehold`
-    },
-  },
-  host: {
-    environment: 'LEASEHOLD_HOST',
-    flag: '--host',
-    read: text(/^[0-9A-Za-z.:_-]+$/, 'must be an address or host name'),
-    fallback: () => '127.0.0.1',
-  },
-  port: { environment: 'LEASEHOLD_PORT', flag: '--port', read: readPort, fallback: () => 7400 },
-  url: { environment: 'LEASEHOLD_URL', flag: '--url', read: readUrl, fallback: () => null },
-  publicUrl: {
-    environment: 'LEASEHOLD_PUBLIC_URL',
-    flag: null,
-    read: (value) => (/^https?:/.test(value) ? readUrl(value) : bad('must be an http:// or https:// address')),
-    fallback: () => null,
-  },
-  trustedProxies: { environment: 'LEASEHOLD_TRUSTED_PROXIES', flag: null, list: true, read: readNetworks, fallback: () => null },
-  token: {
-    environment: 'LEASEHOLD_TOKEN',
-    flag: null,
-    secret: 'whole',
-    emptyIsGiven: true,
-    read: (value) => (value.trim() === '' ? bad('is set but empty: set it to a token or unset it') : readToken(value)),
-    fallback: () => null,
-  },
-  databaseUrl: { environment: 'LEASEHOLD_DATABASE_URL', flag: null, secret: 'password', read: readDatabaseUrl, fallback: () => null },
-  adminTokenFile: path('LEASEHOLD_ADMIN_TOKEN_FILE', null, 'a file'),
-  localBackend: { environment: 'LEASEHOLD_LOCAL_BACKEND', flag: null, read: readSwitch, fallback: () => true },
-  backends: mapping('LEASEHOLD_BACKENDS', parseBackends),
-  fleets: mapping('LEASEHOLD_FLEETS', parseFleets),
-  projects: policy('LEASEHOLD_PROJECTS', parseProjects),
-  sweeps: policy('LEASEHOLD_SWEEPS', parseSweeps),
-  logLevel: { environment: 'LEASEHOLD_LOG_LEVEL', flag: '--log-level', read: readLogLevel, fallback: () => 'info' },
-  eventsTtlSeconds: { environment: 'LEASEHOLD_EVENTS_TTL_SECONDS', flag: null, read: readSeconds, fallback: () => defaultEventsTtlSeconds },
-  retainLeasesDays: days('LEASEHOLD_RETAIN_LEASES_DAYS'),
-  retainFindingsDays: days('LEASEHOLD_RETAIN_FINDINGS_DAYS'),
-  retainSweepsDays: days('LEASEHOLD_RETAIN_SWEEPS_DAYS'),
-  limitPerSweep: {
-    environment: 'LEASEHOLD_LIMIT_PER_SWEEP',
-    flag: null,
-    read: readWhole(1, 1_000_000),
-    fallback: () => defaultLimits.perSweep,
-  },
-  limitSharePercent: {
-    environment: 'LEASEHOLD_LIMIT_SHARE_PERCENT',
-    flag: null,
-    read: readWhole(0, 100),
-    fallback: () => defaultLimits.sharePercent,
-  },
-  limitPerDay: { environment: 'LEASEHOLD_LIMIT_PER_DAY', flag: null, read: readWhole(0, 1_000_000), fallback: () => defaultLimits.perDay },
-  maxLeasesPerProject: cap('LEASEHOLD_MAX_LEASES_PER_PROJECT'),
-  maxLeasesPerOwner: cap('LEASEHOLD_MAX_LEASES_PER_OWNER'),
-  maxCreatesPerProject: cap('LEASEHOLD_MAX_CREATES_PER_PROJECT'),
-  maxCreatesPerOwner: cap('LEASEHOLD_MAX_CREATES_PER_OWNER'),
-  leaseCheckSeconds: {
-    environment: 'LEASEHOLD_LEASE_CHECK_SECONDS',
-    flag: null,
-    read: readWhole(1, 86_400),
-    fallback: () => defaultLeaseCheckSeconds,
-  },
-  synchronousFailover: { environment: 'LEASEHOLD_SYNCHRONOUS_FAILOVER', flag: null, read: readSwitch, fallback: () => false },
-  fourEyes: { environment: 'LEASEHOLD_FOUR_EYES', flag: null, read: readSwitch, fallback: () => false },
-  project: {
-    environment: 'LEASEHOLD_PROJECT',
-    flag: '--project',
-    read: text(/^[a-z0-9][a-z0-9_-]*$/, 'must be a project name: lower-case letters, digits, - and _'),
-    fallback: () => null,
-  },
-  appsetFile: path('LEASEHOLD_APPSET_FILE', '--appset-file', 'a file'),
-  appsetDir: path('LEASEHOLD_APPSET_DIR', '--appset-dir', 'a folder'),
-  // The repository and the revision are fully validated later, together with the other app set settings.
-  appsetRepo: {
-    environment: 'LEASEHOLD_APPSET_REPO',
-    flag: '--appset-repo',
-    read: text(/^(?:https:\/\/|\/)/, 'must be https://… or an absolute path'),
-    fallback: () => null,
-  },
-  appsetRevision: {
-    environment: 'LEASEHOLD_APPSET_REVISION',
-    flag: '--appset-revision',
-    read: text(/^[^\s\0]+$/, 'must be a branch, a tag, or a full commit id'),
-    fallback: () => null,
-  },
-  appsetPath: {
-    environment: 'LEASEHOLD_APPSET_PATH',
-    flag: '--appset-path',
-    read: text(/^[^\0]+$/, 'must be a path inside the directory or repository'),
-    fallback: () => null,
-  },
-  appsetIntervalSeconds: {
-    environment: 'LEASEHOLD_APPSET_INTERVAL_SECONDS',
-    flag: '--appset-interval',
-    read: readInterval,
-    fallback: () => null,
-  },
-  controllerId: {
-    environment: 'LEASEHOLD_CONTROLLER_ID',
-    flag: '--controller-id',
-    read: readControllerId,
-    fallback: () => defaultControllerId,
-  },
-  volumeJobImage: {
-    environment: 'LEASEHOLD_VOLUME_JOB_IMAGE',
-    flag: '--volume-job-image',
-    read: text(/^\w[\w.:/@-]*$/, 'must name an image, such as node:24-alpine'),
-    fallback: () => null,
-  },
-  nodeEngines: {
-    environment: 'LEASEHOLD_NODE_ENGINES',
-    flag: '--node-engines',
-    mapping: true,
-    read: (value) => readEngines('node', value),
-    fallback: () => null,
-  },
-  gitCredentials: path('LEASEHOLD_GIT_CREDENTIALS', '--git-credentials', 'a file'),
-  gitKnownHosts: path('LEASEHOLD_GIT_KNOWN_HOSTS', '--git-known-hosts', 'a file'),
-  sopsAgeKeyFile: path('LEASEHOLD_SOPS_AGE_KEY_FILE', '--sops-age-key-file', 'a file'),
-  webhookSecretFile: path('LEASEHOLD_WEBHOOK_SECRET_FILE', '--webhook-secret-file', 'a file'),
-  swarms: {
-    environment: 'LEASEHOLD_SWARMS',
-    flag: '--swarms',
-    mapping: true,
-    read: (value) => readEngines('Swarm', value),
-    fallback: () => null,
-  },
-  abandon: {
-    environment: 'LEASEHOLD_ABANDON',
-    flag: '--abandon',
-    read: text(/^[\w.-]+(,[\w.-]+)*$/, 'must be ids or names of Swarms, separated by commas'),
-    fallback: () => null,
-  },
-  prune: { environment: 'LEASEHOLD_PRUNE', flag: '--prune', read: readSwitch, fallback: () => false },
-  pruneVolumes: { environment: 'LEASEHOLD_PRUNE_VOLUMES', flag: '--prune-volumes', read: readSwitch, fallback: () => false },
-  pruneGraceSeconds: {
-    environment: 'LEASEHOLD_PRUNE_GRACE_SECONDS',
-    flag: '--prune-grace',
-    read: readInterval,
-    fallback: () => defaultGraceMs / 1000,
-  },
-  controllerStack: {
-    environment: 'LEASEHOLD_CONTROLLER_STACK',
-    flag: null,
-    read: text(/^[\w.-]+$/, 'must be the name of a stack'),
-    fallback: () => null,
-  },
-  notifications: mapping('LEASEHOLD_NOTIFICATIONS', parseTargets),
-  oidc: mapping('LEASEHOLD_OIDC', parseIssuers),
-  runners: mapping('LEASEHOLD_RUNNERS', parseRunners),
-  providerPackages: {
-    environment: 'LEASEHOLD_PROVIDER_PACKAGES',
-    flag: null,
-    list: true,
-    read: text(/^[^,\0]+(?:,[^,\0]+)*$/, 'must be a list of package names or paths'),
-    fallback: () => null,
-  },
-}
-
-export const settingNames = Object.keys(definitions) as SettingName[]
-export const environmentOf = (name: SettingName): string => definitions[name].environment
 
 interface Given {
   text: string
@@ -305,23 +54,30 @@ const textOf = (value: unknown): string => (isPlain(value) ? String(value) : JSO
 const isPlain = (value: unknown): value is string | number | boolean => ['string', 'number', 'boolean'].includes(typeof value)
 
 /** Trims a value only if it is invalid as given, because a path may end in a space. */
-const readValue = (name: SettingName, value: string): Read<unknown> => {
-  const asGiven = definitions[name].read(value)
-  const read = asGiven.ok ? asGiven : definitions[name].read(value.trim())
-  return read.ok ? read : bad(read.problem + oddSpaceNote(value.trim()))
+const readValue = (name: SettingName, value: string, absolute: (path: string) => string): Read<unknown> => {
+  const shape = shapes[name]
+  const mapping = shape && parseMapping(value)
+  const text = mapping ? JSON.stringify(normalised(mapping, shape, absolute)) : value
+  const asGiven = definitions[name].read(text)
+  const read = asGiven.ok ? asGiven : definitions[name].read(text.trim())
+  if (!read.ok) return bad(read.problem + oddSpaceNote(value.trim()))
+  const { isPath } = definitions[name]
+  const isLocal = isPath === 'if-local' ? /^(?:\.{0,2}|~)\//.test(text) : isPath
+  return isLocal ? { ok: true, value: absolute(String(read.value)) } : read
 }
+
+/** With a mapping, `backend` and `fleet` are more likely misspelt plurals. */
+const whyUnknown = ({ key, value }: FileEntry): string =>
+  repoKeys.includes(key) && (isPlain(value) || !Object.hasOwn(definitions, `${key}s`))
+    ? `unknown key "${key}"; it belongs in the repository's .leasehold.yml, with a leading dot`
+    : unknownKey(key, settingNames, 'the keys are listed in docs/reference/configuration.md')
 
 /** Every setting with its origin, or the first error, which gives its location and never shows a secret. */
 export const resolveConfig = (sources: ConfigSources): ConfigResult => {
   const entries = new Map<string, FileEntry>()
   for (const entry of sources.file?.entries ?? []) {
     const place = `${sources.file?.path}:${entry.line}`
-    if (!Object.hasOwn(definitions, entry.key)) {
-      return {
-        ok: false,
-        problem: `${place}: ${unknownKey(entry.key, settingNames, 'the keys are listed in docs/reference/configuration.md')}`,
-      }
-    }
+    if (!Object.hasOwn(definitions, entry.key)) return { ok: false, problem: `${place}: ${whyUnknown(entry)}` }
     // A key without a value, such as `port:`, means the default.
     if (entry.value === null) continue
     if (Array.isArray(entry.value) && entry.value.every(isPlain) && definitions[entry.key as SettingName].list) {
@@ -339,7 +95,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
   const settings: Partial<Record<SettingName, Setting<unknown>>> = {}
   // Overridden file values are validated too, so that an error does not stay hidden until the flag is dropped.
   for (const entry of entries.values()) {
-    const read = readValue(entry.key as SettingName, textOf(entry.value))
+    const read = readValue(entry.key as SettingName, textOf(entry.value), (path) => sources.absolute(path, 'file'))
     if (read.ok) continue
     // An error in a mapping quotes the name of its entry first.
     const [, line = entry.line] = Object.entries(entry.lines ?? {}).find(([key]) => key === /"(.*?)"/.exec(read.problem)?.[1]) ?? []
@@ -352,33 +108,15 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
       settings[name] = { value: definition.fallback(sources), origin: 'default' }
       continue
     }
-    const read = readValue(name, given.text)
+    const read = readValue(name, given.text, (path) => sources.absolute(path, given.from))
     if (!read.ok) {
       const place = given.from === 'file' ? given.origin.slice('file '.length) : given.origin
       // An address may contain a password in its user part or its query.
       const shown = definition.secret || definition.mapping || /[@?]/.test(given.text) ? '' : `, not ${JSON.stringify(given.text)}`
       return { ok: false, problem: `${place}: ${name} ${read.problem}${shown}` }
     }
-    const value = definition.isPath ? sources.absolute(String(read.value), given.from) : read.value
     const lines = given.from === 'file' ? entries.get(name)?.lines : undefined
-    settings[name] = { value, origin: given.origin, ...(lines ? { lines } : {}) }
+    settings[name] = { value: read.value, origin: given.origin, ...(lines ? { lines } : {}) }
   }
   return { ok: true, settings: settings as unknown as Settings }
-}
-
-/** The value as it may be shown: a token as `***`, a database address without its password. */
-export const shownValue = (name: SettingName, value: string | number | boolean | null): string | number | boolean | null => {
-  if (value === null) return null
-  const secret = definitions[name].secret
-  if (secret === 'whole') return '***'
-  if (secret === 'password') return withoutPassword(String(value))
-  return value
-}
-
-const withoutPassword = (address: string): string => {
-  const url = parsePostgresUrl(address) ?? (URL.canParse(address) ? new URL(address) : null)
-  if (url === null) return '***'
-  if (url.password !== '') url.password = '***'
-  for (const key of Array.from(url.searchParams.keys())) if (/pass/i.test(key)) url.searchParams.set(key, '***')
-  return url.toString()
 }

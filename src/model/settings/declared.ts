@@ -1,7 +1,8 @@
 /** The settings `backends`, `fleets` and `projects`, and how a declaration differs from what is stored. */
+import { formatDuration } from '../../lib/duration.ts'
 import { isMapping, parseMapping } from '../../lib/mapping.ts'
 import { capSeconds } from '../clocks.ts'
-import { currencyPattern } from '../cost.ts'
+import { currencyPattern, toMicros } from '../cost.ts'
 import { largestFleet } from '../fleet.ts'
 import type { MachineSpec } from '../machine.ts'
 import type { Money } from '../wire/cost.ts'
@@ -91,7 +92,7 @@ export const parseFleets = (json: string | null): DeclaredFleet[] =>
 
 const projectFields: Record<string, Field> = {
   monthlyCap: [(value) => typeof value === 'number' && value >= 0 && value <= 1e9, 'a number from 0 to 1000000000'],
-  currency: [(value) => typeof value === 'string' && currencyPattern.test(value), 'three capital letters, such as USD'],
+  currency: [(value) => typeof value === 'string' && currencyPattern.test(value), 'three letters, such as USD'],
   maxTtl: [(value) => isInteger(secondsOf(value), 1, capSeconds), `a duration from 1s to ${capSeconds / 3600}h`],
   allowRetain: [isBoolean, 'true or false'],
 }
@@ -109,6 +110,19 @@ export const parseProjects = (json: string | null): DeclaredProject[] => {
     const limits = { maxTtlSeconds: maxTtl === undefined ? null : secondsOf(maxTtl), allowRetain: allowRetain !== false }
     return { name, ...limits, monthlyCap: amount === undefined ? null : ({ amount, currency } as Money) }
   })
+}
+
+/** The limits that differ, each as `KEY is CURRENT, but declared as WANTED`. */
+export const projectDrift = (current: Omit<DeclaredProject, 'name'>, declared: DeclaredProject): string[] => {
+  const texts = ({ monthlyCap: cap, maxTtlSeconds, allowRetain }: typeof current): Record<string, string> => ({
+    monthlyCap: cap ? `${toMicros(cap.amount) / 1e6} ${cap.currency}` : 'none',
+    maxTtl: maxTtlSeconds === null ? 'none' : formatDuration(maxTtlSeconds * 1000),
+    allowRetain: String(allowRetain),
+  })
+  const wanted = texts(declared)
+  return Object.entries(texts(current)).flatMap(([key, text]) =>
+    text === wanted[key] ? [] : `${key} is ${text}, but declared as ${wanted[key]}`,
+  )
 }
 
 const canonical = (value: unknown): string =>

@@ -7,8 +7,9 @@ import { environmentOf, isServiceLink, settingNames } from './config.ts'
 import { rateVariables } from './rate.ts'
 import { sweepVariables, type Environment } from './sweep.ts'
 
-/** Variables that are not settings: read by providers or `bin/leasehold`, or set inside a box. */
+/** Variables that are not settings: read by the CLI, providers or `bin/leasehold`, or set inside a box. */
 const others = [
+  'LEASEHOLD_CONFIG',
   'LEASEHOLD_DOCKER_HOST',
   'LEASEHOLD_PROCESS_MODE',
   'LEASEHOLD_NODE',

@@ -3,6 +3,7 @@ import { parseDuration } from '../../lib/duration.ts'
 import { parsePostgresUrl } from '../../lib/postgres-url.ts'
 import { controllerIdProblem, controllerNameProblem } from '../prune/owner.ts'
 import { parseSwarms } from '../prune/swarm-settings.ts'
+import { isInteger } from './fields.ts'
 import { logLevels, type LogLevel } from './index.ts'
 import { switchOf } from './sweep.ts'
 
@@ -16,9 +17,14 @@ export const text =
     pattern.test(value) ? good(value) : bad(expected)
 
 export const readToken = text(/^[\x21-\x7e]+$/, 'must be printable ASCII without spaces')
+
+/** A decimal number, whose digits may be grouped with `_` as in YAML. Null for any other text. */
+export const numberOf = (value: string): number | null =>
+  /^[-+]?(?:\d+(?:_\d+)*(?:\.\d*)?|\.\d+)$/.test(value) ? Number(value.replaceAll('_', '')) : null
+
 export const readPort = (value: string): Read<number> => {
-  const port = /^\d{1,5}$/.test(value) ? Number(value) : Number.NaN
-  return port <= 65_535 ? good(port) : bad('must be a port number from 0 (any free port) to 65535')
+  const port = readWhole(0, 65_535)(value)
+  return port.ok ? port : bad('must be a port number from 0 (any free port) to 65535')
 }
 
 export const readUrl = (value: string): Read<string> => {
@@ -56,10 +62,10 @@ export const readSeconds = (value: string): Read<number> => {
 
 export const readWhole =
   (least: number, most: number) =>
-  (value: string): Read<number> =>
-    /^\d{1,9}$/.test(value) && Number(value) >= least && Number(value) <= most
-      ? good(Number(value))
-      : bad(`must be an integer from ${least} to ${most}`)
+  (value: string): Read<number> => {
+    const number = numberOf(value) ?? Number.NaN
+    return isInteger(number, least, most) ? good(number) : bad(`must be an integer from ${least} to ${most}`)
+  }
 
 export const readSwitch = (value: string): Read<boolean> => {
   const on = switchOf(value)

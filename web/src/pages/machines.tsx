@@ -1,6 +1,6 @@
 /** Every running machine, whatever keeps it running. */
 import type { JSX } from 'preact'
-import { machineKinds } from '../../../src/model/cost.ts'
+import { machineEnds, machineKinds } from '../../../src/model/cost.ts'
 import type { Costs, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
 import { ownerName, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
@@ -28,6 +28,7 @@ export const machineColumns: Columns<MachineView> = {
   ),
   Cost: (machine) => <Hourly of={machine} />,
   Created: ({ createdAt }) => <Time at={createdAt} />,
+  'Ended by': ({ kind }) => machineEnds[kind],
 }
 
 const sorts: Record<string, MachineSort> = {

@@ -12,6 +12,7 @@ import { projectFor, requireAdmin, seesProject, type Actor } from '../../actor.t
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
+import { tokenWarnings } from './limit-gaps.ts'
 
 export const tokenPrefix = 'lhx_'
 export const hashOfToken = (token: string): string => createHash('sha256').update(token).digest('hex')
@@ -103,7 +104,7 @@ export const createToken = async (
   const { row, secret, warnings } = await context.store.write(async (tx) => {
     if (project !== null) await requireActiveProject(tx, actor, project)
     const made = await makeToken(tx, actor.name, { ...input, project })
-    return { ...made, warnings: await sameNameWarnings(tx, made.row) }
+    return { ...made, warnings: [...(await sameNameWarnings(tx, made.row)), ...(await tokenWarnings(tx, context, made.row))] }
   })
   return { token: tokenView(row), secret, warnings }
 }

@@ -6,6 +6,7 @@ import { errorText } from '../../../lib/redact.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { keepTagWarnings } from '../../../model/keep.ts'
 import { missingMemberPolicies } from '../../../model/removal/missing-member.ts'
+import { masked } from '../../../model/settings/shown.ts'
 import { checkSetup } from '../../../model/setup.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
 import type { Config, Provider } from '../../../providers/contract.ts'
@@ -21,18 +22,8 @@ import { projectFor, requireAdmin, requireFull, type Actor } from '../../actor.t
 import type { EngineContext } from '../../context.ts'
 import { event, type Target } from '../../record.ts'
 import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
+import { configActor, pricingWarnings } from '../access/limit-gaps.ts'
 import { checkName } from '../access/projects.ts'
-
-const secretKey = /secret|token|password|key|credential/i
-
-/** Values under keys that name a secret are replaced, at any depth. */
-export const masked = (value: unknown): unknown => {
-  if (Array.isArray(value)) return value.map(masked)
-  if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(
-    Object.entries(value).map(([key, inner]) => [key, secretKey.test(key) && inner !== null ? '***' : masked(inner)]),
-  )
-}
 
 export const backendView = (row: BackendRow): BackendView => ({
   name: row.name,
@@ -131,7 +122,8 @@ export const addBackend = async (
     await appendEvents(tx, [event(tx, 'backend.created', payload, { project, actor: actor.name, targets: [backendTarget(values)] })])
     return (await findBackend(tx, project, input.name)) as BackendRow
   })
-  const warnings = tagWarningsOf(config)
+  const pricing = actor === configActor ? [] : await context.store.read((session) => pricingWarnings(session, context, project, row.name))
+  const warnings = [...tagWarningsOf(config), ...pricing]
   return { ...backendView(row), ...(warnings.length > 0 ? { warnings } : {}) }
 }
 

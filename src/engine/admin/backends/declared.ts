@@ -10,15 +10,12 @@ import { findBackend } from '../../../store/backends.ts'
 import { fleetById, fleetId } from '../../../store/fleets.ts'
 import { machineOf } from '../../../store/instances.ts'
 import { findProject } from '../../../store/projects.ts'
-import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { updateBackend } from './update.ts'
 import { addBackend, providerNamed, storedConfig } from './backends.ts'
 import { createFleet, scaleFleet } from './fleets.ts'
 import { createProject, setLeaseLimits, setMonthlyCap } from '../access/projects.ts'
-
-/** No token can have a name with a colon. */
-const actor: Actor = { name: 'system:config', role: 'admin', project: null, onlyLease: null }
+import { configActor as actor, driftOf } from '../access/limit-gaps.ts'
 
 /** @returns warnings */
 const applyProject = async (context: EngineContext, { name, monthlyCap: cap, ...limits }: DeclaredProject): Promise<string[]> => {
@@ -28,7 +25,7 @@ const applyProject = async (context: EngineContext, { name, monthlyCap: cap, ...
   const isSame = (stored?.cap_micros ?? null) === (cap && toMicros(cap.amount)) && (stored?.cap_currency ?? undefined) === cap?.currency
   if (!isSame) await setMonthlyCap(context, actor, name, cap)
   await setLeaseLimits(context, actor, name, limits)
-  return []
+  return (stored ? driftOf(context, stored) : []).map((drift) => `project "${name}": ${drift}; applied the declared value`)
 }
 
 /** @returns warnings */
@@ -45,7 +42,10 @@ const applyBackend = async (context: EngineContext, declared: DeclaredBackend): 
   const changes = changedKeys(before, await storedConfig(own, { ...own.keptSettings?.(before), ...config }))
   const movesDefault = declared.default !== undefined && declared.default !== (stored.is_default === 1)
   if (Object.keys(changes).length === 0 && !movesDefault) return []
-  return (await updateBackend(context, actor, name, { config: changes, ...(movesDefault ? asDefault : {}) }, project)).warnings ?? []
+  const { warnings = [] } = await updateBackend(context, actor, name, { config: changes, ...(movesDefault ? asDefault : {}) }, project)
+  const keys = [...Object.keys(changes), ...(movesDefault ? ['default'] : [])]
+  context.log.info({}, `backend ${project}/${name}: applied the declared ${keys.join(', ')}`)
+  return warnings
 }
 
 /** @returns warnings */
@@ -65,7 +65,9 @@ const applyFleet = async (context: EngineContext, declared: DeclaredFleet): Prom
   )
   const keys = Object.keys(immutable).join(', ')
   if (keys !== '') throw new Error(`only its size can change, not ${keys}; run "leasehold fleet delete ${name}" to have it created again`)
-  if (stored.size !== size) await scaleFleet(context, actor, name, { size }, project)
+  if (stored.size === size) return []
+  await scaleFleet(context, actor, name, { size }, project)
+  context.log.info({}, `fleet ${project}/${name}: applied the declared size ${size} in place of ${stored.size}`)
   return []
 }
 
@@ -92,6 +94,7 @@ export const createDeclarations = (
   const ofProjects = new Map(projects.map((one) => [`project ${one.name}`, () => applyProject(context, one)]))
   const ofBackends = new Map(backends.map((one) => [`backend ${one.project}/${one.name}`, () => applyBackend(context, one)]))
   const ofFleets = new Map(fleets.map((one) => [`fleet ${one.project}/${one.name}`, () => applyFleet(context, one)]))
+  context.declared = { entries: new Set([...ofBackends.keys(), ...ofFleets.keys()]), projects }
   const problems = (context.unapplied = new Map<string, string>())
   const applyAll = async (pending: Map<string, () => Promise<string[]>>): Promise<void> => {
     for (const [entry, work] of pending) {

@@ -14,6 +14,7 @@ import type { EngineContext } from '../../context.ts'
 import { refuseBackend } from '../../validate-filters.ts'
 import { ensureScope } from '../../provision/choose-backend.ts'
 import { event } from '../../record.ts'
+import { configActor, declaredWarnings, pricingWarnings } from '../access/limit-gaps.ts'
 import { backendTarget, backendView, providerNamed, storedConfig, tagWarningsOf } from './backends.ts'
 
 export interface BackendChange {
@@ -79,6 +80,8 @@ export const updateBackend = async (
       event(tx, 'backend.updated', { settings: settings.join(', ') }, { project, actor: actor.name, targets: [backendTarget(before)] }),
     ])
     const warnings = [...(await droppedRegionWarnings(tx, provider, before, config)), ...tagWarningsOf(config)]
+    if (actor !== configActor)
+      warnings.push(...(await pricingWarnings(tx, context, project, name)), ...declaredWarnings(context, 'backend', project, name))
     return { ...backendView((await findBackend(tx, project, name)) as BackendRow), ...(warnings.length > 0 ? { warnings } : {}) }
   })
 }

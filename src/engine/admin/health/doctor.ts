@@ -19,6 +19,7 @@ import type { EngineContext } from '../../context.ts'
 import { countTroubles, needingReview, openFindingsByCode, sweepModes, troubledRemovals, visibleCircuits } from './problems.ts'
 import { checkDatabase } from './doctor-database.ts'
 import { checkReplicas } from './doctor-replicas.ts'
+import { readLimitGaps } from '../access/limit-gaps.ts'
 import { visibleFreezes } from '../blocks/freezes.ts'
 import { visibleStops } from '../blocks/installation.ts'
 
@@ -103,6 +104,12 @@ const checkDeclared = ({ unapplied }: EngineContext, actor: Actor): DoctorCheck[
     message,
     remedy: 'fix the cause; the coordinator retries every 30 s, and reads the file again when it restarts',
   }))
+
+const checkLimits = async (context: EngineContext, actor: Actor): Promise<DoctorCheck[]> => {
+  const ofSettings = actor.project === null ? (context.ineffective ?? []) : []
+  const gaps = [...ofSettings, ...(await readLimitGaps(context, actor, actor.project))]
+  return gaps.map((gap) => ({ name: 'limits', level: 'warning', ...gap }))
+}
 
 const notificationCheck = ({ target, state, message }: NotificationTroubleView): DoctorCheck => ({
   name: `notifications: ${target}`,
@@ -281,6 +288,7 @@ export const runDoctor = async (
     ...folder,
     ...(await checkProviders(context, backends)),
     ...checkDeclared(context, actor),
+    ...(await checkLimits(context, actor)),
     ...checks,
     ...notifications,
   ]

@@ -1,0 +1,65 @@
+/** `leasehold machines`: every running machine, whatever keeps it running. */
+import { Option, type Command } from 'commander'
+import { briefDuration } from '../lib/duration.ts'
+import { machineEnds, machineKinds } from '../model/cost.ts'
+import type { Costs, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
+import { hourlyCell, runningText } from './output/cost-text.ts'
+import type { Column } from './output/table.ts'
+import { act, type Cli } from './support/cli.ts'
+import type { Client } from './support/http.ts'
+import { examples, withConnection, withJson } from './support/options.ts'
+
+interface Options {
+  kind?: MachineKind
+  owner?: string
+  project?: string
+  backend?: string
+  search?: string
+  sort: MachineSort
+}
+
+const pageSize = 500
+const orders: Record<MachineSort, 'asc' | 'desc'> = { cost: 'desc', name: 'asc', kind: 'asc', owner: 'asc', backend: 'asc', created: 'asc' }
+
+const readMachines = async (client: Client, { kind, owner, project, search, sort }: Options): Promise<MachineView[]> => {
+  const all: MachineView[] = []
+  for (;;) {
+    const query = { kind, owner, project, search, sort, order: orders[sort], limit: pageSize, offset: all.length }
+    const { machines } = await client.get<{ machines: MachineView[] }>('/v1/machines', { query })
+    all.push(...machines)
+    if (machines.length < pageSize) return all
+  }
+}
+
+const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<MachineView>[] => [
+  { title: 'NAME', cell: (one) => one.name },
+  { title: 'KIND', cell: (one) => machineKinds[one.kind] },
+  { title: 'OWNER', cell: (one) => one.owner },
+  ...(machines.some(({ project }) => project !== 'default') ? [{ title: 'PROJECT', cell: (one: MachineView) => one.project }] : []),
+  { title: 'BACKEND', cell: (one) => one.backend },
+  { title: 'AGE', cell: (one) => briefDuration(Math.max(0, nowMs - Date.parse(one.createdAt))) },
+  { title: 'COST/H', cell: (one) => hourlyCell(one.price) ?? 'unknown', align: 'right' },
+  { title: 'ENDED BY', cell: (one) => machineEnds[one.kind] },
+]
+
+export const define = (command: Command, cli: Cli): void => {
+  command
+    .description('List every running machine, also those without a live lease. "leasehold explain" shows when one will be deleted.')
+    .addOption(new Option('--kind <kind>', 'filter by kind').choices(Object.keys(machineKinds)))
+    .option('--owner <name>', 'filter by owner')
+    .option('--project <project>', 'filter by project')
+    .option('--backend <backend>', 'filter by backend')
+    .option('--search <text>', "filter by a part of the name, owner, lease ID or the cloud's ID")
+    .addOption(new Option('--sort <column>', 'the most expensive or oldest comes first').choices(Object.keys(orders)).default('cost'))
+  examples(withJson(withConnection(command)), 'machines', 'machines --kind orphan', 'machines --owner ana --sort created --json')
+  act(command, async (flags) => {
+    const options = flags as unknown as Options
+    const { client } = await cli.session(flags)
+    const machines = (await readMachines(client, options)).filter(({ backend }) => backend === (options.backend ?? backend))
+    const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
+    cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : 'no machines are running')
+    if (flags.json || machines.length === 0) return
+    const { costs } = await client.get<{ costs: Costs }>('/v1/costs')
+    cli.say(`${isFiltered ? `${machines.length} of ` : ''}${runningText(costs.running)}`)
+  })
+}

@@ -1,0 +1,145 @@
+/** Chooses the configuration file: the named one, else the working directory's as far as it is approved, else the user's own. */
+import { existsSync, realpathSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
+import { resolveConfig, shownValue, type SettingName, type Settings } from '../../model/settings/config.ts'
+import { definitions } from '../../model/settings/definitions.ts'
+import { switchOf } from '../../model/settings/sweep.ts'
+import { folderFileUse, keysFromFile, keyTrust } from '../../model/settings/trust.ts'
+import { findYamlFile, readConfigFile, type ConfigFile } from '../config-file.ts'
+import { askApproval, isApproved, recordApproval, type Approval, type Prompter } from '../support/approvals.ts'
+import { usageError } from '../support/errors.ts'
+import type { Io } from '../support/io.ts'
+import { readLogin } from '../support/login-file.ts'
+import { findCoordinator, isServedAt, localUrl, sameUrl } from '../support/session.ts'
+import { dataOrigin } from './data-origin.ts'
+
+export interface SettingFlags extends Partial<Record<SettingName, string | undefined>> {
+  config?: string | undefined
+}
+
+/**
+ * What a command does with a file in the working directory that has no approval.
+ * `use` and `approve` are for commands that a user starts on purpose with that file.
+ */
+export type Unapproved = 'ask' | 'ignore' | 'use' | 'approve'
+
+/** Resolves links in the part of the path that exists. */
+const realPath = (path: string): string =>
+  existsSync(path) || dirname(path) === path ? realpathSync(path) : join(realPath(dirname(path)), basename(path))
+
+const resolveWith = (file: ConfigFile | null, flags: SettingFlags, io: Io): Settings => {
+  const result = resolveConfig({
+    flags,
+    environment: io.environment,
+    file,
+    home: io.home,
+    absolute: (path, from) => {
+      const expanded = path === '~' || path.startsWith('~/') ? join(io.home, path.slice(1)) : path
+      return resolve(from === 'file' && file ? dirname(file.path) : io.folder, expanded)
+    },
+  })
+  if (!result.ok) throw usageError(result.problem)
+  return result.settings
+}
+
+/** Covers the file's values whether or not they are overridden, and the foreign content of its data folder. */
+const approvalOf = (path: string, file: ConfigFile | null, io: Io): Approval => {
+  const settings = resolveWith(file, {}, { ...io, environment: {} })
+  const keys = keysFromFile(settings).filter((name) => keyTrust[name] === 'approval')
+  const data = keys.includes('data') ? [realPath(settings.data.value), dataOrigin(settings.data.value).foreign] : []
+  return { file: join(realPath(dirname(path)), basename(path)), entries: [...keys.map((name) => [name, settings[name].value]), ...data] }
+}
+
+/** For a file that Leasehold has just written, which sets nothing. Without the record, commands only ask later. */
+export const approveNewFile = (path: string, io: Io): void => void recordApproval(io, approvalOf(path, null, io))
+
+/** The keys whose values the user has already chosen by other means. */
+const chosenKeys = (wanted: Settings, own: Settings, folder: string): SettingName[] => {
+  const data = wanted.data.value
+  // Another data folder has another sign-in, so one that lies elsewhere must not replace the user's coordinator.
+  const mayReplace = (): boolean => `${realPath(data)}/`.startsWith(`${realPath(folder)}/`) || findCoordinator(own) === null
+  const isOwnData = data !== own.data.value && mayReplace() && dataOrigin(data).isOwn
+  const folders = [own.data.value, ...(isOwnData ? [data] : [])]
+  const isServed = (url: string): boolean => folders.some((one) => isServedAt(one, url))
+  const isSignedIn = (url: string): boolean => folders.some((one) => sameUrl(readLogin(one)?.url, url))
+  const url = wanted.url.value
+  const isKnownUrl = url !== null && url !== 'none' && (isServed(url) || isSignedIn(url) || sameUrl(findCoordinator(own)?.url, url))
+  return [
+    ...(isOwnData ? (['data'] as const) : []),
+    ...(isKnownUrl ? (['url'] as const) : []),
+    ...(isServed(localUrl(wanted)) ? (['host', 'port'] as const) : []),
+  ]
+}
+
+const isBareCiJob = (own: Settings, { environment, ask }: Io): boolean => {
+  const isCi = Boolean(environment['CI']) && switchOf(environment['CI'] ?? '') !== false
+  return isCi && ask === undefined && own.token.origin.startsWith('environment ') && own.url.value === null && findCoordinator(own) === null
+}
+
+const describe = (name: SettingName, settings: Settings): string => {
+  if (definitions[name].mapping) return name
+  const foreign = name === 'data' ? dataOrigin(settings.data.value).foreign.map((one) => one.split(' ')[0]) : []
+  const note = foreign.length === 0 ? '' : ` (your Leasehold did not create its ${foreign.join(', ')})`
+  return `${name} to ${shownValue(name, settings[name].value)}${note}`
+}
+
+const withKeys = (own: Settings, wanted: Settings, keys: readonly SettingName[]): Settings => ({
+  ...own,
+  ...Object.fromEntries(keys.map((name) => [name, wanted[name]])),
+})
+
+const chooseSettings = async (cli: Prompter, { config, ...flags }: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
+  const { io } = cli
+  const named = config ?? (io.environment['LEASEHOLD_CONFIG'] || undefined)
+  if (named !== undefined) {
+    const file = await readConfigFile(resolve(io.folder, named))
+    if (file === null) throw usageError(`${named}: no such file${config === undefined ? ' (from LEASEHOLD_CONFIG)' : ''}`)
+    return resolveWith(file, flags, io)
+  }
+  const ownFolder = join(io.home, '.config', 'leasehold')
+  const findOwn = (): string | null => findYamlFile(ownFolder, 'leasehold', cli.warnOnce)
+  const readOwn = async (path = findOwn()): Promise<Settings> => resolveWith(path === null ? null : await readConfigFile(path), flags, io)
+  const path = findYamlFile(io.folder, 'leasehold', cli.warnOnce)
+  if (path === null || realPath(io.folder) === realPath(ownFolder)) return readOwn()
+
+  const file = await readConfigFile(path)
+  const wanted = resolveWith(file, flags, io)
+  const trustFlag = `--config ${basename(path)}`
+  // An approval covers the names of the packages, but not their code.
+  if (keysFromFile(wanted).includes('providerPackages'))
+    throw usageError(
+      `${wanted.providerPackages.origin}: providerPackages runs code, so it is not read from the working directory. If you trust the file, pass ${trustFlag}`,
+    )
+  if (unapproved === 'use') return wanted
+  const approval = approvalOf(path, file, io)
+  // A service's user may have no home folder to record it in, and then runs no other commands either.
+  if (unapproved === 'approve') recordApproval(io, approval)
+  if (unapproved === 'approve' || isApproved(io, approval)) return wanted
+
+  const own = await readOwn()
+  const use = folderFileUse({ wanted, own, chosen: chosenKeys(wanted, own, io.folder), isBareCiJob: isBareCiJob(own, io) })
+  if (use.kind === 'use') return withKeys(own, wanted, use.keys)
+  if (unapproved === 'ignore') return own
+  if (use.kind === 'url-only') {
+    const ignored = use.ignored.length === 0 ? '' : `, and ignoring its ${use.ignored.join(', ')}`
+    cli.warnOnce(
+      `sending LEASEHOLD_TOKEN to ${wanted.url.value}, which ${path} selects${ignored}; to silence this warning, set LEASEHOLD_URL or pass ${trustFlag}`,
+    )
+    return withKeys(own, wanted, ['url'])
+  }
+  const request = `${path} sets ${use.keys.map((name) => describe(name, wanted)).join(', ')}`
+  await askApproval(cli, approval, { request, trustFlag, ignoreFlag: `--config ${findOwn() ?? '/dev/null'}` })
+  return wanted
+}
+
+/** Flags override the environment, which overrides the file. @throws a usage error for an invalid or unapproved setting */
+export const loadSettings = async (cli: Prompter, flags: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
+  const settings = await chooseSettings(cli, flags, unapproved)
+  const { value: packages, origin } = settings.providerPackages
+  if (packages !== null) {
+    const [, namedIn = null] = /^file (.*):\d+$/s.exec(origin) ?? []
+    const names = packages.split(',').map((name) => name.trim())
+    await (await import('./provider-packages.ts')).loadProviderPackages(names, origin, namedIn)
+  }
+  return settings
+}

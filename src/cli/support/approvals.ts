@@ -1,0 +1,60 @@
+/** The user's approvals of files that someone else may have written. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { sha256 } from '../../lib/sha256.ts'
+import { stateFolder } from '../../model/settings/definitions.ts'
+import { replaceFile } from '../../store/claims.ts'
+import { printable } from '../output/text.ts'
+import { messageOf, usageError } from './errors.ts'
+import type { Io } from './io.ts'
+
+export interface Approval {
+  file: string
+  /** The values that it covers. A change to one needs a new approval. */
+  entries: unknown[]
+}
+
+/** Never in a configured data folder, which a repository could select or fill. */
+const recordOf = (io: Io, { file, entries }: Approval): string =>
+  join(stateFolder(io), 'approvals', sha256(JSON.stringify([file, entries])))
+
+export const isApproved = (io: Io, approval: Approval): boolean => existsSync(recordOf(io, approval))
+
+/** @returns why the approval could not be stored, or null */
+export const recordApproval = (io: Io, approval: Approval): string | null => {
+  try {
+    if (!isApproved(io, approval)) replaceFile(recordOf(io, approval), `${approval.file}\n`)
+    return null
+  } catch (error) {
+    return messageOf(error)
+  }
+}
+
+export interface Prompter {
+  io: Io
+  warnOnce: (text: string) => void
+}
+
+export interface Question {
+  /** What the file does, as a sentence about it. */
+  request: string
+  /** The flag that approves the file for one call, and the one that ignores it. */
+  trustFlag: string
+  ignoreFlag: string
+}
+
+/** Returns once the user has approved. @throws a usage error otherwise */
+export const askApproval = async (
+  { io, warnOnce }: Prompter,
+  approval: Approval,
+  { request, trustFlag, ignoreFlag }: Question,
+): Promise<void> => {
+  if (!io.ask)
+    throw usageError(
+      `${request}. That needs approval: run this once in a terminal, or pass ${trustFlag} if you trust the file; ${ignoreFlag} ignores it`,
+    )
+  const answer = await io.ask(`${printable(request)}.\nAllow that until these entries change? [y/N] `)
+  if (!/^y(es)?$/i.test(answer.trim())) throw usageError(`not approved, so nothing was run; ${ignoreFlag} ignores the file`)
+  const problem = recordApproval(io, approval)
+  if (problem !== null) warnOnce(`the approval could not be stored, so it covers only this call: ${problem}`)
+}

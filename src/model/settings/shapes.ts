@@ -1,0 +1,74 @@
+/**
+ * The types of the values inside mapping settings. Each value is brought to its type's one spelling before the setting is validated, so
+ * that it is read like a top-level value. A value that does not fit its type is left for the validation to refuse.
+ */
+import { isMapping } from '../../lib/mapping.ts'
+import type { SettingName } from './index.ts'
+import { numberOf } from './readers.ts'
+import { switchOf } from './sweep.ts'
+
+type ValueType = 'boolean' | 'number' | 'word' | 'currency' | 'path' | 'text'
+/** In a mapping, `*` stands for every other key. A shape also applies to each item of a list. */
+export type Shape = ValueType | { readonly [key: string]: Shape }
+
+const all = (type: ValueType, ...keys: string[]): Record<string, Shape> => Object.fromEntries(keys.map((key) => [key, type]))
+
+const tlsFiles = all('path', 'tlsCa', 'tlsCert', 'tlsKey')
+const machine = { ...all('text', 'backend', 'type', 'image', 'region'), diskGB: 'number', spot: 'boolean' } as const
+const sweepPolicy = { mode: 'word' } as const
+
+/** The settings of the built-in providers, and those that every backend has. */
+const backendConfig: Shape = {
+  currency: 'currency',
+  prices: { '*': 'number' },
+  ...all('boolean', 'spot', 'ownerTag', 'privateAddress', 'elasticIp', 'connectById', 'macHosts', 'ephemeralDisk', 'shieldedVm'),
+  ...all('number', 'diskGB', 'maxDiskGB', 'memoryMb', 'cpus', 'runAsUser', 'pageSize', 'accessMinutes'),
+  ...all('number', 'batchMilliseconds', 'pollMilliseconds', 'pollSeconds', 'stuckSeconds', 'graceSeconds', 'backstopSeconds'),
+  ...all('number', 'visibilitySeconds', 'marginSeconds', 'createDeadlineSeconds', 'callDeadlineSeconds', 'bootDeadlineSeconds'),
+  ...all('number', 'startSeconds', 'deleteSeconds', 'terminatedSeconds'),
+  ...all('word', 'onMissingMember', 'mode', 'pull', 'root', 'cascade', 'atDeadline', 'credential', 'osLogin'),
+  ...all('path', 'kubeconfig', 'credentialsFile', 'tokenFile', 'apiKeyFile', 'registryAuthFile'),
+  ...tlsFiles,
+}
+
+export const shapes: Partial<Record<SettingName, Shape>> = {
+  backends: { '*': { provider: 'word', default: 'boolean', config: backendConfig } },
+  fleets: { '*': { ...machine, size: 'number', labels: { '*': 'text' } } },
+  projects: { '*': { monthlyCap: 'number', currency: 'currency', allowRetain: 'boolean' } },
+  sweeps: { ...sweepPolicy, providers: { '*': sweepPolicy } },
+  runners: {
+    '*': {
+      ...machine,
+      ...all('text', 'group', 'fleet'),
+      app: { clientId: 'number', installationId: 'number', keyFile: 'path' },
+      tokenFile: 'path',
+      max: 'number',
+      allowProcess: 'boolean',
+    },
+  },
+  notifications: { '*': { type: 'word', urlFile: 'path', secretFile: 'path' } },
+  oidc: { '*': { type: 'word', clientId: 'text', clientSecretFile: 'path', rules: all('word', 'role', 'isolate') } },
+  swarms: { '*': tlsFiles },
+  nodeEngines: { '*': tlsFiles },
+}
+
+const readers: Record<ValueType, (text: string, absolute: (path: string) => string) => unknown> = {
+  boolean: (text) => switchOf(text.trim()),
+  number: (text) => numberOf(text.trim()),
+  word: (text) => text.trim().toLowerCase(),
+  currency: (text) => text.trim().toUpperCase(),
+  path: (text, absolute) => (text === '' || text.startsWith('/') ? text : absolute(text)),
+  text: (text) => text,
+}
+
+export const normalised = (value: unknown, shape: Shape | undefined, absolute: (path: string) => string): unknown => {
+  if (shape === undefined) return value
+  if (Array.isArray(value)) return value.map((item) => normalised(item, shape, absolute))
+  if (typeof shape === 'string') {
+    const isScalar = typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean'
+    return isScalar ? (readers[shape](String(value), absolute) ?? value) : value
+  }
+  if (!isMapping(value)) return value
+  const shapeOf = (key: string): Shape | undefined => (Object.hasOwn(shape, key) ? shape[key] : shape['*'])
+  return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, normalised(inner, shapeOf(key), absolute)]))
+}
