@@ -57,7 +57,9 @@ export const cleanEnvironment = (extra: Record<string, string>): Record<string, 
   const own = Object.entries(process.env).filter(
     ([name, value]) => value !== undefined && !name.startsWith('LEASEHOLD_') && !['FORCE_COLOR', 'CI'].includes(name),
   )
-  return { ...(Object.fromEntries(own) as Record<string, string>), NO_COLOR: '1', ...extra }
+  // Approvals are stored in the state folder, whatever the data folder is.
+  const state = extra['LEASEHOLD_DATA'] ? { XDG_STATE_HOME: extra['LEASEHOLD_DATA'] } : {}
+  return { ...(Object.fromEntries(own) as Record<string, string>), NO_COLOR: '1', ...state, ...extra }
 }
 
 /** Resolves once `/v1/ready` says so. */
