@@ -1,8 +1,10 @@
-/** Runs the helper scripts of a transfer in a box. */
+/** Runs Leasehold's own shell scripts in a box. */
 import { PassThrough, Readable } from 'node:stream'
-import type { Channel, Open } from '../lib/remote/marked.ts'
+import { hex } from '../lib/ids.ts'
+import type { Channel, Open } from '../lib/remote/transport.ts'
+import { BoxError } from './errors.ts'
 
-export interface Box {
+export interface Shell {
   open: Open
   /** Where scripts start; null if `open` has chosen that. */
   folder: string | null
@@ -10,20 +12,23 @@ export interface Box {
   isLocal: boolean
   /** How long a script may take to start. */
   startMs?: number | undefined
+  /** How long a script may print nothing before its connection counts as lost. */
+  silenceMs?: number
   signal: AbortSignal
 }
-
-/** A script did not start, so it changed nothing. */
-export class NotReached extends Error {}
 
 export interface Streams {
   input?: Iterable<Uint8Array> | AsyncIterable<Uint8Array> | string | Buffer
   /** Consumes the script's stdout. By default it is collected. */
   read?: (stdout: Readable) => Promise<void>
+  /** Called once the script runs. */
+  onStart?: () => void
+  /** Called with all of its stderr so far, whenever that grows. */
+  onErrors?: (errors: string) => void
 }
 
 export interface Script {
-  /** @throws with the script's stderr unless it exits with 0 */
+  /** @throws BoxError box_unreachable, connection_lost, or script_failed with the script's stderr */
   finish(streams?: Streams): Promise<{ output: Buffer; errors: string }>
   /** Ends the script if it is still running. */
   cancel(): void
@@ -62,7 +67,7 @@ export const firstLines = (errors: string): string =>
  * Starts a script at once, so that its session opens while the caller prepares its input.
  * @param words the script's `$@`. File names travel here or on stdin, never in the script.
  */
-export const startScript = (box: Box, script: string, words: string[] = []): Script => {
+export const startScript = (box: Shell, script: string, words: string[] = []): Script => {
   const enter = `printf '${startLine.replace('\n', '\\n')}'
 export LC_ALL=C
 [ -z "$1" ] || cd -- "$1" 2> /dev/null || { mkdir -p -- "$1" && cd -- "$1"; } || exit 125
@@ -71,28 +76,40 @@ shift`
   const failed = Promise.withResolvers<never>()
   failed.promise.catch(() => {})
   const state = { started: false, errors: '' }
-  const late = box.startMs && setTimeout(() => state.started || failed.reject(new NotReached('the box did not answer')), box.startMs)
+  const started = Promise.withResolvers<void>()
+  const noAnswer = (): void => failed.reject(new BoxError(state.started ? 'connection_lost' : 'box_unreachable', 'the box did not answer'))
+  const late = box.startMs && setTimeout(() => state.started || noAnswer(), box.startMs)
+  const silence = box.silenceMs === undefined ? undefined : setTimeout(noAnswer, box.silenceMs)
   const abort = (): void => failed.reject(box.signal.reason)
   box.signal.addEventListener('abort', abort)
   const opening = box.open(['/bin/sh', '-c', `${enter}\n${script}`, 'leasehold', box.folder ?? '', ...words]).then((channel) => {
     // A script that exits early breaks this pipe. Its status and stderr say why.
     channel.stdin?.on('error', () => {})
     channel.stderr?.setEncoding('utf8').on('data', (text: string) => (state.errors += state.errors.length < mostErrorText ? text : ''))
-    return { channel, stdout: afterStartLine(channel.stdout, () => (state.started = true)) }
+    channel.stdout.on('data', () => silence?.refresh())
+    const onStart = (): void => {
+      state.started = true
+      started.resolve()
+    }
+    return { channel, stdout: afterStartLine(channel.stdout, onStart) }
   })
-  opening.catch((error: Error) => failed.reject(new NotReached(error.message, { cause: error })))
+  opening.catch((error: Error) => failed.reject(new BoxError('box_unreachable', error.message)))
   const cancel = (): void => {
     clearTimeout(late)
+    clearTimeout(silence)
     box.signal.removeEventListener('abort', abort)
     opening.then(({ channel }) => channel.close()).catch(() => {})
   }
   const failure = (status: number | null): Error => {
     const why = firstLines(state.errors) || (status === null ? 'the connection was lost' : `exit status ${status}`)
-    if (!state.started) return new NotReached(why)
-    return new Error(status === 127 ? `a program is missing in the box; transfers need tar, stat, find and xargs (${why})` : why)
+    if (!state.started) return new BoxError('box_unreachable', why)
+    if (status === null) return new BoxError('connection_lost', why)
+    const missing = `a program is missing in the box; transfers need tar, stat, find and xargs (${why})`
+    return new BoxError('script_failed', status === 127 ? missing : why, { status })
   }
-  const run = async (channel: Channel, stdout: Readable, source: Readable, read: Streams['read']): ReturnType<Script['finish']> => {
+  const run = async (channel: Channel, stdout: Readable, source: Readable, { read, onErrors }: Streams): ReturnType<Script['finish']> => {
     if (channel.stdin) source.once('error', failed.reject).pipe(channel.stdin)
+    if (onErrors) channel.stderr?.on('data', () => onErrors(state.errors))
     const chunks: Buffer[] = []
     const reading = read ? read(stdout) : stdout.forEach((chunk: Buffer) => void chunks.push(chunk))
     const unread = await reading.then(
@@ -110,13 +127,15 @@ shift`
   }
   return {
     cancel,
-    async finish({ input = '', read } = {}) {
+    async finish(streams = {}) {
+      const { input = '', onStart } = streams
+      void started.promise.then(onStart)
       const source = input instanceof Readable ? input : Readable.from(input, { objectMode: false })
       try {
         return await Promise.race([
           failed.promise,
           opening.then(
-            ({ channel, stdout }) => run(channel, stdout, source, read),
+            ({ channel, stdout }) => run(channel, stdout, source, streams),
             () => failed.promise,
           ),
         ])
@@ -129,5 +148,48 @@ shift`
 }
 
 /** Runs a script to its end. @returns its stdout */
-export const inBox = async (box: Box, script: string, words: string[] = [], streams?: Streams): Promise<string> =>
+export const runScript = async (box: Shell, script: string, words: string[] = [], streams?: Streams): Promise<string> =>
   (await startScript(box, script, words).finish(streams)).output.toString()
+
+export interface Dialogue {
+  /** The script's input. */
+  input: PassThrough
+  /** The script's output up to its next `printf %s "$1"`. @throws as `finish` */
+  reply(): Promise<Buffer>
+  cancel(): void
+}
+
+/** Starts a script that answers several requests in one session. */
+export const startDialogue = (box: Shell, script: string): Dialogue => {
+  const mark = hex(16)
+  const running = startScript(box, script, [mark])
+  const input = new PassThrough()
+  const replies = new PassThrough({ objectMode: true })
+  const read = async (stdout: Readable): Promise<void> => {
+    let parts: Buffer[] = []
+    let rest: Buffer = Buffer.alloc(0)
+    for await (const chunk of stdout as AsyncIterable<Buffer>) {
+      rest = Buffer.concat([rest, chunk])
+      for (let at = rest.indexOf(mark); at !== -1; at = rest.indexOf(mark)) {
+        replies.write(Buffer.concat([...parts, rest.subarray(0, at)]))
+        parts = []
+        rest = rest.subarray(at + mark.length)
+      }
+      parts.push(rest.subarray(0, -mark.length))
+      rest = rest.subarray(-mark.length)
+    }
+  }
+  const finished = running.finish({ input, read })
+  void Promise.allSettled([finished]).then(() => replies.end())
+  const iterator = replies[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>
+  return {
+    input,
+    cancel: () => running.cancel(),
+    async reply() {
+      const { value } = await iterator.next()
+      if (value) return value
+      await finished
+      throw new BoxError('connection_lost', 'the connection was lost')
+    },
+  }
+}

@@ -1,44 +1,46 @@
 /** Waits for the result of a box's setup script. */
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
+import { messageOf } from '../client/errors.ts'
+import { collect } from '../lib/remote/marked.ts'
+import type { Open } from '../lib/remote/transport.ts'
 import { awaitSetup } from '../model/setup.ts'
-import { CliError, exitCodes } from '../cli/support/errors.ts'
+import type { Reporter } from './context.ts'
+import { BoxError } from './errors.ts'
 
 export interface SetupWait {
   /** In the box. */
   folder: string
+  /** Is created first, so that it belongs to the user even if the script writes there. */
+  workFolder?: string | null
   /** The lease's private folder on this machine. A success is noted there, so that later commands need not ask the box. */
   notes: string
-  spawn: (words: string[]) => ChildProcess
+  open: Open
   signal: AbortSignal
-  say: (text: string) => void
-  /** Receives each of the last lines of a failed script's log. */
-  showLog: (line: string) => void
+  reporter: Pick<Reporter, 'info' | 'notice'>
 }
 
 const problems: Record<string, string> = { killed: 'was killed, or the box was restarted', unstarted: 'did not start within 10 minutes' }
 
-/** @returns whether the script was still running. @throws CliError unless it has succeeded */
-export const waitForSetup = async ({ folder, notes, spawn, signal, say, showLog }: SetupWait): Promise<boolean> => {
+/** @returns whether the script was still running. @throws BoxError setup_failed unless it has succeeded */
+export const waitForSetup = async ({ folder, workFolder, notes, open, signal, reporter }: SetupWait): Promise<boolean> => {
   const note = join(notes, 'setup-succeeded')
   if (existsSync(note)) return false
-  const child = spawn(['/bin/sh', '-c', awaitSetup, 'leasehold', folder])
-  let [output, errors, waited] = ['', '', false]
-  child.stdin?.on('error', () => {}).end()
-  child.stderr?.setEncoding('utf8').on('data', (text: string) => (errors += text))
-  child.stdout?.setEncoding('utf8').on('data', (text: string) => {
-    output += text
-    if (waited || !/^waiting$/m.test(output)) return
-    waited = true
-    say(`waiting for the setup script; its log is ${folder}/log in the box`)
-  })
-  await once(child, 'close', { signal }).catch((error: unknown) => {
-    child.kill()
-    throw signal.aborted ? signal.reason : error
-  })
+  let [seen, waited] = ['', false]
+  const watch = async (): Promise<{ output: string; errors: string }> => {
+    const channel = await open(['/bin/sh', '-c', `[ -z "$2" ] || mkdir -p -- "$2"\n${awaitSetup}`, 'leasehold', folder, workFolder ?? ''])
+    const collecting = collect(channel, '', signal)
+    channel.stdout.on('data', (text: string) => {
+      seen += text
+      if (waited || !/^waiting$/m.test(seen)) return
+      waited = true
+      reporter.info(`waiting for the setup script; its log is ${folder}/log in the box`)
+    })
+    return collecting
+  }
+  const { output, errors } = await watch().catch((error: unknown) => ({ output: '', errors: messageOf(error) }))
+  signal.throwIfAborted()
   const [, result, log = ''] = /^ended (\w+)\n(.*)/ms.exec(output) ?? []
   if (result === '0') {
     mkdirSync(notes, { recursive: true, mode: 0o700 })
@@ -51,9 +53,9 @@ export const waitForSetup = async ({ folder, notes, spawn, signal, say, showLog 
     .replaceAll(/[^\P{C}\n\t]/gu, '')
     .trimEnd()
     .slice(-4000)
-  if (lines !== '') for (const line of lines.split('\n')) showLog(line.replaceAll('\t', '  '))
-  throw new CliError(
+  if (lines !== '') for (const line of lines.split('\n')) reporter.notice(`setup: ${line.replaceAll('\t', '  ')}`)
+  throw new BoxError(
+    'setup_failed',
     `the setup script ${what}. Its log is ${folder}/log in the box; "leasehold ssh" enters a box that was leased with "run --keep" or "warmup"`,
-    exitCodes.runFailed,
   )
 }

@@ -27,6 +27,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'warmup', summary: 'Create a lease for later use', direct: true, load: () => import('./warmup.ts') },
     { name: 'ssh', summary: "Open a shell in a lease's box", direct: true, load: () => import('./ssh.ts') },
     { name: 'logs', summary: 'Print the output of a detached command', direct: true, load: () => import('./logs.ts') },
+    { name: 'kill', summary: 'Stop a detached command, and keep its lease', direct: true, load: () => import('./kill.ts') },
     { name: 'cp', summary: 'Copy files into or out of a box', direct: true, load: () => import('./cp.ts') },
     { name: 'tunnel', summary: 'Forward ports of a box to this machine', direct: true, load: () => import('./tunnel.ts') },
     { name: 'list', aliases: ['ls'], summary: 'List leases', direct: true, load: () => import('./list.ts') },

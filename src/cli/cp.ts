@@ -1,8 +1,8 @@
 /** `leasehold cp SOURCE... DESTINATION`: copies between this machine and a lease's box. */
-import { sharesFiles } from '../box/connect.ts'
 import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
+import { isProcessBox } from '../box/transport.ts'
 import { useBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -50,11 +50,10 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   const local = (path: string): string => (isAbsolute(path) ? path : `${cli.io.folder}/${path}`)
   const missing = from === undefined && sources.find(({ path }) => !existsSync(local(path)))
   if (missing) throw usageError(`${missing.path}: no such file or folder on this machine`)
-  await useBox(cli, flags, lease, 'renew', async ({ enter, signal }) => {
-    const entrance = await cli.waiting(flags, 'Connecting to the box', enter())
+  await useBox(cli, flags, lease, 'renew', async ({ connection, signal }) => {
     const how = {
-      box: entrance.box(signal),
-      sharesFiles: sharesFiles(entrance),
+      box: connection.shell(signal),
+      sharesFiles: isProcessBox(connection.access),
       intoFolder: sources.length > 1 || destination.path.endsWith('/'),
     }
     let files = 0

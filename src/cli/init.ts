@@ -52,7 +52,7 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
   install(`docs/reference/${template}.schema.json`, schema)
   if (config !== null) install(`docs/examples/${template}.yml`, config)
   if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) (await import('./settings/load.ts')).approveNewFile(config, cli.io)
-  const next = isRepo ? 'leasehold run --job test' : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
+  const next = isRepo ? 'leasehold run -- COMMAND' : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
   cli.show(flags, { config, schema }, () =>
     config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. Edit it, then run "${next}".\n`,
   )

@@ -1,16 +1,14 @@
 /** `leasehold logs ID`: the output of the lease's detached command, read from its box. */
-import { StringDecoder } from 'node:string_decoder'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
+import { outputReader } from '../box/detached/follow.ts'
+import { type Detached, recordEnd } from '../box/detached/index.ts'
+import { defaultConnectMs } from '../box/login.ts'
 import { formatDuration } from '../lib/duration.ts'
-import { type Detached, type Entered, isFirstToReport, outputStart, readDetached } from '../box/detached/index.ts'
-import { explainEnd } from '../box/lease/explain-end.ts'
-import { recordRun } from '../box/lease/record-run.ts'
-import { useBox, type UsedBox } from './leasing/use-box.ts'
-import { hasEnded } from './output/lease-text.ts'
+import { noDetachedCommand, useBox, type UsedBox } from './leasing/use-box.ts'
 import { ownFailure, withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
-import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
+import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -33,70 +31,49 @@ export const define = (command: Command, cli: Cli): void => {
 const waitSeconds = 10
 /** Between reads, so that a command that prints all the time does not cause a session for each line. */
 const pauseMs = 200
-const mostFailures = 3
 
-/** Each call reads on from the one before, and reconnects if it has to. */
-const readerOf = async (cli: Cli, { session, lease, signal, enter }: UsedBox) => {
-  const entered: Entered = { entrance: await enter(), leaseID: lease.id, signal }
-  let last: Detached | null = null
-  const read = async (seconds: number, failures = 0): Promise<Detached | null> => {
-    try {
-      if (failures > 0) entered.entrance = await enter()
-      return await readDetached(entered, last?.next ?? outputStart, seconds)
-    } catch (error) {
-      signal.throwIfAborted()
-      const end = hasEnded(lease) ? null : await explainEnd(session.client, lease, 'ended', Date.now())
-      if (end !== null || failures === mostFailures) throw new CliError(end ?? `cannot read the output of ${lease.id}: ${messageOf(error)}`)
-      await sleep(pauseMs * 2 ** failures, undefined, { signal })
-      return read(seconds, failures + 1)
-    }
-  }
-  const next = async (seconds: number): Promise<Detached> => {
-    const part = await read(seconds)
-    if (last !== null && part?.id !== last.id) throw new CliError(`the output of ${last.program} was replaced or deleted in the box`)
-    if (part === null)
-      throw new CliError(
-        `lease ${lease.id} (${lease.slug}) has no detached command; start one with "leasehold run --id ${lease.slug} --detach -- COMMAND"`,
-        exitCodes.notFound,
-      )
-    if (part.hasGap) cli.warn('earlier output was deleted, because the box keeps at most 20 MB')
-    return (last = part)
-  }
-  return { entered, next }
+/** Latin-1 maps each byte to one character, so no byte changes. */
+const lastLines = (output: Buffer, count: number): Buffer => {
+  const lines = output.toString('latin1').split(/(?<=\n)/)
+  return Buffer.from(count === 0 ? '' : lines.slice(-count).join(''), 'latin1')
 }
 
-const lastLines = (text: string, count: number): string =>
-  count === 0
-    ? ''
-    : text
-        .split(/(?<=\n)/)
-        .slice(-count)
-        .join('')
-
-const printLogs = async (cli: Cli, flags: Flags, box: UsedBox): Promise<void> => {
-  const { session, lease, signal } = box
-  const { entered, next } = await readerOf(cli, box)
-  const decoder = new StringDecoder()
+const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }: UsedBox): Promise<void> => {
+  const { follow, tail, connectTimeout = defaultConnectMs } = flags as { follow?: true; tail?: number; connectTimeout?: number }
+  const read = outputReader(context, connection, { signal, patienceMs: follow ? connectTimeout : 0 })
+  const next = async (seconds: number): Promise<Detached> => (await read(seconds)) ?? noDetachedCommand(connection.lease)
   let part = await next(0)
-  let output = decoder.write(part.output)
+  const parts = [part.output]
   // A command can write faster than this reads, so the existing output is limited to the box's four segments.
-  for (let segments = 1; part.hasMore && segments < 5; segments += 1) output += decoder.write((part = await next(0)).output)
-  if (typeof flags['tail'] === 'number') output = lastLines(output, flags['tail'])
+  while (part.hasMore && parts.length < 5) {
+    part = await next(0)
+    parts.push(part.output)
+  }
+  const output = tail === undefined ? Buffer.concat(parts) : lastLines(Buffer.concat(parts), tail)
   const { program, job } = part
-  const facts = { leaseID: lease.id, program, job: job ?? null, state: part.state, exitStatus: null, durationMs: null, ...part.ended }
-  cli.show(flags, { ...facts, output }, () => output)
-  while (flags['follow'] && (part.state === 'running' || part.hasMore)) {
+  const facts = {
+    leaseID: connection.lease.id,
+    program,
+    job: job ?? null,
+    state: part.state,
+    exitStatus: null,
+    durationMs: null,
+    ...part.ended,
+  }
+  if (flags.json) cli.show(flags, { ...facts, output: output.toString() }, () => '')
+  else cli.io.out(output)
+  while (follow && (part.state === 'running' || part.hasMore)) {
     if (!part.hasMore) await sleep(pauseMs, undefined, { signal })
     part = await next(waitSeconds)
-    cli.io.out(decoder.write(part.output))
+    cli.io.out(part.output)
   }
+  await recordEnd(context, connection, part, signal)
   const { state, ended } = part
   const name = job ?? program
-  if (ended && (await isFirstToReport(entered).catch(() => false))) await recordRun(cli, session.client, lease.id, { program, job, ended })
-  const lost = `${name} no longer runs but left no exit status: it was killed, or the box was restarted`
-  if (state === 'lost' && flags['follow']) throw new CliError(lost)
+  const lost = `${name} left no exit status, because ${part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended'}`
+  if (state === 'lost' && follow) throw new CliError(lost)
   if (state === 'lost') return cli.warn(lost)
-  if (flags['follow']) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
+  if (follow) cli.exitCode = ended?.exitStatus ?? exitCodes.runFailed
   if (flags['quiet'] || flags.json) return
   cli.say(ended ? `${name} exited with status ${ended.exitStatus} after ${formatDuration(ended.durationMs)}` : `${name} is still running`)
 }

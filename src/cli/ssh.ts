@@ -22,6 +22,6 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'ssh brave-otter', 'ssh brave-otter -- tail -f build.log')
   command.addHelpText('after', '\nExits like "leasehold run". The lease is not released.')
   act(command, async (flags, id = '', ...words) => {
-    cli.exitCode = await run(cli, { ...flags, id, entersRetained: true }, words.length > 0 ? words : shell)
+    cli.exitCode = await run(cli, { flags: { ...flags, id }, words: words.length > 0 ? words : shell }, 'inspect')
   })
 }

@@ -25,6 +25,13 @@ export const normaliseSeconds = (name: string, value: number | null | undefined,
   return { seconds: Math.max(1, Math.trunc(value)), warning: null }
 }
 
+/** The fields of a lease request that are above the cap. */
+export const cappedFields = (request: { ttlSeconds?: number | null | undefined; idleTimeoutSeconds?: number | null | undefined }) =>
+  (['ttlSeconds', 'idleTimeoutSeconds'] as const).flatMap((field) => {
+    const { warning } = normaliseSeconds(field, request[field], 0)
+    return warning === null ? [] : [{ field, requestedSeconds: Number(request[field]), capSeconds, warning }]
+  })
+
 export interface Clocks {
   createdAt: number
   lastTouchedAt: number

@@ -1,21 +1,20 @@
 /** The runner's program in a box: installing it, starting it and reading how it ended. */
 import { stripVTControlCharacters } from 'node:util'
-import { outputStart, readDetached, startDetached, type Entered } from '../box/detached/index.ts'
-import { messageOf } from '../cli/support/errors.ts'
-import { inBox } from '../box/script.ts'
+import type { Connection } from '../box/connection.ts'
+import { outputStart, readDetached, startDetached } from '../box/detached/index.ts'
+import { runScript as runInBox } from '../box/script.ts'
+import { isProcessBox } from '../box/transport.ts'
+import { messageOf } from '../client/errors.ts'
 import type { Download } from './github/index.ts'
 import { deprecatedStatus, findScript, imageFolders, installScript, runScript } from './scripts.ts'
 
 /** Installs the runner unless the box has it. @returns its folder */
-export const installRunner = async ({ entrance, signal }: Entered, downloads: () => Promise<Download[]>): Promise<string> => {
-  const { access } = entrance
-  const box = entrance.box(signal)
+export const installRunner = async (connection: Connection, downloads: () => Promise<Download[]>, signal: AbortSignal): Promise<string> => {
+  const { access } = connection
+  const box = connection.shell(signal)
   // Process boxes share the host's folders, and two runners cannot share one.
-  const [own, ...others] =
-    access.kind === 'namespace' || access.kind === 'session'
-      ? [`${access.folder}/home/actions-runner`]
-      : ['actions-runner', ...imageFolders]
-  const find = async (): Promise<string> => (await inBox(box, findScript, [own, ...others])).trim()
+  const [own, ...others] = isProcessBox(access) ? [`${access.folder}/home/actions-runner`] : ['actions-runner', ...imageFolders]
+  const find = async (): Promise<string> => (await runInBox(box, findScript, [own, ...others])).trim()
   let found = await find()
   const [state, os, architecture] = found.split(' ')
   if (state === 'missing') {
@@ -24,7 +23,7 @@ export const installRunner = async ({ entrance, signal }: Entered, downloads: ()
       throw new Error(`GitHub lists no runner with a checksum for ${os} ${architecture}. Use an image that has the runner`)
     const token = download.temp_download_token
     const input = `url = ${JSON.stringify(download.download_url)}\n${token ? `header = ${JSON.stringify(`Authorization: Bearer ${token}`)}\n` : ''}`
-    await inBox(box, installScript, [own, download.sha256_checksum.toLowerCase()], { input }).catch((error: unknown) => {
+    await runInBox(box, installScript, [own, download.sha256_checksum.toLowerCase()], { input }).catch((error: unknown) => {
       throw new Error(`failed to install the runner: ${messageOf(error)}`)
     })
     found = await find()
@@ -33,13 +32,13 @@ export const installRunner = async ({ entrance, signal }: Entered, downloads: ()
   return found.slice('found '.length)
 }
 
-export const startRunner = (entered: Entered, folder: string, secret: string): Promise<void> =>
-  startDetached(entered, { words: ['/bin/sh', '-c', runScript, 'leasehold', folder], input: `${secret}\n` })
+export const startRunner = (connection: Connection, folder: string, secret: string, signal: AbortSignal): Promise<void> =>
+  startDetached(connection, { words: ['/bin/sh', '-c', runScript, 'leasehold', folder], input: `${secret}\n`, signal })
 
 /** @returns how the runner ended; null while it runs. @throws if the box cannot be read */
-export const runnerEnd = async (entered: Entered): Promise<string | null> => {
-  if ((await readDetached(entered))?.state === 'running') return null
-  const detached = await readDetached(entered, outputStart)
+export const runnerEnd = async (connection: Connection, signal: AbortSignal): Promise<string | null> => {
+  if ((await readDetached(connection, { signal }))?.state === 'running') return null
+  const detached = await readDetached(connection, { signal, from: outputStart })
   if (detached?.state === 'running') return null
   if (!detached?.ended) return 'the runner is not running in its box'
   const { exitStatus } = detached.ended

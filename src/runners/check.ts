@@ -5,9 +5,8 @@ import { formatDuration } from '../lib/duration.ts'
 import { errorText } from '../lib/redact.ts'
 import { placeRunners, ttlSecondsOf } from '../model/runners/placement.ts'
 import type { RunnerSet } from '../model/settings/runners.ts'
-import type { BackendView, FleetView, ProjectView } from '../model/wire/index.ts'
-import { whoIs } from '../cli/login.ts'
-import { usageError } from '../cli/support/errors.ts'
+import type { BackendView, FleetView, ProjectView, SessionView } from '../model/wire/index.ts'
+import { invalidSettings } from './errors.ts'
 import { GitHubError } from './github/http.ts'
 import type { GitHub } from './github/index.ts'
 
@@ -24,16 +23,16 @@ export const isPassing = (error: unknown): boolean => isTransient(error) || (err
 
 /** @returns the backend of the set's leases */
 export const checkCoordinator = async (client: Client, set: RunnerSet): Promise<BackendView> => {
-  const who = await whoIs(client)
+  const { session: who } = await client.get<{ session: SessionView }>('/v1/session')
   if (who.role === 'reader')
-    throw usageError(`the token "${who.name}" has the role reader and cannot create leases. Use one with the role user`)
+    throw invalidSettings(`the token "${who.name}" has the role reader and cannot create leases. Use one with the role user`)
   const { projects } = await client.get<{ projects: ProjectView[] }>('/v1/projects', patiently)
   const project = projects.find(({ name }) => name === set.project)
   const options = { ...patiently, query: { project: set.project } }
   const { backends } = project ? await client.get<{ backends: BackendView[] }>('/v1/backends', options) : { backends: [] }
   const { fleets } = project ? await client.get<{ fleets: FleetView[] }>('/v1/fleets', options) : { fleets: [] }
   const place = placeRunners(set, { project, backends, fleets })
-  if ('problem' in place) throw usageError(place.problem)
+  if ('problem' in place) throw invalidSettings(place.problem)
   return place.backend
 }
 

@@ -1,41 +1,44 @@
-/** Wires the parts of `leasehold runners` together. */
-import { once, setMaxListeners } from 'node:events'
+/** Wires the parts of the runners controller together. */
+import { once } from 'node:events'
+import { type Environment, silentReporter } from '../box/context.ts'
+import { openClaimKeeper } from '../box/lease/claims.ts'
+import { messageOf } from '../client/errors.ts'
+import type { Client } from '../client/index.ts'
 import { http } from '../lib/node-http.ts'
 import { errorText } from '../lib/redact.ts'
-import { parseRunners, type RunnerSet } from '../model/settings/runners.ts'
-import { createLog } from '../telemetry/log.ts'
+import type { RunnerSet } from '../model/settings/runners.ts'
+import type { Logger } from '../telemetry/log.ts'
 import { createRunnerMetrics } from '../telemetry/runner-metrics.ts'
-import type { Cli, Flags } from '../cli/support/cli.ts'
-import { CliError, exitCodes, messageOf, usageError } from '../cli/support/errors.ts'
-import { catchInterrupts, signalStatus } from '../cli/support/interrupts.ts'
-import { clientWith, findCoordinator, findToken, type Session } from '../cli/support/session.ts'
 import { checkCoordinator, checkSet, isPassing, type RunnerCheck } from './check.ts'
+import { RunnersError } from './errors.ts'
 import { networkTransport } from './github/http.ts'
-import { createGitHub, type GitHub } from './github/index.ts'
+import { createGitHub } from './github/index.ts'
 import { listen } from './listen.ts'
 import { createMachines } from './machines.ts'
 import { pause } from './pause.ts'
 
-interface Opened {
-  session: Session
-  sets: { set: RunnerSet; github: GitHub }[]
+export interface RunnersOptions {
+  sets: RunnerSet[]
+  client: Client
+  /** The data folder, and where that setting comes from. */
+  data: { value: string; origin: string }
+  environment: Environment
+  folder: string
 }
 
-const open = async (cli: Cli, flags: Flags, stop: AbortSignal): Promise<Opened> => {
-  const { environment } = cli.io
-  const declared = parseRunners((await cli.settings(flags)).runners.value)
-  if (declared.length === 0) throw usageError('no runner set is declared. Add "runners" to leasehold.yml; see docs/guide/runners.md')
-  const { settings, client: usual } = await cli.session(flags)
-  const coordinator = findCoordinator(settings)
-  // The usual client keeps the token of every lease that it has created.
-  const client = coordinator ? clientWith(coordinator, findToken(settings, coordinator), environment) : usual
-  const sets = declared.map((set) => ({ set, github: createGitHub(set, environment, networkTransport(environment), stop) }))
-  return { session: { settings, client }, sets }
+export interface ControllerOptions extends RunnersOptions {
+  log: Logger
+  metrics: { host: string; port: number } | null
+  /** Running jobs continue, and the next start takes over their leases. */
+  signal: AbortSignal
 }
 
-export const checkRunners = async (cli: Cli, flags: Flags): Promise<RunnerCheck[]> => {
-  const { session, sets } = await open(cli, flags, new AbortController().signal)
-  return (await Promise.all(sets.map(({ set, github }) => checkSet(session.client, github, set)))).flat()
+const withGitHub = ({ sets, environment }: RunnersOptions, stop: AbortSignal) =>
+  sets.map((set) => ({ set, github: createGitHub(set, environment, networkTransport(environment), stop) }))
+
+export const checkRunners = async (options: RunnersOptions): Promise<RunnerCheck[]> => {
+  const sets = withGitHub(options, new AbortController().signal)
+  return (await Promise.all(sets.map(({ set, github }) => checkSet(options.client, github, set)))).flat()
 }
 
 const serveMetrics = async ({ registry }: ReturnType<typeof createRunnerMetrics>, host: string, port: number): Promise<() => void> => {
@@ -44,42 +47,34 @@ const serveMetrics = async ({ registry }: ReturnType<typeof createRunnerMetrics>
     void registry.metrics().then((text) => response.writeHead(200, { 'content-type': registry.contentType }).end(text))
   })
   await once(server.listen(port, host), 'listening').catch((error: unknown) => {
-    throw new CliError(`cannot serve metrics: ${messageOf(error)}. Change --metrics-port or --metrics-host`)
+    throw new RunnersError('start_failed', `cannot serve metrics: ${messageOf(error)}. Change --metrics-port or --metrics-host`)
   })
   return () => server.close().closeAllConnections()
 }
 
-export const runRunners = async (cli: Cli, flags: Flags): Promise<void> => {
-  const stopping = new AbortController()
-  const stop = stopping.signal
-  setMaxListeners(0)
-  const { session, sets } = await open(cli, flags, stop)
-  const root = createLog(session.settings.logLevel.value)
+/** Resolves when `signal` aborts. @throws RunnersError */
+export const runRunners = async (options: ControllerOptions): Promise<void> => {
+  const { client, data, environment, folder } = options
+  const finished = new AbortController()
+  const stop = AbortSignal.any([options.signal, finished.signal])
+  const sets = withGitHub(options, stop)
   const metrics = createRunnerMetrics()
-  const port = flags['metricsPort'] as number | undefined
-  const closeMetrics = port === undefined ? null : await serveMetrics(metrics, flags['metricsHost'] as string, port)
-  const interrupts = catchInterrupts()
-  interrupts.handle((signal, count) => {
-    if (count > 1) process.exit(signalStatus(signal))
-    root.info('stopping; running jobs continue, and the next start takes over their leases')
-    stopping.abort()
-  })
+  const closeMetrics = options.metrics && (await serveMetrics(metrics, options.metrics.host, options.metrics.port))
 
-  const prepare = async ({ set, github }: Opened['sets'][number]) => {
-    const [log, meter] = [root.child({ set: set.name }), metrics.meter(set.project, set.name)]
+  const prepare = async ({ set, github }: (typeof sets)[number]) => {
+    const [log, meter] = [options.log.child({ set: set.name }), metrics.meter(set.project, set.name)]
+    const reporter = { ...silentReporter, notice: (text: string) => log.info(text), warn: (text: string) => log.warn(text) }
+    const keeper = openClaimKeeper({ client, data, folder, reporter })
+    const context = { client, claims: keeper.store, environment, folder, reporter }
     for (; ; await pause(5000, stop)) {
       try {
-        const backend = await checkCoordinator(session.client, set)
+        const backend = await checkCoordinator(client, set)
         // An outage at GitHub is left to the listener, so that it delays no other set.
         await github.findSet().catch((error: unknown) => (isPassing(error) ? null : Promise.reject(error as Error)))
-        const logging = { ...cli, say: (text: string) => log.info(text), warn: (text: string) => log.warn(text) }
-        return { max: set.max, github, log, meter, machines: createMachines(logging, session, set, backend.name, () => github.downloads()) }
+        return { max: set.max, github, log, meter, machines: createMachines(context, keeper, set, backend.name, () => github.downloads()) }
       } catch (error) {
-        if (!isPassing(error))
-          throw new CliError(
-            `runner set "${set.name}": ${errorText(error)}`,
-            error instanceof CliError ? error.exitCode : exitCodes.failure,
-          )
+        const code = error instanceof RunnersError ? error.code : 'start_failed'
+        if (!isPassing(error)) throw new RunnersError(code, `runner set "${set.name}": ${errorText(error)}`)
         log.warn(`${errorText(error)}; retrying`)
       }
     }
@@ -90,8 +85,7 @@ export const runRunners = async (cli: Cli, flags: Flags): Promise<void> => {
   } catch (error) {
     if (!stop.aborted) throw error
   } finally {
-    stopping.abort()
-    interrupts.close()
+    finished.abort()
     closeMetrics?.()
   }
 }

@@ -1,6 +1,11 @@
 /** The leases of a runner set and their boxes, through the coordinator. */
-import { ApiError, isTransient } from '../client/errors.ts'
-import { beat, heartbeatWarning, keepBeating } from '../client/heartbeat.ts'
+import { connect, type Connection } from '../box/connection.ts'
+import type { BoxContext } from '../box/context.ts'
+import type { ClaimKeeper } from '../box/lease/claims.ts'
+import { createClaimedLease } from '../box/lease/create.ts'
+import { keepRenewing } from '../box/lease/renew.ts'
+import { ApiError, isTransient, messageOf } from '../client/errors.ts'
+import { beat } from '../client/heartbeat.ts'
 import { patiently } from '../client/index.ts'
 import { hasEnded, leasePath, releaseLease } from '../client/leases.ts'
 import { sha256 } from '../lib/sha256.ts'
@@ -8,13 +13,6 @@ import { ttlSecondsOf } from '../model/runners/placement.ts'
 import { bootSeconds } from '../model/runners/scale.ts'
 import type { RunnerSet } from '../model/settings/runners.ts'
 import type { LeaseView } from '../model/wire/index.ts'
-import { keepClaims } from '../cli/leasing/claim-keeper.ts'
-import { createLease } from '../cli/leasing/create-lease.ts'
-import type { Entered } from '../box/detached/index.ts'
-import { enterBox } from '../box/connect.ts'
-import type { Cli } from '../cli/support/cli.ts'
-import { messageOf } from '../cli/support/errors.ts'
-import type { Session } from '../cli/support/session.ts'
 import { installRunner, runnerEnd, startRunner } from './box.ts'
 import type { Download } from './github/index.ts'
 import { pause } from './pause.ts'
@@ -47,14 +45,13 @@ const inherited = /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|LC_\w+|TZ)$/
 
 /** @param backend as checked at the start, so that a change of the project's default does not move the jobs */
 export const createMachines = (
-  cli: Cli,
-  session: Session,
+  context: BoxContext,
+  keeper: ClaimKeeper,
   set: RunnerSet,
   backend: string,
   downloads: () => Promise<Download[]>,
 ): Machines => {
-  const { client } = session
-  const keeper = keepClaims(cli, session)
+  const { client, reporter } = context
   const ttlSeconds = ttlSecondsOf(set)
   // GitHub would report the runner of another organisation's lease as absent, so the labels name the organisation too.
   const labels = { runner_set: set.name, runner_scope: sha256(`${set.github.url.toLowerCase()} ${set.project}`).slice(0, 16) }
@@ -63,17 +60,16 @@ export const createMachines = (
     (await client.get<{ lease: LeaseView }>(leasePath(id), { ...patiently, signal })).lease
   const endOf = (lease: LeaseView): string => `its lease is ${lease.state}${lease.failureError === null ? '' : `: ${lease.failureError}`}`
 
-  const enter = async (lease: LeaseView, signal: AbortSignal, flags = {}): Promise<Entered> => {
+  const enter = (lease: LeaseView, options: { signal: AbortSignal; isNew: boolean }): Promise<Connection> => {
     const isProcess = lease.provider === 'process'
     if (isProcess && !set.allowProcess) throw new Error(`backend "${lease.backend}" uses the process provider, and allowProcess is not set`)
-    const environment = Object.fromEntries(Object.entries(cli.io.environment).filter(([name]) => !isProcess || inherited.test(name)))
-    const visitor = { cli: { ...cli, io: { ...cli.io, environment } }, session, claims: keeper.store, lease, flags, say: () => {} }
-    return { entrance: await enterBox(visitor, signal), leaseID: lease.id, signal }
+    const environment = Object.fromEntries(Object.entries(context.environment).filter(([name]) => !isProcess || inherited.test(name)))
+    return connect({ ...context, environment }, lease, options)
   }
-  const create = async (fixedID: string, signal: AbortSignal): Promise<LeaseView> => {
+  const create = async (id: string, signal: AbortSignal): Promise<LeaseView> => {
     const place = set.fleet === undefined ? { backend, machine: set.machine } : { fleet: set.fleet }
     const request = { ...place, project: set.project, ttlSeconds, idleTimeoutSeconds: bootSeconds, labels, withholdToken: true }
-    return (await createLease({ quiet: true }, { cli, client, keeper, request, fixedID, signal })).lease
+    return (await createClaimedLease({ client, keeper, reporter, request, id, isFixedID: true, signal })).lease
   }
   const resume = async (id: string, signal: AbortSignal): Promise<LeaseView> => {
     while ((await read(id, signal)).state === 'provisioning') await pause(1000, signal)
@@ -109,19 +105,14 @@ export const createMachines = (
       const lease = await (how === 'create' ? create : resume)(id, signal)
       if (lease.ttlSeconds < ttlSeconds)
         throw new Error(`its TTL of ${lease.ttlSeconds} s is too short for jobTimeout. Check the maxTtl of project "${set.project}"`)
-      const beats = keepBeating(
-        client,
-        lease,
-        () => {},
-        (error, last) => cli.warn(heartbeatWarning(error, last)),
-      )
+      const beats = keepRenewing(context, lease, () => {})
       try {
-        const entered = await enter(lease, signal)
-        const folder = await installRunner(entered, downloads)
+        const connection = await enter(lease, { signal, isNew: true })
+        const folder = await installRunner(connection, downloads, signal)
         return async (secret) => {
           // From here on the lease needs no heartbeat, so a job outlives the controller.
           await beat(client, id, { idleTimeoutSeconds: lease.ttlSeconds }, { ...patiently, signal })
-          await startRunner({ ...entered, signal: AbortSignal.timeout(60_000) }, folder, secret)
+          await startRunner(connection, folder, secret, AbortSignal.timeout(60_000))
         }
       } finally {
         beats.stop()
@@ -131,14 +122,14 @@ export const createMachines = (
     async check(id, signal) {
       const lease = await read(id, signal)
       if (hasEnded(lease)) return { process: 'gone', end: endOf(lease) }
-      const end = await runnerEnd(await enter(lease, signal, { id }))
+      const end = await runnerEnd(await enter(lease, { signal, isNew: false }), signal)
       return end === null ? { process: 'running', end: '' } : { process: 'ended', end }
     },
 
     async label(id, added) {
       await client.call('POST', `${leasePath(id)}/labels`, { ...patiently, body: { labels: added } }).catch((error: unknown) => {
         if (isTransient(error)) throw error
-        cli.warn(`the job of ${id} was not recorded: ${messageOf(error)}`)
+        reporter.warn(`the job of ${id} was not recorded: ${messageOf(error)}`)
       })
     },
 

@@ -23,12 +23,14 @@ import { slow } from './slow.ts'
 import { start } from './start.ts'
 import { sweep } from './sweep.ts'
 import { sync } from './sync.ts'
+import { tunnel } from './tunnel.ts'
 
 /** `open`: another fresh database of the same kind. */
 type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]>
 const benches: Record<string, Bench> = {
   commands,
   sync,
+  tunnel,
   heartbeats,
   'heartbeats-apart': heartbeatsApart,
   drain,

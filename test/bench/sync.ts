@@ -66,8 +66,8 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
   try {
     await timed(`git clone -q ${join(executable, '../..')} ${tree}`, data)
     await settle()
-    const first = await compare('first sync of this repository', '1.0', forget)
-    const edited = await compare('after one edited file', '1.25', () => appendFileSync(join(tree, 'README.md'), 'An edit.\n'))
+    const first = await compare('first sync of this repository', '0.8', forget)
+    const edited = await compare('after one edited file', '0.5', () => appendFileSync(join(tree, 'README.md'), 'An edit.\n'))
 
     forget()
     await timed(`rm -rf ${tree}; git init -q ${tree}`, data)

@@ -103,7 +103,8 @@ it.each(['cp a b', 'cp x:a y:b', 'cp x:a', 'cp x:a y:a .', 'cp missing x:', 'tun
 
 const boxWith = (...tools) => {
   mkdirSync(join(root, 'bin'))
-  for (const tool of [...tools, 'cat', 'sleep', 'grep']) symlinkSync(shell(`command -v ${tool}`).trim(), join(root, 'bin', tool))
+  for (const tool of [...tools, 'cat', 'sleep', 'grep', 'sh', 'tee', 'wc'])
+    symlinkSync(shell(`command -v ${tool}`).trim(), join(root, 'bin', tool))
   return localBox(root, { PATH: join(root, 'bin') })
 }
 const listening = async (handler) => {
@@ -124,13 +125,32 @@ for (const tool of ['perl', 'bash', 'busybox'])
         socket.on('data', (chunk) => (socket.write(chunk), socket.bytesRead === data.length && socket.end()))
       })
       const results = []
-      const local = await listening((socket) => results.push(forward(box, tool, port, socket).catch((error) => error.message)))
+      const local = await listening((socket) =>
+        results.push(forward(box, tool, port, socket).catch((error) => socket.destroy() && error.message)),
+      )
       const client = connect(local, '127.0.0.1')
       client.write(data)
       expect((await buffer(client)).equals(data)).toBe(true)
       port = await freePort()
       await buffer(connect(local, '127.0.0.1'))
       expect(await Promise.all(results)).toEqual([undefined, 'nothing is listening on it'])
+    },
+  )
+
+for (const tool of ['perl', 'bash', 'busybox'])
+  it.skipIf(!existsSync(`/usr/bin/${tool}`))(
+    `still carries a client's data with ${tool} after the server has stopped sending`,
+    async () => {
+      const box = boxWith(tool)
+      let received = 0
+      const port = await listening((socket) => socket.on('data', ({ length }) => (received += length)).end('hello'))
+      let forwarding
+      const local = await listening((socket) => (forwarding = forward(box, tool, port, socket)))
+      const client = connect({ port: local, host: '127.0.0.1', allowHalfOpen: true })
+      await once(client.resume(), 'end')
+      client.end(Buffer.alloc(1000))
+      await forwarding
+      await expect.poll(() => received).toBe(1000)
     },
   )
 

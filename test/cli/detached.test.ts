@@ -1,6 +1,6 @@
 /** `run --detach`, `logs` and the run events, on real process boxes in direct mode. */
 import { spawn } from 'node:child_process'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { readDetached, startDetached } from '../../src/box/detached/index.ts'
@@ -46,6 +46,16 @@ it('lives until its TTL, refuses a second command meanwhile, and records each ru
   ])
   expect((await cli('events', '--json')).out).not.toContain('canary')
   expect((await cli('stop', lease.id)).status).toBe(0)
+})
+
+it("says how to fetch a detached job's downloads, and records its status when the next command replaces it", async () => {
+  const file = join(operator.data, '.leasehold.yml')
+  writeFileSync(file, 'jobs: {soak: {run: exit 6, download: out}}')
+  onTestFinished(() => rmSync(file))
+  expect((await cli('run', '--id', 'box', '--trust', '--job', 'soak', '--detach')).err).toMatch(/warning: .*"leasehold cp box:out /)
+  await until(async () => (await detach('true')).status === 0, 'the job has ended')
+  expect(await runEvents(operator.claims()[0].leaseID)).toContainEqual(expect.stringContaining('exited with status 6'))
+  await cli('logs', 'box', '--follow')
 })
 
 it('releases a new lease whose command is not found, and says when a lease has no detached command', async () => {
@@ -107,10 +117,9 @@ it('lets other code pass a secret on stdin, which no file keeps, and wait for th
     for (const close of own.atEnd.toReversed()) await close()
   })
   let ended
-  await useBox(own, {}, 'box', 'read', async ({ enter, lease, signal }) => {
-    const entered = { entrance: await enter(), leaseID: lease.id, signal }
-    await startDetached(entered, { words: ['sh', '-c', 'exit $(wc -c)'], input: 'top-secret\n\n' })
-    ended = (await readDetached(entered, undefined, 20)).ended
+  await useBox(own, {}, 'box', 'read', async ({ connection, signal }) => {
+    await startDetached(connection, { words: ['sh', '-c', 'exit $(wc -c)'], input: 'top-secret\n\n', signal })
+    ended = (await readDetached(connection, { signal, waitSeconds: 20 })).ended
   })
   expect(ended).toMatchObject({ exitStatus: 12 })
   const files = readdirSync(join(data, 'direct/boxes'), { recursive: true, withFileTypes: true }).filter((one) => one.isFile())

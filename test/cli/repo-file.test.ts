@@ -90,6 +90,26 @@ it.each([
   expect(coordinator.seen).toEqual([])
 })
 
+it('refuses more variables than a program can be started with, before any request', async () => {
+  write(`env: [${Array.from({ length: 15_000 }, (_, n) => `V${n}=1`).join(', ')}]`)
+  expect([await run('run --trust -- ls'), coordinator.seen]).toMatchObject([{ status: 2, err: expect.stringContaining('too many') }, []])
+})
+
+it('passes arguments to a job that ends in a comment', async () => {
+  write('jobs: {test: "make # all"}')
+  await run('run --trust --job test -- -j')
+  expect(started[0].words).toEqual(['sh', '-ec', 'make "$@"', 'test', '-j'])
+})
+
+it('names the jobs if the command is missing, or fails and is named like one', async () => {
+  write('jobs: {test: make, lint: make}')
+  expect([(await run('run')).err, (await box.run(['run', 'test'])).err]).toEqual([
+    expect.stringContaining('The jobs are test, lint'),
+    expect.stringContaining('--job test'),
+  ])
+  expect((await box.run(['run', 'test', 'word'])).err).not.toContain('--job')
+})
+
 it('reads the file as Windows editors save it', async () => {
   const text = '\ufeffttl: 2H \r\njobs:\r\n  test: |\r\n    one\r\n    two\r\n'
   for (const encoding of ['utf8', 'utf16le']) {

@@ -4,7 +4,8 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../src/cli/main.ts'
-import type { BoxDoor, Io } from '../../src/cli/support/io.ts'
+import type { Transport } from '../../src/box/transport.ts'
+import type { Io } from '../../src/cli/support/io.ts'
 
 export interface Result {
   status: number
@@ -20,7 +21,7 @@ export interface Sandbox {
 }
 
 /** Runs the command as an ordinary child, where a box would be; its output goes nowhere. */
-export const openDoor: BoxDoor = {
+export const openDoor: Transport = {
   spawnInBox: (_access, command, options) => spawn(command[0] as string, command.slice(1), { ...options, stdio: 'ignore' }),
   signalInBox: (_access, child, signal) => child.kill(signal),
 }

@@ -1,9 +1,9 @@
 /** The setup program and the wait for it, under this machine's sh. */
 import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { channelOf } from '../../src/box/local-command.ts'
 import { waitForSetup } from '../../src/box/setup.ts'
 import { setupOf, setupVariable } from '../../src/model/setup.ts'
 import { scratchFolder } from '../support/git.ts'
@@ -16,7 +16,10 @@ const open = (script) => {
   writeFileSync(join(root, 'id'), '#!/bin/sh\necho 0', { mode: 0o755 })
   const env = { PATH: `${root}:${process.env.PATH}` }
   const enter = vi.fn<(words) => unknown>(([command, ...words]) => spawn(command, words, { env }))
-  const wait = (more = {}) => waitForSetup({ folder, notes: root, spawn: enter, signal: new AbortController().signal, say() {}, ...more })
+  const wait = ({ spawn: start = enter, signal = new AbortController().signal, say = () => {}, showLog = () => {} } = {}) => {
+    const reporter = { info: say, notice: (line) => showLog(line.slice('setup: '.length)) }
+    return waitForSetup({ folder, notes: root, open: async (words) => channelOf(start(words)), signal, reporter })
+  }
   return { root, env, enter, wait, program, boot: () => spawnSync('/bin/sh', ['-c', program], { env }) }
 }
 
@@ -52,9 +55,8 @@ it.each([
 })
 
 it('takes neither a lost connection nor an interrupt for success', async () => {
-  const { wait, enter } = open('true')
+  const { wait } = open('true')
   await expect(wait({ spawn: () => spawn('sh', ['-c', 'echo reset >&2']) })).rejects.toThrow('could not be checked (reset)')
   const caller = new AbortController()
   await expect(wait({ signal: caller.signal, say: () => caller.abort(new Error('interrupted')) })).rejects.toThrow('interrupted')
-  await once(enter.mock.results[0].value, 'close')
 })

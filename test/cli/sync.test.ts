@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { readTransfer } from '../../src/cli/transfer/options.ts'
+import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
 import { syncTree } from '../../src/box/transfer/sync.ts'
 import { planSync } from '../../src/model/sync.ts'
 import { busyBox, localBox } from './boxes/local.ts'
@@ -22,7 +22,7 @@ const sh = (cwd, script) =>
 const sync = (flags = { sync: true }, more = {}) =>
   syncTree(
     box,
-    readTransfer(flags, { folder: here, environment: { ...environment, ...more } }).readTree(join(root, 'git')),
+    () => readSyncTree({ folder: here, environment: { ...environment, ...more } }, { git: flags.syncGit }, join(root, 'git')),
     join(root, 'record'),
   )
 const read = (path) => fs.readFileSync(join(there, path), 'utf8')

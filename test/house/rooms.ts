@@ -4,7 +4,21 @@
  */
 import { posix } from 'node:path'
 
-export const rooms = ['lib', 'model', 'store', 'providers', 'guard', 'telemetry', 'engine', 'prune', 'api', 'client', 'cli'] as const
+export const rooms = [
+  'lib',
+  'model',
+  'store',
+  'providers',
+  'guard',
+  'telemetry',
+  'engine',
+  'prune',
+  'api',
+  'client',
+  'box',
+  'runners',
+  'cli',
+] as const
 export type Room = (typeof rooms)[number]
 
 const mayImport: Record<Room, readonly Room[]> = {
@@ -18,7 +32,9 @@ const mayImport: Record<Room, readonly Room[]> = {
   prune: ['lib', 'model', 'store', 'engine'],
   api: ['lib', 'model', 'store', 'providers', 'guard', 'telemetry', 'engine', 'prune'],
   client: ['lib', 'model'],
-  cli: ['lib', 'model', 'store', 'guard', 'telemetry', 'engine', 'prune', 'client'],
+  box: ['lib', 'model', 'store', 'client'],
+  runners: ['lib', 'model', 'telemetry', 'client', 'box'],
+  cli: ['lib', 'model', 'store', 'guard', 'telemetry', 'engine', 'prune', 'client', 'box', 'runners'],
 }
 
 const contract = 'src/providers/contract.ts'
@@ -83,11 +99,8 @@ const whyNotFile = (from: string, to: string): string | null => {
   if (target === 'providers') {
     if (room === 'engine' && to === contract) return null
     if (room === 'prune' && providerOf(to) === 'swarm') return null
-    if (
-      room === 'cli' &&
-      ([contract, registry, 'src/providers/simulated/cloud.ts'].includes(to) || to === `src/providers/${providerOf(to)}/enter.ts`)
-    )
-      return null
+    if (room === 'box' && (to === registry || to === `src/providers/${providerOf(to)}/enter.ts`)) return null
+    if (room === 'cli' && [contract, registry, 'src/providers/simulated/cloud.ts'].includes(to)) return null
   }
   return `${room} must not import ${target}`
 }

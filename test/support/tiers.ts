@@ -16,6 +16,7 @@ const notQuick = [
   'test/system/{backup,coordinator,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,runners,soak,unattended}.test.ts',
   'test/action/{action,oidc}.test.ts',
   'test/cli/{aws,azure}.test.ts',
+  'test/cli/boxes/parallel.test.ts',
   'test/house/{run,team,tour}.test.ts',
   'test/providers/{gcp/guard,process/crash}.test.ts',
   'test/prune/{loop/adoption,sweep/gate,sweep/removal,volumes/purge}.test.ts',

@@ -152,7 +152,7 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
       stdout: expect.stringContaining('portz'),
     })
     const files = readdirSync(project('node_modules/leasehold'), { recursive: true, encoding: 'utf8' })
-    expect(files).toEqual(expect.arrayContaining(['dist/providers/docker/enter-main.js', 'dist/bundle/LICENSES.txt', 'LICENSE']))
+    expect(files).toEqual(expect.arrayContaining(['dist/providers/docker/enter.js', 'dist/bundle/LICENSES.txt', 'LICENSE']))
     expect(files.filter((file) => /^(src|test|scripts|dist\/.*(?<!\.d)\.ts)$/.test(file))).toEqual([])
   })
 

@@ -18,6 +18,7 @@ import {
   type Created,
 } from '../../engine/leases/index.ts'
 import { inHaste } from '../../lib/turns.ts'
+import { cappedFields } from '../../model/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isCleaningUp } from '../../model/removal/state.ts'
@@ -64,6 +65,17 @@ const created = (description: string) =>
     lease: ref(Lease),
     leaseToken: text({ description: 'Can only read, renew and release this lease, and read its connection details.' }),
     warnings: may(Type.Array(text())),
+    capped: may(
+      Type.Array(
+        Type.Object({
+          field: Type.Enum(['ttlSeconds', 'idleTimeoutSeconds']),
+          requestedSeconds: Type.Number(),
+          capSeconds: Type.Number(),
+          warning: text(),
+        }),
+        { description: 'The warnings about caps, as data.' },
+      ),
+    ),
   })
 const createAnswers = answers({
   200: created('The request repeats an earlier one; the lease is active.'),
@@ -116,7 +128,13 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         : await settled(wiring, reply, made.lease, waitMs, ({ state }) => state !== 'provisioning')
     if (lease.state !== 'active' && lease.state !== 'provisioning') refuseEnded(lease, made.replayed)
     reply.code(lease.state === 'provisioning' ? 202 : made.replayed ? 200 : 201)
-    return { lease, leaseToken: made.leaseToken, ...(made.warnings.length > 0 ? { warnings: made.warnings } : {}) }
+    const capped = cappedFields(request.body ?? {})
+    return {
+      lease,
+      leaseToken: made.leaseToken,
+      ...(made.warnings.length > 0 && { warnings: made.warnings }),
+      ...(capped.length > 0 && { capped }),
+    }
   }
 
   app.post(
@@ -323,6 +341,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
           200: answer('The connection details.', {
             access: ref(Access),
             holder: may(Holder),
+            refresh: may(Type.Enum(['answered', 'unanswered'], { description: 'With `refresh`: whether the provider could be asked.' })),
             setupFolder: may(
               text({
                 description: 'If the box has a setup script: the folder with its `log`. Wait until the file `status` in it contains 0.',

@@ -1,61 +1,56 @@
-/** Starts and reads a command that runs in a box without a client. A lease has one at a time. */
-import { collect } from '../../lib/remote/marked.ts'
+/** Starts, reads and kills a command that runs in a box without a client. A lease has one at a time. */
+import { messageOf } from '../../client/errors.ts'
 import { hex } from '../../lib/ids.ts'
-import type { Access } from '../../model/wire/index.ts'
-import { CliError, exitCodes } from '../../cli/support/errors.ts'
-import { firstLines, inBox, startScript as startInBox } from '../script.ts'
-import { busyStatus, onceScript, readScript, startScript } from './scripts.ts'
-import { channelOf, type Entrance } from '../connect.ts'
-import { programName } from '../lease/record-run.ts'
-
-/** The result of `enterBox`, with its lease. */
-export interface Entered {
-  entrance: Entrance
-  leaseID: string
-  signal: AbortSignal
-}
+import { graceMs, runCommand } from '../command.ts'
+import type { Connection } from '../connection.ts'
+import type { BoxContext } from '../context.ts'
+import { BoxError, hasCode } from '../errors.ts'
+import { programName, recordRun } from '../lease/record-run.ts'
+import { firstLines, runScript, startScript as startInBox } from '../script.ts'
+import { isProcessBox } from '../transport.ts'
+import { busyStatus, killScript, onceScript, readScript, startScript, unwritableStatus } from './scripts.ts'
 
 export interface DetachedCommand {
   words: string[]
   variables?: Record<string, string>
+  /** Below the working folder. */
+  subfolder?: string
   /** Text for its stdin. Like the variables, it is in no argument list and stays in no file, so it may be a secret. */
   input?: string
   /** Its name in `.leasehold.yml`. */
   job?: string | undefined
+  signal: AbortSignal
 }
 
-/** The program was not found or is not executable. The exit code is the shell's. */
-export class NotRunnable extends CliError {}
-
-/** The command may be running. */
-export class Unconfirmed extends CliError {}
-
 /** Outside the working folder, which the command may clean. A process box shares /tmp with the host, so it uses its own folder. */
-const placesOf = (access: Access, leaseID: string): string[] => {
-  const own = access.kind === 'namespace' || access.kind === 'session' ? `${access.folder}/home` : null
-  return [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${leaseID}`)
+const placesOf = ({ access, lease }: Connection): string[] => {
+  const own = isProcessBox(access) ? `${access.folder}/home` : null
+  return [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${lease.id}`)
 }
 
 /**
  * Returns once the command runs. It gets the same environment and folder as that of `run`. The caller keeps the lease alive.
- * @throws NotRunnable; Unconfirmed; CliError if another detached command is running
+ * @throws BoxError detached_running, command_not_found, command_not_executable, start_failed; connection_lost if it may be running
  */
-export const startDetached = async ({ entrance, leaseID, signal }: Entered, command: DetachedCommand): Promise<void> => {
-  const { words, variables = {}, input = '', job = '' } = command
-  const { access } = entrance
+export const startDetached = async (connection: Connection, command: DetachedCommand): Promise<void> => {
+  const { words, job = '', signal } = command
+  const { id, slug } = connection.lease
   // A session box finds its processes by their sessions, so one that left its session would outlive the box.
-  const settings = [`${hex(6)} ${programName(words)} ${job}`, access.kind === 'session' ? 'stay' : 'setsid']
-  const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(access, leaseID), ...settings, ...words]
-  const { status, errors } = await collect(channelOf(entrance.spawn(line, { stdio: 'pipe', variables })), input, signal)
+  const settings = [`${hex(6)} ${programName(words)} ${job}`, connection.access.kind === 'session' ? 'stay' : 'setsid']
+  const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(connection), ...settings, ...words]
+  const { variables = {}, subfolder = '', input = '' } = command
+  const { state, status, stderr, problem } = await runCommand(connection, { words: line, variables, subfolder, input, signal })
   signal.throwIfAborted()
   if (status === 0) return
-  if (status === 126 || status === 127) throw new NotRunnable(firstLines(errors), status)
+  const why = firstLines(`${stderr}${problem ?? ''}`) || `exit status ${status}`
+  if (status === 126 || status === 127) throw new BoxError(status === 126 ? 'command_not_executable' : 'command_not_found', why)
   if (status === busyStatus)
-    throw new CliError(
-      `lease ${leaseID} is still running a detached command, and can have only one; wait with "leasehold logs ${leaseID} --follow"`,
-      exitCodes.usage,
+    throw new BoxError(
+      'detached_running',
+      `lease ${id} is still running a detached command, and can have only one. Add --replace, or stop it with "leasehold kill ${slug}"`,
     )
-  throw new Unconfirmed(`the start of the command was not confirmed: ${firstLines(errors) || `exit status ${status}`}`, exitCodes.runFailed)
+  if (status === unwritableStatus || state === 'not-started') throw new BoxError('start_failed', `the command was not started: ${why}`)
+  throw new BoxError('connection_lost', `the start of the command was not confirmed: ${why}`)
 }
 
 export interface Position {
@@ -69,32 +64,44 @@ export interface Detached {
   id: string
   program: string
   job: string | undefined
-  /** `lost`: it no longer runs but left no status, as after a reboot. */
+  /** `lost`: it no longer runs but left no status. */
   state: 'running' | 'ended' | 'lost'
+  /** The box has booted again since the command started. */
+  wasRestarted: boolean
   /** Null unless it has ended. */
   ended: { exitStatus: number; durationMs: number } | null
   /** Stdout and stderr together, up to 5 MB at a time. */
   output: Buffer
   /** Output before this part has been deleted to bound its size. */
   hasGap: boolean
+  /** Some output could not be written in the box, as on a full disk. */
+  hasDropped: boolean
   hasMore: boolean
   next: Position
 }
 
-const factsLine = /^(running|ended|lost) (\d+) (-?\d+) (\d+) (\d+) (\w+) (\S+) ?(\S*)\n/
+export interface ReadOptions {
+  signal: AbortSignal
+  /** Where to read the output. Without it, only the state is read. */
+  from?: Position
+  /** How long to wait in the box for the end or for more output. */
+  waitSeconds?: number
+}
 
-/**
- * @param from where to read the output; without it, only the state is read
- * @param waitSeconds how long to wait in the box for the end or for more output
- * @returns null if no command was detached in this lease. @throws if the box cannot be read
- */
-export const readDetached = async (entered: Entered, from?: Position, waitSeconds = 0): Promise<Detached | null> => {
-  const { entrance, leaseID, signal } = entered
-  const words = [...placesOf(entrance.access, leaseID), ...[from?.segment ?? 0, from?.offset ?? 'none', waitSeconds * 10].map(String)]
-  const { output: all } = await startInBox(entrance.box(signal), readScript, words).finish()
+const factsLine = /^(running|ended|lost) (\d+) (-?\d+) (\d+) (\d+) (\S+) (\w+) (\S+) ?(\S*)\n/
+
+/** How long the box may send nothing, beyond the wait, before the connection counts as lost. */
+const silenceMs = 15_000
+
+/** @returns null if no command was detached in this lease. @throws BoxError if the box cannot be read */
+export const readDetached = async (connection: Connection, { signal, from, waitSeconds = 0 }: ReadOptions): Promise<Detached | null> => {
+  const words = [...placesOf(connection), ...[from?.segment ?? 0, from?.offset ?? 'none', waitSeconds * 10].map(String)]
+  const shell = { ...connection.shell(signal), folder: null, silenceMs: waitSeconds * 1000 + silenceMs }
+  const { output: all } = await startInBox(shell, readScript, words).finish()
   if (all.length === 0) return null
-  const [line, state, status, seconds, at, newest, id = '', program = '', job] = factsLine.exec(all.toString('latin1', 0, 400)) ?? []
-  if (line === undefined) throw new Error('the record of the detached command is damaged')
+  const [line, state, status, seconds, at, newest, notes = '', id = '', program = '', job] =
+    factsLine.exec(all.toString('latin1', 0, 400)) ?? []
+  if (line === undefined) throw new BoxError('script_failed', 'the record of the detached command is damaged')
   const [output, segment] = [all.subarray(line.length), Number(at)]
   const hasGap = from !== undefined && segment > from.segment
   const hasMore = segment < Number(newest)
@@ -103,14 +110,63 @@ export const readDetached = async (entered: Entered, from?: Position, waitSecond
     program,
     job: job || undefined,
     state: state as Detached['state'],
+    wasRestarted: notes.includes('restarted'),
     ended: state === 'ended' ? { exitStatus: Number(status), durationMs: Math.max(0, Number(seconds)) * 1000 } : null,
     output,
     hasGap,
+    hasDropped: notes.includes('dropped'),
     hasMore,
     next: hasMore ? { segment: segment + 1, offset: 0 } : { segment, offset: (hasGap ? 0 : (from?.offset ?? 0)) + output.length },
   }
 }
 
-/** True for only one caller, which then records the end of the command. */
-export const isFirstToReport = async ({ entrance, leaseID, signal }: Entered): Promise<boolean> =>
-  (await inBox(entrance.box(signal), onceScript, placesOf(entrance.access, leaseID))) === 'first'
+/** Records the end of a command as an event, unless another caller has. After a failure, the next caller tries again. */
+export const recordEnd = async (
+  context: BoxContext,
+  connection: Connection,
+  detached: Detached | null,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (!detached?.ended) return
+  const { id, program, job, ended } = detached
+  const shell = { ...connection.shell(signal), folder: null, silenceMs }
+  const mark = (how: 'take' | 'undo'): Promise<string> => runScript(shell, onceScript, [...placesOf(connection), id, how]).catch(() => '')
+  if ((await mark('take')) === 'first' && !(await recordRun(context, connection.lease.id, { program, job, ended }))) await mark('undo')
+}
+
+/**
+ * Sends SIGTERM to the command's process group, and SIGKILL after the grace period.
+ * @returns whether anything was running. @throws BoxError kill_failed unless the group is verified gone
+ */
+export const killDetached = async (connection: Connection, signal: AbortSignal): Promise<boolean> => {
+  const shell = { ...connection.shell(signal), folder: null, silenceMs: 2 * graceMs + silenceMs }
+  try {
+    return (await runScript(shell, killScript, [...placesOf(connection), String(graceMs / 1000)])) === 'killed'
+  } catch (error) {
+    signal.throwIfAborted()
+    throw new BoxError('kill_failed', `failed to stop the detached command: ${messageOf(error)}`)
+  }
+}
+
+const mostReplacements = 5
+
+/** `startDetached`, after recording how the lease's previous command ended, because the start deletes its status. */
+export const replaceDetached = async (
+  context: BoxContext,
+  connection: Connection,
+  command: DetachedCommand & { ifRunning: 'fail' | 'replace'; isNew?: boolean },
+): Promise<void> => {
+  const { signal, ifRunning, isNew } = command
+  if (isNew) return startDetached(connection, command)
+  for (let tries = 1; ; tries += 1) {
+    if (ifRunning === 'replace' && (await killDetached(connection, signal))) context.reporter.info('stopped the previous detached command')
+    // The start reports a box that cannot be read.
+    await recordEnd(context, connection, await readDetached(connection, { signal }).catch(() => null), signal)
+    try {
+      return await startDetached(connection, command)
+    } catch (error) {
+      // Another client has started a command meanwhile.
+      if (!hasCode(error, 'detached_running') || ifRunning === 'fail' || tries === mostReplacements) throw error
+    }
+  }
+}

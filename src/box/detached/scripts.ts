@@ -1,9 +1,10 @@
 /**
- * The scripts that run and read a detached command. Its folder holds `about`, `pid`, the output in numbered segments `out.N`, and at the
+ * The scripts that run and read a detached command. Its folder holds `about`, `pid`, `began`, the output in numbered segments `out.N`, and at the
  * end `status`. Variables have private names wherever the command would inherit them.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { quote } from '../../lib/shell-variables.ts'
+import { turnFunctions } from '../turns.ts'
 
 /** `$1` and `$2` are the two places for the folder. A process id counts only within the boot that recorded it. */
 const locate = `_lh_job=$1
@@ -16,22 +17,32 @@ _lh_alive() {
 }`
 
 /**
- * `dd` writes each read at once, unlike `head`. A segment has 4 to 5 MB, and four are kept. If the disk is full, further output is
- * discarded, so that the command does not get SIGPIPE.
+ * `dd` writes each read at once, unlike `head`. A segment has 4 to 5 MB, and four are kept. Output that cannot be written, as on a full
+ * disk, is dropped, so that the command neither blocks nor gets SIGPIPE. A rename notes that, because it needs no space.
  */
 const rotate = `trap '' HUP INT QUIT TERM
 cd "$_lh_job" || exit
 segment=0 size=0
-while dd bs=32000 count=31 >> "out.$segment" && before=$size && size=$(($(wc -c < "out.$segment"))) && [ "$size" -gt "$before" ]; do
-  [ "$size" -ge 4000000 ] || continue
-  segment=$((segment + 1)) size=0
-  rm -f "out.$((segment - 4))"
+while :; do
+  if ! true >> "out.$segment"; then
+    [ "$(dd bs=32000 count=1 | wc -c)" -gt 0 ] || break
+  elif dd bs=32000 count=31 >> "out.$segment"; then
+    before=$size size=$(($(wc -c < "out.$segment")))
+    [ "$size" != "$before" ] || break
+    [ "$size" -ge 4000000 ] || continue
+    segment=$((segment + 1)) size=0
+    rm -f "out.$((segment - 4))"
+    continue
+  elif [ $? != 1 ]; then
+    break
+  fi
+  [ ! -e whole ] || mv whole dropped
 done
 cat`
 
-/** It outlives the signals that a command sends to its own process group. */
+/** It outlives the signals that a command sends to its own process group. The status overwrites a reserved block, so it fits on a full disk. */
 const supervisor = `_lh_job=$1
-echo "$$ $2" > "$_lh_job/pid" || exit
+echo "$$ $2" 1<> "$_lh_job/pid" || exit
 shift 2
 trap : HUP INT QUIT TERM
 echo started
@@ -40,12 +51,13 @@ exec > /dev/null
   trap : HUP INT QUIT TERM
   _lh_began=$(date +%s)
   (exec "$@") 2>&1
-  echo "$? $(($(date +%s) - _lh_began))" > "$_lh_job/status"
+  echo "$? $(($(date +%s) - _lh_began))" 1<> "$_lh_job/status.new" && mv "$_lh_job/status.new" "$_lh_job/status"
 } | (
 ${rotate}
 )`
 
 export const busyStatus = 75
+export const unwritableStatus = 73
 
 /**
  * Arguments: the two places, the line for `about`, `setsid` or `stay`, the command. Stdin reaches the command through a pipe, never a
@@ -56,8 +68,12 @@ _lh_about=$1 _lh_session=$2
 shift 2
 ${lookUpCommand}
 _lh_input=$(cat; echo .)
+${turnFunctions}
+_lh_take_turn "$_lh_job-start" || exit ${unwritableStatus}
 [ -s "$_lh_job/status" ] || ! _lh_alive || exit ${busyStatus}
-rm -rf "$_lh_job" && mkdir -m 700 "$_lh_job" && : > "$_lh_job/out.0" && echo "$_lh_about" > "$_lh_job/about" || exit 125
+rm -rf "$_lh_job" && mkdir -m 700 "$_lh_job" && (
+  cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && date +%s > began && echo "$_lh_about" | cat > about
+) || { rm -rf "$_lh_job"; exit ${unwritableStatus}; }
 set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$_lh_boot" "$@"
 ! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
 [ "$_lh_session" = stay ] || ! command -v setsid > /dev/null || set -- setsid "$@"
@@ -82,6 +98,9 @@ while [ "$tenths" -gt 0 ] && [ ! -s status ] && _lh_alive && [ -e "out.$segment"
 done
 for _ in 1 2 3 4 5 6 7 8 9 10; do [ -s status ] && _lh_alive && sleep 0.1 || break; done
 if _lh_alive; then state='running 0 0'; else state='lost 0 0'; fi
+notes=-
+[ ! -e dropped ] || notes=dropped
+[ -z "$_lh_pid" ] || [ "$_lh_then" = "$_lh_boot" ] || notes=$notes,restarted
 [ ! -s status ] || state="ended $(cat status)"
 newest=0
 for file in out.*; do [ "\${file#out.}" -le "$newest" ] || newest=\${file#out.}; done
@@ -91,10 +110,42 @@ while [ "$segment" -lt "$newest" ] && [ ! -e "out.$segment" ]; do
 done
 [ "$segment" -le "$newest" ] || segment=$newest
 {
-  echo "$state $segment $newest $(cat about)"
+  echo "$state $segment $newest $notes $(cat about)"
   [ "$offset" = none ] || tail -c "+$((offset + 1))"
 } < "out.$segment"`
 
-/** Prints `first` only once for each command. */
+/** Arguments: the two places, the command's id, and `take` or `undo`. Prints `first` only once for each command. */
 export const onceScript = `${locate}
-! mkdir "$_lh_job/reported" 2> /dev/null || printf first`
+read -r id _ < "$_lh_job/about" && [ "$id" = "$1" ] || exit 0
+if [ "$2" = undo ]; then rmdir "$_lh_job/reported"; elif mkdir "$_lh_job/reported" 2> /dev/null; then printf first; fi`
+
+/**
+ * Arguments: the two places, and the seconds between SIGTERM and SIGKILL. Prints `killed` once the process group is gone. A pid can be
+ * reused, so the process must name the folder, as this script does. SIGKILL also ends the supervisor, so this writes the status instead.
+ */
+export const killScript = `${locate}
+_lh_alive || exit 0
+names_folder() {
+  case $({ tr '\\0' ' ' < "/proc/$1/cmdline" || ps -ww -o command= -p "$1"; } 2> /dev/null) in *"$_lh_job"*) return 0 ;; esac
+  return 1
+}
+names_folder "$_lh_pid" || ! names_folder $$ || exit 0
+group=$_lh_pid
+kill -0 "-$group" 2> /dev/null || group=$({ cut -d ' ' -f 5 "/proc/$group/stat" || ps -o pgid= -p "$group"; } 2> /dev/null | tr -d ' ')
+[ "\${group:-0}" -gt 1 ] || { echo 'its process group is unknown' >&2; exit 1; }
+gone_within() {
+  end=$(($(date +%s) + $1))
+  while kill -0 "-$group" 2> /dev/null; do
+    [ "$(date +%s)" -le "$end" ] || return 1
+    sleep 0.05 2> /dev/null || sleep 1
+  done
+}
+cd "$_lh_job" || exit
+kill -TERM "-$group" 2> /dev/null
+if ! gone_within "$1"; then
+  kill -KILL "-$group" 2> /dev/null
+  gone_within 5 || { echo 'a process is still running after SIGKILL' >&2; exit 1; }
+fi
+now=$(date +%s)
+[ -s status ] || { echo "137 $((now - $(cat began || echo "$now")))" 1<> status.new && mv status.new status; } 2> /dev/null
+printf killed`

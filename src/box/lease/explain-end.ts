@@ -1,6 +1,6 @@
 /** Why a lease ended under the command of `run`, for one line to its user. */
 import type { EventView, LeaseView } from '../../model/wire/index.ts'
-import type { Client } from '../../cli/support/http.ts'
+import type { Client } from '../../client/index.ts'
 import { getLease } from './get.ts'
 
 /** Short: the command has ended, and its user waits for the prompt. */

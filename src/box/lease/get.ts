@@ -1,10 +1,11 @@
 /** Reads one lease, with the help of local claims. */
-import { leasePath } from '../../client/leases.ts'
+import { ApiError } from '../../client/errors.ts'
+import { type Client, patiently } from '../../client/index.ts'
+import { hasEnded, leasePath } from '../../client/leases.ts'
 import { directAddress, isDirectClaim } from '../../model/direct/claim-file.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
+import type { AccessAnswer, LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { ClaimStore } from '../../store/claims.ts'
-import { ApiError, patiently, type Client } from '../../cli/support/http.ts'
 
 export { leasePath, pollLease } from '../../client/leases.ts'
 export { hasFailed, removalIsFinal, waitForRemoval } from '../../client/removal.ts'
@@ -41,9 +42,23 @@ export const getLease = async (client: Client, identifier: string, claims?: Clai
   }
 }
 
-/** Has the provider check the box without renewing the lease. An older coordinator or a read-only token leaves the stored state. */
-export const checkAccess = (client: Client, lease: LeaseView): Promise<LeaseView> =>
-  client
-    .get(`${leasePath(lease.id)}/access`, { query: { refresh: 'true' } })
-    .then(() => getLease(client, lease.id))
-    .catch(() => lease)
+/** Whether the box no longer exists or is being deleted. */
+export const isGone = (lease: LeaseView): boolean =>
+  (hasEnded(lease) || lease.cleanup.state !== 'none') && lease.releaseDeletesServer !== false && lease.cleanup.state !== 'held'
+
+/**
+ * Has the provider check the box without renewing the lease. An older coordinator or a read-only token leaves the stored state.
+ * @returns also whether the lease's `accessWarning` is the provider's answer, and not a failure to ask it
+ */
+export const askProvider = async (client: Client, given: LeaseView): Promise<{ lease: LeaseView; answered: boolean }> => {
+  try {
+    const { refresh } = await client.get<AccessAnswer>(`${leasePath(given.id)}/access`, { query: { refresh: 'true' } })
+    const lease = await getLease(client, given.id)
+    // Older coordinators send no code.
+    return { lease, answered: refresh === undefined ? !lease.accessWarning?.startsWith('failed to refresh') : refresh === 'answered' }
+  } catch {
+    return { lease: given, answered: false }
+  }
+}
+
+export const checkAccess = async (client: Client, lease: LeaseView): Promise<LeaseView> => (await askProvider(client, lease)).lease

@@ -36,9 +36,8 @@ export const folderEntry = (path: string, mode = 0o755): Buffer => header(nameOf
 
 export const endOfArchive = Buffer.alloc(2 * block)
 
-/** A last file with this content, and the end of the archive. */
-export const lastEntry = (path: string, content: Buffer): Buffer =>
-  Buffer.concat([header(nameOf(path), '0', 0o600, content.length), content, padding(content.length), endOfArchive])
+export const textEntry = (path: string, content: Buffer): Buffer =>
+  Buffer.concat([header(nameOf(path), '0', 0o600, content.length), content, padding(content.length)])
 
 const lfsPointer = 'version https://git-lfs.github.com/spec/v1\n'
 
@@ -68,7 +67,7 @@ export function* fileEntry(path: string, source: string, modeFor = (mode: number
     for (let left = size; left > 0;) {
       const buffer = Buffer.allocUnsafe(Math.min(left, chunkBytes))
       const chunk = buffer.subarray(0, readSync(descriptor, buffer))
-      if (chunk.length === 0) throw new Error(`${path} was truncated while it was read; retry`)
+      if (chunk.length === 0) throw new Error(`${source} was truncated while it was read; retry`)
       if (size < 1024 && chunk.toString('latin1', 0, lfsPointer.length) === lfsPointer) kind = 'lfs:'
       hash.update(chunk)
       left -= chunk.length

@@ -1,7 +1,7 @@
 /** Compresses a transfer with the best program that both sides have. */
 import type { Transform } from 'node:stream'
 import { PassThrough } from 'node:stream'
-import type { Box } from '../script.ts'
+import type { Shell } from '../script.ts'
 
 export type Compression = 'zstd' | 'gzip' | 'none'
 
@@ -11,7 +11,7 @@ const zlib = () => process.getBuiltinModule('node:zlib')
 export const listCompressors = 'for tool in zstd gzip; do ! command -v $tool > /dev/null || printf "%s " $tool; done; echo'
 
 /** @param listed the output of `listCompressors`. Node.js has zstd since 22.15. */
-export const chooseCompression = ({ isLocal }: Box, listed: string): Compression => {
+export const chooseCompression = ({ isLocal }: Shell, listed: string): Compression => {
   if (isLocal) return 'none'
   if (listed.includes('zstd') && 'createZstdCompress' in zlib()) return 'zstd'
   return listed.includes('gzip') ? 'gzip' : 'none'

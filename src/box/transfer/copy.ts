@@ -2,35 +2,52 @@
  * The two directions of `cp`. As with `cp -R`, a source goes into a destination that is a folder, and otherwise takes its name. An existing
  * file or folder keeps its mode.
  */
-import { chmodSync, constants, lstatSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, constants, existsSync, lstatSync, mkdirSync, readdirSync, realpathSync, renameSync, statSync } from 'node:fs'
 import { basename, dirname, join, posix } from 'node:path'
 import { pipeline, Readable } from 'node:stream'
 import { counted } from '../../lib/counted.ts'
-import { batched, endOfArchive, fileEntry, folderEntry } from './archive.ts'
+import { hex } from '../../lib/ids.ts'
+import { runScript, type Shell } from '../script.ts'
+import { batched, endOfArchive, fileEntry, folderEntry, textEntry } from './archive.ts'
 import { chooseCompression, compressionFunctions, compressor, listCompressors } from './compression.ts'
-import { download, fileMode, isSame } from './download.ts'
-import { type Box, inBox } from '../script.ts'
+import { download, isSame } from './download.ts'
+import { mergeFunctions, staged } from './merge.ts'
 import { someOf, type Transferred } from './report.ts'
+import { fileMode, withStage } from './stage.ts'
 
 export type Copied = Transferred & { files: number }
 
 export interface Copy {
-  box: Box
+  box: Shell
   /** A process box has this machine's files. */
   sharesFiles: boolean
   /** The destination must be a folder, and is created if it is missing. */
   intoFolder: boolean
 }
 
+/**
+ * `$1`: a path. With `$2`, the name of a source, it is a destination: the source goes into a folder, or into any path if `$3` is set, and a
+ * link to a file stands for that file. Prints the compressors, what the result leads to, and the result.
+ */
 const resolveScript = `${listCompressors}
 case $1 in '~' | '~/'*) path=$HOME\${1#'~'} ;; /*) path=$1 ;; *) path=$PWD/$1 ;; esac
-if [ -d "$path" ]; then echo folder; else echo other; fi
+if [ -n "$2" ] && { [ -d "$path" ] || [ -n "$3" ]; }; then path=\${path%/}/$2; fi
+while [ -n "$2" ] && [ -h "$path" ] && [ -f "$path" ]; do
+  target=$(readlink "$path" && echo .) || exit
+  case $target in /*) ;; *) target=\${path%/*}/$target ;; esac
+  target=\${target%?.}
+  path=$(cd -P -- "\${target%/*}/" && pwd -P)/\${target##*/}
+done
+if [ -d "$path" ]; then echo folder; elif [ -f "$path" ]; then echo file
+elif [ -e "$path" ] || [ -h "$path" ]; then echo other; else echo missing; fi
 printf %s "$path"`
 
-const resolveOnBox = async (box: Box, path: string) => {
-  const [tools = '', kind, ...lines] = (await inBox(box, resolveScript, [path])).split('\n')
-  return { path: lines.join('\n'), isFolder: kind === 'folder', compression: chooseCompression(box, tools) }
+const resolveOnBox = async (box: Shell, ...words: string[]) => {
+  const [tools = '', kind, ...lines] = (await runScript(box, resolveScript, words)).split('\n')
+  return { path: lines.join('\n'), kind: kind as 'folder' | 'file' | 'other' | 'missing', compression: chooseCompression(box, tools) }
 }
+
+const notReplaced = (path: string): Error => new Error(`${path} is a special file or a link without a target, so it was not replaced`)
 
 /** `folder/.` stands for the folder's contents. */
 const nameOf = (path: string): string => (['', '..', '~'].includes(basename(path)) ? '.' : basename(path))
@@ -50,12 +67,12 @@ if stat -c %s / > /dev/null 2>&1; then set -- -c '%f %n//'; else set -- -f '%Xp 
 xargs -0 stat -L "$@" 2> /dev/null || { status=$?; [ $status = 1 ] || [ $status = 123 ] || exit $status; }`
 
 /**
- * tar replaces modes, so the archive carries the existing ones, and a private file is never readable in between.
+ * A file is replaced by a new one, so the archive carries the existing ones, and a private file is never readable in between.
  * @returns a function that gives the mode to send for a name
  */
-const readModes = async (box: Box, names: string[]) => {
+const readModes = async (box: Shell, names: string[]) => {
   // The folder itself shows that stat works.
-  const output = await inBox(box, modesScript, [], { input: ['.', ...names].map((name) => `./${name}\0`).join('') })
+  const output = await runScript(box, modesScript, [], { input: ['.', ...names].map((name) => `./${name}\0`).join('') })
   if (!output.includes(' ././/\n')) throw new Error('stat printed nothing in the box')
   const umask = Number.parseInt(output, 8)
   const records = output.matchAll(/^([\da-f]+) \.\/(.*?)\/\/$/gims)
@@ -67,18 +84,23 @@ const readModes = async (box: Box, names: string[]) => {
   }
 }
 
-/** tar would replace a file with a folder. The arguments after the first are the folders that arrive. The archive's modes are final. */
+/** `$1`: the compression. `$2`: the stage. The archive's modes are final. */
 const unpackScript = `${compressionFunctions}
-format=$1
-shift
-for name; do [ -d "./$name" ] || [ ! -e "./$name" ] || { echo "$PWD/$name is not a folder" >&2; exit 1; }; done
+${mergeFunctions}
+format=$1 stage=$2
+trap 'rm -rf "$stage"' EXIT
+trap 'exit 1' HUP INT PIPE TERM
 umask 0
-unpack | { tar -xmof - && cat > /dev/null; }`
+mkdir -m 700 "$stage" && receive "$stage" && merge "$stage/new" .`
 
 /** A source that is a link is followed. Links below it are sent as links. @param source absolute, with any final `/.` */
 export const copyIn = async ({ box, sharesFiles, intoFolder }: Copy, source: string, destination: string): Promise<Copied> => {
-  const { path, isFolder, compression } = await resolveOnBox(box, destination)
-  const [folder, top] = isFolder || intoFolder ? [path, nameOf(source)] : [posix.dirname(path), posix.basename(path)]
+  const { path, kind, compression } = await resolveOnBox(box, destination, nameOf(source), intoFolder ? 'into' : '')
+  const isFolder = statSync(source).isDirectory()
+  if (kind === 'other') throw notReplaced(path)
+  if (kind === (isFolder ? 'file' : 'folder')) throw new Error(`${path} is ${isFolder ? 'not a folder' : 'a folder'}`)
+  // An existing folder may be a file system of its own, so the files are staged inside it.
+  const [folder, top] = kind === 'folder' || path.endsWith('/.') ? [path, '.'] : [posix.dirname(path), posix.basename(path)]
   if (sharesFiles && isSame(source, join(folder, top))) return alreadyThere(source)
   const found: { name: string; from: string; mode: number | null }[] = []
   const skipped: string[] = []
@@ -100,38 +122,54 @@ export const copyIn = async ({ box, sharesFiles, intoFolder }: Copy, source: str
   let files = 0
   function* archive(): Generator<Buffer> {
     for (const { name, from, mode } of found)
-      if (mode !== null) yield folderEntry(name, modeFor(name, constants.S_IFDIR, mode))
-      else if ((yield* fileEntry(name, from, (own) => modeFor(name, constants.S_IFREG, own))) !== null) files += 1
-    yield endOfArchive
+      if (mode !== null) yield folderEntry(staged(name), modeFor(name, constants.S_IFDIR, mode))
+      else if ((yield* fileEntry(staged(name), from, (own) => modeFor(name, constants.S_IFREG, own))) !== null) files += 1
+    yield* [textEntry('names', Buffer.alloc(0)), endOfArchive]
   }
   const input = pipeline(Readable.from(batched(archive()), { highWaterMark: 2 }), compressor(compression), () => {})
-  await inBox({ ...box, folder }, unpackScript, [compression, ...(statSync(source).isDirectory() ? [top] : [])], { input })
+  await runScript({ ...box, folder }, unpackScript, [compression, `.leasehold-copy.${hex(6)}`], { input })
   const warnings = skipped.length === 0 ? [] : [`cp skipped special files: ${someOf(skipped)}`]
   return { files, summary: `copied ${counted(files, 'file')} to ${posix.join(folder, top)} in the box`, warnings }
 }
 
+/** Where the pattern in a path begins; -1 if it has none. A name that exists in the box is literal. */
+const findPattern = async (box: Shell, path: string): Promise<number> => {
+  for (const { index, 0: name } of path.matchAll(/[^/]*[*?[][^/]*/g))
+    if ((await resolveOnBox(box, path.slice(0, index + name.length))).kind === 'missing') return index
+  return -1
+}
+
+/** The file that a link stands for, or the path itself. */
+const throughLink = (path: string): string => {
+  if (!lstatSync(path, { throwIfNoEntry: false })) return path
+  const found = existsSync(path) ? statSync(path) : null
+  if (!found?.isFile() && !found?.isDirectory()) throw notReplaced(path)
+  return found.isFile() && lstatSync(path).isSymbolicLink() ? realpathSync.native(path) : path
+}
+
 /** Follows the rules of `--download` for patterns and links. @param destination absolute */
 export const copyOut = async ({ box, sharesFiles, intoFolder }: Copy, source: string, destination: string): Promise<Copied> => {
-  const patternAt = source.search(/[^/]*[*?[]/)
-  const name = patternAt === -1 ? nameOf(source) : source.slice(patternAt).replace(/\/+$/, '')
-  const above = patternAt !== -1 ? source.slice(0, patternAt) : name === '.' ? source : posix.dirname(source)
-  const parent = await resolveOnBox(box, above)
-  if (!parent.isFolder) throw new Error(`${parent.path} is not a folder in the box`)
-  const goesInside = intoFolder || name === '.' || patternAt !== -1 || statSync(destination, { throwIfNoEntry: false })?.isDirectory()
-  const target = goesInside ? join(destination, patternAt === -1 ? name : '.') : destination
-  if (sharesFiles && isSame(join(parent.path, patternAt === -1 ? name : '.'), target)) return alreadyThere(source)
-  mkdirSync(dirname(destination), { recursive: true })
-  const staging = goesInside ? null : mkdtempSync(join(dirname(destination), '.leasehold-cp-'))
-  try {
-    const { files, missing, warnings } = await download({ ...box, folder: parent.path }, [name], staging ?? destination, { caller: 'cp' })
+  const patternAt = await findPattern(box, source)
+  const isPattern = patternAt !== -1
+  const name = isPattern ? source.slice(patternAt).replace(/\/+$/, '') : nameOf(source)
+  const parent = await resolveOnBox(box, isPattern ? source.slice(0, patternAt) : name === '.' ? source : posix.dirname(source))
+  if (parent.kind !== 'folder') throw new Error(`${parent.path} is not a folder in the box`)
+  const goesInside = intoFolder || name === '.' || isPattern || statSync(destination, { throwIfNoEntry: false })?.isDirectory()
+  const target = goesInside ? join(destination, isPattern ? '.' : name) : destination
+  if (sharesFiles && isSame(join(parent.path, isPattern ? '.' : name), target)) return alreadyThere(source)
+  const fetchInto = async (folder: string): Promise<Copied> => {
+    const { files, missing, warnings } = await download({ ...box, folder: parent.path }, [name], folder, { caller: 'cp' })
     if (missing.length > 0) throw new Error([...missing, ...warnings].join('; '))
-    if (staging !== null) {
-      const [staged, mode] = [join(staging, name), fileMode(destination)]
-      if (mode !== null && statSync(staged).isFile()) chmodSync(staged, mode)
-      renameSync(staged, destination)
-    }
     return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings }
-  } finally {
-    if (staging !== null) rmSync(staging, { recursive: true, force: true })
   }
+  const real = isPattern || name === '.' ? target : throughLink(target)
+  if (goesInside && real === target) return fetchInto(destination)
+  mkdirSync(dirname(real), { recursive: true })
+  return withStage(dirname(real), async (stage) => {
+    const copied = await fetchInto(stage)
+    const [whole, mode] = [join(stage, name), fileMode(real)]
+    if (mode !== null && statSync(whole).isFile()) chmodSync(whole, mode)
+    renameSync(whole, real)
+    return copied
+  })
 }

@@ -2,7 +2,7 @@
 import { pipeline, type Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { chooseCompression, type Compression, compressionFunctions, decompressor, listCompressors } from './compression.ts'
-import { type Box, firstLines, inBox, startScript } from '../script.ts'
+import { type Shell, firstLines, runScript, startScript } from '../script.ts'
 
 /** What a path leads to. `real` is the absolute path of a folder, without links. */
 export interface Found {
@@ -55,12 +55,12 @@ for request; do
 done`
 
 export const findOnBox = async (
-  box: Box,
+  box: Shell,
   requests: readonly string[],
 ): Promise<{ found: Found[]; home: string; compression: Compression }> => {
   const result = { found: [] as Found[], home: '', compression: 'none' as Compression }
   for (const batch of batches(requests)) {
-    const [head = '', ...fields] = (await inBox(box, findScript, batch)).split('\0')
+    const [head = '', ...fields] = (await runScript(box, findScript, batch)).split('\0')
     result.compression = chooseCompression(box, head.slice(0, head.indexOf('\n')))
     result.home = head.slice(head.indexOf('\n') + 1, -1)
     for (let at = 0; at + 4 < fields.length; at += 4) {
@@ -91,7 +91,7 @@ const lastWords = /^tar: (Exiting with failure|error exit delayed)/i
  * @throws if tar failed for any other reason
  */
 export const packOnBox = async (
-  box: Box,
+  box: Shell,
   paths: readonly string[],
   { compression, links }: { compression: Compression; links: 'follow' | 'list' },
   extract: (archive: AsyncIterable<Uint8Array>) => Promise<unknown>,

@@ -1,23 +1,19 @@
 /** `--download`: copies paths out of a box. The box is not trusted: only regular files and folders below the requested paths are written. */
-import { chmodSync, existsSync, mkdirSync, readdirSync, realpathSync, rmdirSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, realpathSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import type { ReadEntry } from 'tar'
 import { counted } from '../../lib/counted.ts'
 import { parentOf } from '../../model/sync.ts'
 import { findOnBox, type Found, packOnBox } from './download-steps.ts'
-import type { Box } from '../script.ts'
-import { relativePath } from '../../cli/transfer/options.ts'
+import type { Shell } from '../script.ts'
+import { isStaged } from './merge.ts'
+import { relativePath } from './paths.ts'
 import { someOf, type Transferred } from './report.ts'
+import { moveIntoPlace, withStage } from './stage.ts'
 
 const isWithin = (path: string, folder: string): boolean => path === folder || path.startsWith(folder.replace(/\/?$/, '/'))
 
 export const isSame = (a: string, b: string): boolean => existsSync(a) && existsSync(b) && realpathSync(a) === realpathSync(b)
-
-/** Follows links. Null unless the path leads to a regular file. */
-export const fileMode = (path: string): number | null => {
-  const found = existsSync(path) ? statSync(path) : null
-  return found?.isFile() ? found.mode & 0o777 : null
-}
 
 /** Whether the path is one of these, or below one. */
 const isCovered = (path: string, tops: ReadonlySet<string>): boolean =>
@@ -52,16 +48,15 @@ interface Saved {
   skipped: Map<string, string>
 }
 
-/** An overwritten file gains no permissions for its group or others. @returns the links that the archive listed */
+/** Nothing reaches `folder` unless the whole archive has arrived. @returns the links that the archive listed */
 const extractInto = async (
-  folder: string,
+  { folder, stage }: { folder: string; stage: string },
   input: AsyncIterable<Uint8Array>,
   tops: ReadonlySet<string>,
   saved: Saved,
 ): Promise<string[]> => {
   const { extract } = await import('tar')
-  const links: string[] = []
-  const hardLinked = new Map<string, number>()
+  const [files, folders, links] = [new Set<string>(), new Set<string>(), [] as string[]]
   const wanted = (name: string): string | null => {
     const path = relativePath(name)
     return path !== null && isCovered(path, tops) ? path : null
@@ -69,23 +64,21 @@ const extractInto = async (
   const filter = (name: string, entry: ReadEntry): boolean => {
     const path = wanted(name)
     if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
-    // tar writes into an existing file, but replaces it if either side is a link.
-    const before = fileMode(join(folder, path))
-    if (before !== null && entry.type === 'File') entry.mode = before
+    if (isStaged(path)) return false
     // Build tools make their outputs read-only, which would block the next download and the deletion of this one.
     if (entry.mode !== undefined) entry.mode = (entry.mode & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
-    if (entry.type === 'Directory') return (saved.folders.add(path), true)
-    const isHardLink = entry.type === 'Link' && saved.files.has(wanted(entry.linkpath ?? '') ?? '')
-    if (before !== null && isHardLink) hardLinked.set(join(folder, path), before)
-    if (entry.type === 'File' || isHardLink) return (saved.files.add(path), true)
+    const isFile = entry.type === 'File' || (entry.type === 'Link' && files.has(wanted(entry.linkpath ?? '') ?? ''))
+    if (entry.type === 'Directory') folders.add(path)
+    else if (isFile) files.add(path)
     // A hard link that is left refers to a symbolic link or a special file.
-    if (entry.type === 'SymbolicLink' || entry.type === 'Link') links.push(path)
+    else if (entry.type === 'SymbolicLink' || entry.type === 'Link') links.push(path)
     else saved.skipped.set(path, 'a special file')
-    return false
+    return isFile || entry.type === 'Directory'
   }
-  await extract({ input, cwd: folder, filter, strict: true, preserveOwner: false })
-  // Hard links share one mode, so it can only be narrowed.
-  for (const [path, before] of hardLinked) chmodSync(path, statSync(path).mode & (before | 0o600))
+  await extract({ input, cwd: stage, filter, strict: true, preserveOwner: false })
+  moveIntoPlace(stage, folder, { files, folders })
+  for (const path of files) saved.files.add(path)
+  for (const path of folders) saved.folders.add(path)
   return links
 }
 
@@ -93,14 +86,14 @@ const extractInto = async (
  * A requested path is followed if it is a link. Below it, a link to a file is saved as that file. A link to a folder is followed only within
  * the working folder, and only if that folder is not saved anyway, which also ends every cycle.
  * @param requests results of `relativePath`
- * @returns also the requests of which nothing was saved, each with the reason
+ * @returns also the requests of which nothing was saved: `missing` with the reason, and `unsaved` as they were given
  */
 export const download = async (
-  box: Box,
+  box: Shell,
   requests: readonly string[],
   folder: string,
   { caller = '--download', sharesFiles = false }: { caller?: '--download' | 'cp'; sharesFiles?: boolean } = {},
-): Promise<Transferred & { files: number; missing: string[] }> => {
+): Promise<Transferred & { files: number; missing: string[]; unsaved: string[] }> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
   const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map() }
@@ -128,12 +121,13 @@ export const download = async (
       [folders, [...folders].map((path) => `${path}/.`), 'list'],
     ] as const
     for (const [tops, paths, mode] of archives) {
-      const extract = async (input: AsyncIterable<Uint8Array>): Promise<void> => {
-        for (const link of await extractInto(folder, input, tops, saved)) links.push(link)
-      }
-      for (const [name, why] of await packOnBox(box, paths, { compression, links: mode }, extract)) {
+      const fetch = (stage: string) =>
+        packOnBox(box, paths, { compression, links: mode }, async (input) => {
+          for (const link of await extractInto({ folder, stage }, input, tops, saved)) links.push(link)
+        })
+      for (const [name, why] of paths.length === 0 ? [] : await withStage(folder, fetch)) {
         const path = relativePath(name) ?? name
-        if (!saved.folders.has(path)) saved.skipped.set(path, why)
+        if (!saved.folders.has(path) && !isStaged(path)) saved.skipped.set(path, why)
       }
     }
     const unseen = links.filter((path) => !files.has(path) && !folders.has(path))
@@ -147,6 +141,7 @@ export const download = async (
     summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}${inPlace.size === 0 ? '' : `; ${counted(inPlace.size, 'path is', 'paths are')} already there`}`,
     warnings: skipped.length === 0 ? [] : [`${caller} skipped or only partly saved: ${someOf(skipped)}`],
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
+    unsaved: requests.filter((request) => whyMissing(request, requested, saved).length > 0),
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import type { Io } from '../../cli/support/io.ts'
+import type { Environment } from '../context.ts'
 import { type Git, gitIn } from './git.ts'
 import { localFile, type WorkTree } from './work-tree.ts'
 
@@ -33,7 +33,7 @@ const readHistory = async (git: Git, head: string): Promise<{ objects: string[];
 }
 
 /** Adds the files of that `.git` to the tree. @param folder keeps them between syncs, so that only new objects are packed and sent */
-export const addGitFolder = async (tree: WorkTree, folder: string, environment: Io['environment']): Promise<void> => {
+export const addGitFolder = async (tree: WorkTree, folder: string, environment: Environment): Promise<void> => {
   const env = { ...environment, GIT_NO_REPLACE_OBJECTS: '1' }
   const git = gitIn(tree.root, env)
   // These two fail without a commit, and on a detached HEAD.

@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { usageError } from '../../cli/support/errors.ts'
-import type { Io } from '../../cli/support/io.ts'
+import { invalidInput } from '../errors.ts'
+import type { Environment } from '../context.ts'
 
 /** The GitHub Action sets this to the job's workspace. In a job container that belongs to another user, which git would refuse. */
 export const workspaceVariable = '_lh_workspace'
@@ -22,16 +22,16 @@ const failure = (folder: string, stderr: string): Error => {
     .replaceAll(/^fatal: /gm, '')
     .trim()
     .replaceAll(/\s*\n\s*/g, ' ')
-  return usageError(
+  return invalidInput(
     /not a git repository/.test(why)
       ? `--sync needs a git work tree, and ${folder} is not in one. Change to a repository, or run "git init"`
       : `--sync needs a git work tree, and git failed in ${folder}: ${why}`,
   )
 }
 
-/** The result throws a usage error with git's own message. */
+/** The result throws BoxError invalid_input with git's own message. */
 export const gitIn =
-  (folder: string, environment: Io['environment']): Git =>
+  (folder: string, environment: Environment): Git =>
   (words, input) =>
     new Promise((resolve, reject) => {
       const options = { cwd: folder, env: { ...environment, LC_ALL: 'C' }, maxBuffer: Infinity }
@@ -39,7 +39,7 @@ export const gitIn =
       const safely = ['-c', 'core.fsmonitor=false', ...trusting(folder, environment[workspaceVariable])]
       execFile('git', [...safely, ...words], options, (error, stdout, stderr) => {
         if (error === null) resolve(stdout)
-        else reject(error.code === 'ENOENT' ? usageError('--sync needs git, which was not found; install it') : failure(folder, stderr))
+        else reject(error.code === 'ENOENT' ? invalidInput('--sync needs git, which was not found; install it') : failure(folder, stderr))
       })
         .stdin?.on('error', () => {})
         .end(input)

@@ -1,9 +1,15 @@
 /** What a transfer reports. */
+import type { Reporter } from '../context.ts'
 
 export interface Transferred {
   summary: string
   /** Each names what was skipped or is incomplete. `--quiet` does not hide them. */
   warnings: string[]
+}
+
+export const reportTransfer = (reporter: Reporter, { summary, warnings }: Transferred): void => {
+  reporter.info(summary)
+  for (const text of warnings) reporter.warn(text, 'transfer')
 }
 
 const named = 10

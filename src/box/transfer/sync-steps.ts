@@ -1,10 +1,12 @@
-/** The steps of a sync in the box. They keep no state there. */
+/** The part of a sync that runs in the box, in one session. It keeps no state there. */
 import { pipeline, Readable } from 'node:stream'
 import { hex } from '../../lib/ids.ts'
 import type { Sent, Signature, SyncSteps } from '../../model/sync.ts'
-import { batched, lastEntry } from './archive.ts'
+import { type Shell, startDialogue } from '../script.ts'
+import { turnFunctions } from '../turns.ts'
+import { batched, endOfArchive, folderEntry, textEntry } from './archive.ts'
 import { chooseCompression, type Compression, compressionFunctions, compressor, listCompressors } from './compression.ts'
-import { type Box, inBox, startScript } from '../script.ts'
+import { mergeFunctions } from './merge.ts'
 
 const nameList = (paths: readonly string[]): Buffer => Buffer.from(paths.length === 0 ? '' : `./${paths.join('\0./')}\0`)
 
@@ -18,14 +20,56 @@ signatures() {
   if stat -c %s / > /dev/null 2>&1; then set -- -c '%f %s %y %n//'; else set -- -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//'; fi
   xargs -0 stat "$@" . 2> /dev/null
 }
-for tool in tar stat find xargs; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done`
+for tool in tar stat find xargs head; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done`
 
-const listScript = `${functions}
-format=$1
-${listCompressors}
-date '+%s %Y-%m-%d %H:%M:%S'
-[ "$format" = none ] || command -v gzip > /dev/null || exit 0
-unpack | signatures | pack`
+/** Each name on stdin begins with a letter for its step. */
+const removeScript = `xargs -0 sh -c '
+files() { for entry; do case $entry in f*) printf "%s\\0" "\${entry#?}" ;; esac; done; }
+files "$@" | xargs -0 rm -f || exit 255
+for entry; do
+  path=\${entry#?}
+  case $entry in
+    d*) rmdir "$path" 2> /dev/null ;;
+    m*) [ ! -d "$path" ] || { mkdir -p "$0/\${path%/*}" && echo "*" > "$0/.gitignore" && mv "$path" "$0/$path" && printf "%s\\0" "$path"; } || exit 255 ;;
+  esac
+done
+exit 0' "$moved"`
+
+/**
+ * Takes its turn, answers any number of `list` requests, and then one `apply` or `end`. The turn's folder is also the stage, and nothing
+ * outside it changes until the whole archive has arrived.
+ *
+ * Files get the box's time just before they move, so that they are newer than every earlier build. For the same reason, files from the
+ * future are set to the present; the second mark spares files that are being written.
+ */
+const syncScript = `${functions}
+${turnFunctions}
+${mergeFunctions}
+_lh_take_turn .leasehold-sync || exit
+stage=$_lh_turn
+{ echo '*' > "$stage/.gitignore"; } 2> /dev/null
+while read -r request format size second moved || exit; [ "$request" = list ]; do
+  ${listCompressors}
+  date '+%s %Y-%m-%d %H:%M:%S'
+  if [ "$format" = none ] || command -v gzip > /dev/null; then head -c "$size" | unpack | signatures | pack; else head -c "$size" > /dev/null; fi
+  printf %s "$1"
+done
+if [ "$request" = apply ]; then
+  receive "$stage" && true > "$stage/began" || {
+    [ -d "$stage" ] || echo 'it made no progress, so a sync from another machine took its turn' >&2
+    exit 1
+  }
+  future=$(find . -name node_modules -prune -o -name .git -prune -o -type f -newer "$stage/began" -print0 2> /dev/null |
+    xargs -0 sh -c '[ $# = 0 ] || { touch "$0.now"; find "$@" -newer "$0.now" -exec touch -c -r "$0" {} + -print; }' "$stage/began" 2> /dev/null)
+  [ -z "$future" ] || second=$(date +%s)
+  while [ "$second" != none ] && [ "$(date +%s)" = "$second" ]; do sleep 0.03 2> /dev/null || sleep 1; done
+  [ -z "$future" ] && [ "$second" = none ] || sleep 0.02 2> /dev/null
+  [ ! -s "$stage/steps" ] || ${removeScript} < "$stage/steps" || exit
+  printf %s "$1"
+  (cd "$stage/new" && find . -type f -exec touch -c {} + && signatures < ../names | pack) && merge "$stage/new" . || exit
+fi
+rm -rf "$stage"
+printf %s "$1"`
 
 /**
  * Adds the paths whose signature is not that in `sent`, and null for the missing ones. The listing has the order of the request, which
@@ -59,106 +103,68 @@ export interface Listing {
   time: string
 }
 
-/** Adds to `onBox` those of `others` that exist, and the `sent` paths that are not as they were left. */
-export const listOnBox = async (
-  box: Box,
-  others: readonly string[],
-  sent: ReadonlyMap<string, Sent>,
-  onBox: Map<string, Signature | null>,
-  plain = box.isLocal,
-): Promise<Listing> => {
-  const paths = [...others, ...sent.keys()]
-  const { gunzipSync, gzipSync } = process.getBuiltinModule('node:zlib')
-  const script = startScript(box, listScript, [plain ? 'none' : 'gzip'])
-  const { output } = await script.finish({ input: plain ? nameList(paths) : gzipSync(nameList(paths), { level: 1 }) })
-  const [head = '', tools = '', second = '', time = ''] = /^(.*)\n(\d+) ([\d :-]+)\n/.exec(output.toString('latin1', 0, 100)) ?? []
-  if (head === '') throw new Error('date printed nothing in the box')
-  if (!plain && !tools.includes('gzip')) return listOnBox(box, others, sent, onBox, true)
-  const body = output.subarray(head.length)
-  parseSignatures((plain ? body : gunzipSync(body, { chunkSize: 1024 * 1024 })).toString(), others, sent, onBox)
-  return { compression: chooseCompression(box, tools), second, time }
+export interface Applied {
+  /** Of the files that were sent. */
+  signatures: Map<string, Signature | null>
+  /** The displaced folders that were not empty, and the folder to which they were moved. */
+  moved: string[]
+  to: string
 }
 
-/** Each name on stdin begins with a letter for its step. */
-const removeScript = `xargs -0 sh -c '
-files() { for entry; do case $entry in f*) printf "%s\\0" "\${entry#?}" ;; esac; done; }
-files "$@" | xargs -0 rm -f || exit 255
-for entry; do
-  path=\${entry#?}
-  case $entry in
-    d*) rmdir "$path" 2> /dev/null ;;
-    m*) [ ! -d "$path" ] || { mkdir -p "$0/\${path%/*}" && echo "*" > "$0/.gitignore" && mv "$path" "$0/$path" && printf "%s\\0" "$path"; } || exit 255 ;;
-  esac
-done
-exit 0' "$1"`
-
-/** @returns the displaced folders that were not empty, and the folder to which they were moved */
-export const removeOnBox = async (box: Box, { remove, emptied, displaced }: SyncSteps): Promise<{ moved: string[]; to: string }> => {
-  const to = `.leasehold-moved-${hex(3)}`
-  const steps = Object.entries({ f: remove, d: emptied, m: displaced }).flatMap(([step, paths]) =>
-    paths.map((path) => `${step}./${path}\0`),
-  )
-  const moved = steps.length === 0 ? '' : await inBox(box, removeScript, [to], { input: steps.join('') })
-  return { moved: moved.split('\0').flatMap((path) => (path === '' ? [] : [path.slice(2)])), to }
-}
-
-/**
- * Files get the box's time, so that they are newer than every earlier build. For the same reason, files from the future are first set to
- * the present; the second mark spares files that are being written. The archive's last file lists the others, and shows that it is whole.
- */
-const unpackScript = `${functions}
-read -r format second || exit 0
-list=$1
-trap 'rm -f "$list" "$list.now"' EXIT
-trap 'exit 1' HUP PIPE TERM
-: > "$list" || exit
-future=$(find . -name node_modules -prune -o -name .git -prune -o -type f -newer "$list" -print0 2> /dev/null |
-  xargs -0 sh -c '[ $# = 0 ] || { touch "$0.now"; find "$@" -newer "$0.now" -exec touch -c -r "$0" {} + -print; }' "$list" 2> /dev/null)
-[ -z "$future" ] || second=$(date +%s)
-while [ "$second" != none ]; do
-  [ "$(date +%s)" = "$second" ] || second=none
-  sleep 0.03 2> /dev/null || sleep 1
-done
-rm -f "$list"
-unpack | { tar -xmof - && cat > /dev/null; } || exit
-[ -f "$list" ] || { echo 'the archive was cut short' >&2; exit 1; }
-signatures < "$list" | pack`
-
-export interface Upload {
-  /** @returns the new signatures of `paths` */
-  send(
-    paths: readonly string[],
-    entries: Iterable<Buffer>,
-    listing: Listing,
-    waitsForNextSecond: boolean,
-  ): Promise<Map<string, Signature | null>>
+export interface SyncSession {
+  /** Adds to `onBox` those of `others` that exist, and the `sent` paths that are not as they were left. */
+  list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<Listing>
+  /** Ends the session. @param entries named by `staged` */
+  apply(steps: SyncSteps, entries: Iterable<Buffer>, listing: Listing): Promise<Applied>
+  /** Ends the session without a change. */
+  end(): Promise<void>
   cancel(): void
 }
 
-/** Opens the session before it is known what to send, which saves a round trip. */
-export const startUpload = (box: Box): Upload => {
-  const list = `.leasehold-sync-${hex(6)}`
-  const script = startScript(box, unpackScript, [list])
+export const startSync = (shell: Shell): SyncSession => {
+  const dialogue = startDialogue(shell, syncScript)
+  const { input } = dialogue
+  const { gunzipSync, gzipSync, zstdDecompressSync } = process.getBuiltinModule('node:zlib')
+  let plain = shell.isLocal
+  const list: SyncSession['list'] = async (others, sent, onBox) => {
+    const names = nameList([...others, ...sent.keys()])
+    const request = plain ? names : gzipSync(names, { level: 1 })
+    input.write(Buffer.concat([Buffer.from(`list ${plain ? 'none' : 'gzip'} ${request.length}\n`), request]))
+    const output = await dialogue.reply()
+    const [head = '', tools = '', second = '', time = ''] = /^(.*)\n(\d+) ([\d :-]+)\n/.exec(output.toString('latin1', 0, 100)) ?? []
+    if (head === '') throw new Error('date printed nothing in the box')
+    if (!plain && !tools.includes('gzip')) {
+      plain = true
+      return list(others, sent, onBox)
+    }
+    const body = output.subarray(head.length)
+    parseSignatures((plain ? body : gunzipSync(body, { chunkSize: 1024 * 1024 })).toString(), others, sent, onBox)
+    return { compression: chooseCompression(shell, tools), second, time }
+  }
   return {
-    cancel: () => script.cancel(),
-    async send(paths, entries, { compression, second }, waitsForNextSecond) {
-      function* archive(): Generator<Buffer> {
-        yield* entries
-        yield lastEntry(list, nameList(paths))
-      }
-      const input = compressor(compression)
-      input.push(`${compression} ${waitsForNextSecond ? second : 'none'}\n`)
-      pipeline(Readable.from(batched(archive()), { highWaterMark: 2 }), input, () => {})
-      const { output } = await script.finish({ input })
-      const { gunzipSync, zstdDecompressSync } = process.getBuiltinModule('node:zlib')
-      const signatures = new Map<string, Signature | null>()
-      parseSignatures(
-        { zstd: zstdDecompressSync, gzip: gunzipSync, none: (same: Buffer) => same }[compression](output).toString(),
-        paths,
-        new Map(),
-        signatures,
+    list,
+    cancel: () => dialogue.cancel(),
+    async end() {
+      input.end('end\n')
+      await dialogue.reply()
+    },
+    async apply({ send, remove, emptied, displaced, waitsForNextSecond }, entries, { compression, second }) {
+      const to = `.leasehold-moved-${hex(3)}`
+      const steps = Object.entries({ f: remove, d: emptied, m: displaced }).flatMap(([step, paths]) =>
+        paths.map((path) => `${step}./${path}\0`),
       )
-      return signatures
+      function* archive(): Generator<Buffer> {
+        yield folderEntry('new')
+        yield* entries
+        yield* [textEntry('steps', Buffer.from(steps.join(''))), textEntry('names', nameList(send)), endOfArchive]
+      }
+      input.write(`apply ${compression} 0 ${waitsForNextSecond ? second : 'none'} ${to}\n`)
+      pipeline(Readable.from(batched(archive()), { highWaterMark: 2 }), compressor(compression), input, () => {})
+      const moved = (await dialogue.reply()).toString().split('\0')
+      const unpack = { zstd: zstdDecompressSync, gzip: gunzipSync, none: (same: Buffer) => same }[compression]
+      const signatures = new Map<string, Signature | null>()
+      parseSignatures(unpack(await dialogue.reply()).toString(), send, new Map(), signatures)
+      return { signatures, moved: moved.flatMap((path) => (path === '' ? [] : [path.slice(2)])), to }
     },
   }
 }

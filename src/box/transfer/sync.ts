@@ -1,13 +1,22 @@
 /** `--sync`: makes the box's working folder match the work tree. */
-import { existsSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../client/errors.ts'
 import { counted } from '../../lib/counted.ts'
 import { foldersOf, isFolder, parentOf, planSync, type Sent, type Signature } from '../../model/sync.ts'
+import { tryFileLock } from '../../store/claim-lock.ts'
 import { replaceFile } from '../../store/claims.ts'
+import type { Connection } from '../connection.ts'
+import type { BoxContext } from '../context.ts'
+import { BoxError, hasCode } from '../errors.ts'
+import type { Shell } from '../script.ts'
+import { isProcessBox } from '../transport.ts'
 import { fileEntry, folderEntry, hashOf, isLfsPointer } from './archive.ts'
-import type { Box } from '../script.ts'
-import { someOf, type Transferred } from './report.ts'
-import { type Listing, listOnBox, removeOnBox, startUpload } from './sync-steps.ts'
+import { staged } from './merge.ts'
+import { reportTransfer, someOf, type Transferred } from './report.ts'
+import { type Listing, startSync, type SyncSession } from './sync-steps.ts'
+import { readSyncTree, type SyncOptions } from './sync-options.ts'
 import { byteSize, type WorkTree } from './work-tree.ts'
 
 /** Earlier versions wrote only the first two fields, so their files are sent once more. */
@@ -26,19 +35,19 @@ const writeRecord = (file: string, sent: ReadonlyMap<string, Sent>): void =>
 const sourceOf = ({ root, files }: WorkTree, path: string): string => files.get(path)?.source ?? `${root}/${path}`
 
 /** The sent paths are listed while the work tree is still being read. New paths need a second listing only if their folder exists. */
-const survey = async (box: Box, sent: ReadonlyMap<string, Sent>, reading: Promise<WorkTree>) => {
+const survey = async (session: SyncSession, sent: ReadonlyMap<string, Sent>, reading: Promise<WorkTree>) => {
   const onBox = new Map<string, Signature | null>()
   const topLevel = async (): Promise<Set<string>> => new Set([...(await reading).files.keys()].map((path) => path.split('/', 1)[0] ?? ''))
   const asked = sent.size > 0 ? foldersOf(sent.keys()) : await topLevel()
   const comparing = reading.then((tree) => ({ tree, ...compare(tree, sent) }))
-  const [listing, local] = await Promise.all([listOnBox(box, [...asked], sent, onBox), comparing])
+  const [listing, local] = await Promise.all([session.list([...asked], sent, onBox), comparing])
   const mayExist = (path: string): boolean => {
     const parent = parentOf(path)
     return parent === '' || (asked.has(parent) || sent.has(parent) ? isFolder(onBox.get(parent)) : mayExist(parent))
   }
   const isUnknown = (path: string): boolean => !sent.has(path) && !asked.has(path) && mayExist(path)
   const unknown = [...local.changed, ...foldersOf(local.changed)].filter(isUnknown)
-  const latest: Listing = unknown.length > 0 ? await listOnBox(box, unknown, new Map(), onBox) : listing
+  const latest: Listing = unknown.length > 0 ? await session.list(unknown, new Map(), onBox) : listing
   return { ...local, onBox, listing: latest }
 }
 
@@ -85,46 +94,106 @@ const incompleteWarning = ({ absent }: WorkTree, sent: ReadonlyMap<string, Sent>
   return parts.length === 0 ? [] : [`the box lacks tracked content that is missing here too: ${parts.join('; ')}`]
 }
 
-/** @param record the file that remembers what was sent. It stays on this machine, so the box cannot add to what a sync deletes. */
-export const syncTree = async (box: Box, reading: Promise<WorkTree>, record: string): Promise<Transferred> => {
-  const upload = startUpload(box)
-  try {
-    const sent = readRecord(record)
-    const { tree, changed, isRecordOld, onBox, listing } = await survey(box, sent, reading)
-    const { files, prefix } = tree
-    const plan = planSync({ local: files, changed, sent, onBox, boxTime: listing.time })
-    if (plan.kind === 'blocked') {
-      const [here, there] = plan.here === 'folder' ? ['a folder', 'a link or a file'] : ['a link or a file', 'a folder']
-      throw new Error(`${plan.by} is ${here} here, but ${there} on the box; move or delete it there. Nothing was changed`)
-    }
-    const { send, left, remove } = plan
-    const { moved, to } = await removeOnBox(box, plan)
-    for (const path of left) sent.delete(path)
-    const added = send.filter((path) => !sent.has(path))
-    for (const path of send) sent.set(path, { version: '', hash: '', signature: '' })
-    // If the upload is interrupted, a later sync must still know which files it may delete.
-    if (added.length > 0) writeRecord(record, sent)
+type Synced = Transferred & { prefix: string }
 
-    const needsPrefix = prefix !== '' && !foldersOf(files.keys()).has(prefix)
-    const folders = [...(needsPrefix ? [prefix] : []), ...tree.absent.submodules]
-    if (send.length > 0 || folders.length > 0) {
-      const hashes = new Map<string, string | null>()
-      function* entries(): Generator<Buffer> {
-        yield* folders.map((path) => folderEntry(path))
-        for (const path of send) hashes.set(path, yield* fileEntry(path, sourceOf(tree, path)))
-      }
-      const signatures = await upload.send(send, entries(), listing, plan.waitsForNextSecond)
-      for (const [path, hash] of hashes)
-        if (hash !== null) sent.set(path, { version: files.get(path)?.version ?? '', hash, signature: signatures.get(path) ?? '' })
-    }
-    if (send.length > 0 || left.length > 0 || isRecordOld) writeRecord(record, sent)
-    const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
-    const movedText = `${someOf(moved)} is no longer a folder here, so the files that were made in it on the box were moved to ${to}`
-    return {
-      summary: `synced ${counted(send.length, 'file')} (${byteSize(bytes)}), ${files.size - send.length} unchanged, ${remove.length} deleted`,
-      warnings: [...incompleteWarning(tree, sent), ...(moved.length > 0 ? [movedText] : [])],
-    }
+const bringUpToDate = async (session: SyncSession, reading: Promise<WorkTree>, record: string): Promise<Synced> => {
+  const sent = readRecord(record)
+  const { tree, changed, isRecordOld, onBox, listing } = await survey(session, sent, reading)
+  const { files, prefix } = tree
+  const plan = planSync({ local: files, changed, sent, onBox, boxTime: listing.time })
+  if (plan.kind === 'blocked') {
+    await session.end()
+    const [here, there] = plan.here === 'folder' ? ['a folder', 'a link or a file'] : ['a link or a file', 'a folder']
+    throw new Error(`${plan.by} is ${here} here, but ${there} on the box; move or delete it there. Nothing was changed`)
+  }
+  const { send, left, remove } = plan
+  const added = send.filter((path) => !sent.has(path))
+  for (const path of send) sent.set(path, { version: '', hash: '', signature: '' })
+  // If the upload is interrupted, a later sync must still know which files it may delete.
+  if (added.length > 0) writeRecord(record, sent)
+
+  const needsPrefix = prefix !== '' && !foldersOf(files.keys()).has(prefix)
+  const folders = [...(needsPrefix ? [prefix] : []), ...tree.absent.submodules]
+  const hashes = new Map<string, string | null>()
+  function* entries(): Generator<Buffer> {
+    yield* folders.map((path) => folderEntry(staged(path)))
+    for (const path of send) hashes.set(path, yield* fileEntry(staged(path), sourceOf(tree, path)))
+  }
+  const warnings: string[] = []
+  if (send.length + left.length + folders.length === 0) await session.end()
+  else {
+    const { signatures, moved, to } = await session.apply(plan, entries(), listing)
+    for (const path of left) sent.delete(path)
+    for (const [path, hash] of hashes)
+      if (hash !== null) sent.set(path, { version: files.get(path)?.version ?? '', hash, signature: signatures.get(path) ?? '' })
+    if (moved.length > 0)
+      warnings.push(`${someOf(moved)} is no longer a folder here, so the files that were made in it on the box were moved to ${to}`)
+  }
+  if (send.length > 0 || left.length > 0 || isRecordOld) writeRecord(record, sent)
+  const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
+  return {
+    prefix,
+    summary: `synced ${counted(send.length, 'file')} (${byteSize(bytes)}), ${files.size - send.length} unchanged, ${remove.length} deleted`,
+    warnings: [...incompleteWarning(tree, sent), ...warnings],
+  }
+}
+
+const pollMs = 25
+
+/**
+ * Syncs with the same record take turns under a kernel lock, which a killed process releases. The box makes all others take turns.
+ * @param record the file that remembers what was sent. It stays on this machine, so the box cannot add to what a sync deletes.
+ */
+export const syncTree = async (
+  shell: Shell,
+  readTree: () => Promise<WorkTree>,
+  record: string,
+  onWait = (): void => {},
+): Promise<Synced> => {
+  mkdirSync(dirname(record), { recursive: true, mode: 0o700 })
+  let unlock = await tryFileLock(`${record}.lock`)
+  if (unlock === null) onWait()
+  while (unlock === null) {
+    await sleep(pollMs, undefined, { signal: shell.signal })
+    unlock = await tryFileLock(`${record}.lock`)
+  }
+  let session: SyncSession | undefined
+  try {
+    session = startSync(shell)
+    // The session needs a round trip, so it starts before git does.
+    const reading = nextTurn().then(readTree)
+    reading.catch(() => {})
+    return await bringUpToDate(session, reading, record)
   } finally {
-    upload.cancel()
+    session?.cancel()
+    unlock()
+  }
+}
+
+/**
+ * A process box runs in the caller's own folder, so nothing is sent to it.
+ * @returns the subfolder that matches the caller's. @throws BoxError invalid_input, sync_failed
+ */
+export const syncWorkTree = async (
+  context: BoxContext,
+  connection: Connection,
+  options: SyncOptions,
+  signal: AbortSignal,
+): Promise<string> => {
+  const { folder, synced: record } = context.claims.privateFiles(connection.lease.id)
+  if (isProcessBox(connection.access)) {
+    await readSyncTree(context, options, null)
+    return ''
+  }
+  const readTree = (): Promise<WorkTree> => readSyncTree(context, options, join(folder, 'git'))
+  const onWait = (): void => context.reporter.info('waiting for another sync of this lease')
+  try {
+    const synced = await connection.retrying(signal, (shell) => syncTree(shell, readTree, record, onWait))
+    reportTransfer(context.reporter, synced)
+    return synced.prefix
+  } catch (error) {
+    signal.throwIfAborted()
+    if (hasCode(error, 'invalid_input', 'box_dead', 'login_failed', 'setup_failed')) throw error
+    throw new BoxError('sync_failed', `--sync failed, so the command was not run: ${messageOf(error)}`, { why: messageOf(error) })
   }
 }

@@ -3,8 +3,8 @@ import { existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
 import { join, relative } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parentOf } from '../../model/sync.ts'
-import { usageError } from '../../cli/support/errors.ts'
-import type { Io } from '../../cli/support/io.ts'
+import { invalidInput } from '../errors.ts'
+import type { Environment } from '../context.ts'
 import { gitIn } from './git.ts'
 
 export interface LocalFile {
@@ -44,7 +44,7 @@ const excludeOptions = (patterns: readonly string[], below: string): string[] =>
   })
 
 /** Includes submodules and nested repositories, each by its own ignore rules. @param below empty, or a folder with a final slash */
-const listFiles = async (tree: WorkTree, below: string, env: Io['environment'], patterns: readonly string[]): Promise<void> => {
+const listFiles = async (tree: WorkTree, below: string, env: Environment, patterns: readonly string[]): Promise<void> => {
   const git = gitIn(join(tree.root, below), env)
   const excludes = excludeOptions(patterns, below)
   const excluded = new Set(excludes.length === 0 ? [] : (await git(['ls-files', '-z', '--cached', '--ignored', ...excludes])).split('\0'))
@@ -69,7 +69,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Io['environment'], 
       const stat = isFolder(parent) ? statOf(path) : undefined
       if (stat?.isFile() || stat?.isSymbolicLink()) tree.files.set(path, localFile(stat, nowMs))
       else if (stat === undefined && path.includes('\uFFFD'))
-        throw usageError(`--sync cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
+        throw invalidInput(`--sync cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
       else if (stat?.isDirectory() && existsSync(join(tree.root, path, '.git'))) nested.add(path)
       else if (line.startsWith('S')) tree.absent.sparse.push(path)
       else notFiles.add(path)
@@ -89,21 +89,21 @@ export const byteSize = (bytes: number): string => {
   return `${Number((bytes / 1000 ** power).toFixed(1))} ${['B', 'kB', 'MB', 'GB'][power]}`
 }
 
-/** @throws a usage error if the files exceed `limitBytes` */
+/** @throws BoxError invalid_input if the files exceed `limitBytes` */
 export const checkSize = ({ files }: WorkTree, limitBytes: number): void => {
   let total = 0
   for (const { size } of files.values()) total += size
   if (total <= limitBytes) return
   const largest = [...files].toSorted(([, a], [, b]) => b.size - a.size).slice(0, 3)
-  throw usageError(
+  throw invalidInput(
     `--sync would send ${byteSize(total)}, which is above the limit of ${byteSize(limitBytes)}. The largest files are ` +
       `${largest.map(([path, { size }]) => `${path} (${byteSize(size)})`).join(', ')}. Add files to .gitignore or --exclude, or raise --sync-limit`,
   )
 }
 
-/** @throws a usage error outside a work tree, or if the files exceed `limitBytes` */
+/** @throws BoxError invalid_input outside a work tree, or if the files exceed `limitBytes` */
 export const readWorkTree = async (
-  { folder, environment }: Pick<Io, 'folder' | 'environment'>,
+  { folder, environment }: { folder: string; environment: Environment },
   limitBytes: number,
   excludes: readonly string[] = [],
 ): Promise<WorkTree> => {

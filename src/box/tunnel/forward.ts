@@ -1,33 +1,59 @@
 /**
- * Carries a TCP connection to a port on a box's loopback interface, over the streams of a helper script. That needs no feature of the
- * provider, and reaches a server that listens only on localhost.
+ * Carries a TCP connection to a port on a box's loopback interface, over the streams of a script. That needs no feature of the provider,
+ * and reaches a server that listens only on localhost. A script's stdout ends only with the script, so when the server stops sending, the
+ * script prints on stderr how many bytes it has sent.
  */
 import type { Socket } from 'node:net'
-import { pipeline } from 'node:stream/promises'
+import { PassThrough, type Readable } from 'node:stream'
 import { quote } from '../../lib/shell-variables.ts'
-import { type Box, inBox } from '../script.ts'
+import { BoxError, hasCode } from '../errors.ts'
+import { runScript, type Shell } from '../script.ts'
 
+const refusedStatus = 7
+
+/** The input comes in frames, and an empty one ends the client's data. So the end of the input means that the client is gone. */
 const inPerl = `use IO::Socket::IP;
 sub dial { IO::Socket::IP->new(PeerHost => $_[0], PeerPort => $ARGV[0], GetAddrInfoFlags => 0) }
-sub copy { while (sysread $_[0], $data, 65536) { print { $_[1] } $data or last } }
-$socket = dial("127.0.0.1") || dial("::1") || exit 7;
+$socket = dial("127.0.0.1") || dial("::1") || exit ${refusedStatus};
+binmode $_ for STDIN, STDOUT;
 $| = 1;
-if ($child = fork) { copy($socket, \\*STDOUT); kill 9, $child } else { copy(\\*STDIN, $socket); shutdown $socket, 1 }`
+$SIG{PIPE} = "IGNORE";
+defined($child = fork) or die "fork: $!";
+unless ($child) {
+  $sent = 0;
+  while ($size = sysread $socket, $data, 65536) { print $data or exit; $sent += $size }
+  print STDERR "_lh_sent $sent\\n";
+  exit;
+}
+while (read(STDIN, $head, 4) == 4) {
+  unless ($size = unpack "N", $head) { shutdown $socket, 1; next }
+  read(STDIN, $data, $size) == $size or last;
+  print $socket $data or waitpid($child, 0), exit;
+}
+kill 9, $child;
+waitpid $child, 0;`
 
-/** The socket is on 0 and 1, the client on 3 and 4. A shell cannot half-close a socket, so it is closed soon after the client's input ends. */
+/**
+ * The socket is on 0 and 1, the client on 3 and 4, and stderr on 6. A shell cannot half-close a socket, so it is closed soon after the
+ * client's input ends. The copy of the output goes through a pipe of this script's own, because only that can be opened by name.
+ */
 const inShell = `exec 5<&0 2> /dev/null
-cat <&5 >&4 &
-down=$!
-{ cat <&3; sleep 2; kill $down; } 4>&- &
-wait $down
-kill $!
+{
+  { sh -c 'echo $$ >&7; exec tee /dev/fd/8' <&5 | { sent=$(wc -c); echo "_lh_sent $((sent))" >&6; }; } 8>&1 | cat >&4
+} 7>&1 | {
+  read -r down
+  cat <&3 >&5
+  for _ in 1 2 3 4 5 6 7 8 9 10; do kill -0 "$down" && sleep 0.2 || break; done
+  kill "$down"
+}
 exit 0`
 
 const relays = {
   perl: `exec perl -e ${quote(inPerl)} "$1"`,
-  bash: `exec bash --norc -c '{ exec 5<> "/dev/tcp/127.0.0.1/$1" || exec 5<> "/dev/tcp/::1/$1"; } 2> /dev/null || exit 7
-exec /bin/sh -c "$0" 3<&0 4>&1 <&5 >&5' ${quote(inShell)} "$1"`,
-  busybox: `for host in 127.0.0.1 ::1; do busybox nc $host "$1" -e /bin/sh -c ${quote(inShell)} 3<&0 4>&1 2> /dev/null && exit; done; exit 7`,
+  bash: `exec bash --norc -c '{ exec 5<> "/dev/tcp/127.0.0.1/$1" || exec 5<> "/dev/tcp/::1/$1"; } 2> /dev/null || exit ${refusedStatus}
+exec /bin/sh -c "$0" 3<&0 4>&1 6>&2 <&5 >&5' ${quote(inShell)} "$1"`,
+  busybox: `for host in 127.0.0.1 ::1; do busybox nc $host "$1" -e /bin/sh -c ${quote(inShell)} 3<&0 4>&1 6>&2 2> /dev/null && exit; done
+exit ${refusedStatus}`,
 }
 export type Relay = keyof typeof relays
 
@@ -36,14 +62,52 @@ elif command -v bash > /dev/null; then printf bash
 elif busybox nc --help 2>&1 | grep -q ' PROG'; then printf busybox; fi 2> /dev/null`
 
 /** Null if the box has no program that can open a connection. */
-export const findRelay = async (box: Box): Promise<Relay | null> => {
-  const name = await inBox(box, findScript)
+export const findRelay = async (shell: Shell): Promise<Relay | null> => {
+  const name = await runScript(shell, findScript)
   return Object.hasOwn(relays, name) ? (name as Relay) : null
 }
 
-/** Resolves when the connection has ended. @param socket must allow half-open connections */
-export const forward = async (box: Box, relay: Relay, port: number, socket: Socket): Promise<void> => {
-  await inBox(box, relays[relay], [String(port)], { input: socket, read: (stdout) => pipeline(stdout, socket) }).catch((error: Error) => {
-    throw error.message === 'exit status 7' ? new Error('nothing is listening on it') : error
-  })
+export const nothingListens = (): BoxError => new BoxError('tunnel_failed', 'nothing is listening on it')
+
+const frame = (data: Buffer): Buffer => {
+  const size = Buffer.alloc(4)
+  size.writeUInt32BE(data.length)
+  return Buffer.concat([size, data])
+}
+
+/**
+ * Resolves when the connection has ended. The socket is not read until the script runs, so after `box_unreachable` this can be repeated.
+ * @param socket must allow half-open connections
+ */
+export const forward = async (shell: Shell, relay: Relay, port: number, socket: Socket, onStart = (): void => {}): Promise<void> => {
+  const input = new PassThrough()
+  const sendInput = (): void => {
+    onStart()
+    const end = (): void => void input.end()
+    const endData = (): void => (relay === 'perl' ? void input.write(frame(Buffer.alloc(0))) : end())
+    input.on('error', () => {}).on('drain', () => socket.resume())
+    socket.on('data', (data: Buffer) => input.write(relay === 'perl' ? frame(data) : data) || socket.pause())
+    socket.on('end', endData).on('close', end)
+    if (socket.destroyed) end()
+    else if (socket.readableEnded) endData()
+  }
+  let [received, sent] = [0, Infinity]
+  const endIfComplete = (): void => void (received >= sent && socket.end())
+  const onErrors = (text: string): void => {
+    sent = Number(/^_lh_sent (\d+)\n/m.exec(text)?.[1] ?? Infinity)
+    endIfComplete()
+  }
+  const read = async (stdout: Readable): Promise<void> => {
+    for await (const data of stdout as AsyncIterable<Buffer>) {
+      if (socket.writable) await new Promise((resolve) => socket.write(data, resolve))
+      received += data.length
+      endIfComplete()
+    }
+  }
+  try {
+    await runScript({ ...shell, folder: null }, relays[relay], [String(port)], { input, read, onStart: sendInput, onErrors })
+  } catch (error) {
+    throw hasCode(error, 'script_failed') && error.status === refusedStatus ? nothingListens() : error
+  }
+  socket.destroySoon()
 }

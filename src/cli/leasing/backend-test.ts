@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { AccessAnswer, BackendResources, BackendView, LeaseView } from '../../model/wire/index.ts'
 import { providerRegistry } from '../../providers/registry.ts'
-import { readTransfer } from '../transfer/options.ts'
+import { runInBox } from '../../box/run.ts'
+import { boxContext } from './box-context.ts'
 import { keepClaims } from './claim-keeper.ts'
 import { act, type Cli, type Flags } from '../support/cli.ts'
 import { confirmCost } from '../support/confirm.ts'
@@ -16,7 +17,7 @@ import { examples, positiveDuration, withConnection, withJson } from '../support
 import { proofMs } from './release-after-run.ts'
 import { machineRequest, withMachineOptions } from './request.ts'
 import type { Session } from '../support/session.ts'
-import { visitBox } from './visit.ts'
+import { underInterrupts } from './supervise.ts'
 
 interface Step {
   step: 'create' | 'enter' | 'list' | 'delete' | 'verify'
@@ -102,8 +103,14 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
     await run('enter', async () => {
       const { access } = await client.get<AccessAnswer>(`${leasePath(lease.id)}/access`)
       if (access.kind === 'none') return { skipped: access.why }
-      const visit = { cli, session, lease, interrupts, flags, claims: keeper.store, transfer: readTransfer({}, cli.io) }
-      const { status } = await visitBox({ ...visit, words: ['sh', '-c', 'exit 42'], say: (text) => cli.say(text) })
+      const context = boxContext(cli, session, flags)
+      const { status } = await runInBox(context, lease, {
+        ...underInterrupts(interrupts, context.reporter),
+        words: ['sh', '-c', 'exit 42'],
+        stdio: cli.io.stdio ?? 'inherit',
+        isNew: true,
+        connectTimeoutMs: flags['connectTimeout'] as number | undefined,
+      })
       if (status !== 42) throw new Error(`a command that exits with 42 returned ${status}`)
       return 'a command ran and returned its exit status'
     })

@@ -1,24 +1,20 @@
-/** Creates a lease for a command. The claim is written first, so that an interrupted or crashed create can be found again. */
+/** Creates a lease for a command, and shows its progress. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { newCreateKey, prepareCreate, replayMs, type Creation, type LeaseRequest } from '../../client/create.ts'
-import { LeaseEnded } from '../../client/errors.ts'
+import { createClaimedLease, type Created } from '../../box/lease/create.ts'
+import { leasePath } from '../../box/lease/get.ts'
+import type { LeaseRequest } from '../../client/create.ts'
 import { hex } from '../../lib/ids.ts'
-import type { Claim } from '../../model/direct/claim-file.ts'
+import { cappedFields } from '../../model/clocks.ts'
 import { slugify } from '../../model/slug.ts'
-import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
-import type { ClaimKeeper } from './claim-keeper.ts'
+import type { Capped, LeaseAnswer } from '../../model/wire/index.ts'
+import { printable } from '../output/text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Direct } from '../support/direct.ts'
-import { CliError, messageOf } from '../support/errors.ts'
-import { NoAnswer, type Client } from '../support/http.ts'
-import { Interrupted } from '../support/interrupts.ts'
-import { leasePath } from '../../box/lease/get.ts'
-import { printable } from '../output/text.ts'
+import { messageOf } from '../support/errors.ts'
+import type { Client } from '../support/http.ts'
+import { reporterOf } from './box-context.ts'
+import type { ClaimKeeper } from './claim-keeper.ts'
 
-export interface Created {
-  lease: LeaseView
-  leaseToken: string | null
-}
 export interface CreateOptions {
   cli: Cli
   client: Client
@@ -33,7 +29,7 @@ export interface CreateOptions {
 
 const progressMs = 1000
 
-/** Answers an active lease. Throws `Interrupted`, or a `CliError` that says what is left and how to look at it. */
+/** Answers an active lease. Throws `Interrupted`, or an error that says what is left and how to look at it. */
 export const createLease = async (flags: Flags, options: CreateOptions): Promise<Created> => {
   const { cli, client, direct, fixedID } = options
   const id = fixedID ?? `lh_${hex(6)}`
@@ -53,7 +49,10 @@ export const createLease = async (flags: Flags, options: CreateOptions): Promise
   }
   const following = flags['quiet'] ? null : follow().catch(() => {})
   try {
-    const creating = direct ? createDirectly(direct, options, id) : createRemotely(options, id)
+    const onAccepted = (answer: LeaseAnswer): void => warnOfChanges(options, answer)
+    const creating = direct
+      ? createDirectly(direct, options, id)
+      : createClaimedLease({ ...options, reporter: reporterOf(cli, flags), id, isFixedID: fixedID !== null, onAccepted })
     return await cli.waiting(flags, () => printable(progress ?? 'Creating the box'), creating)
   } finally {
     done.abort()
@@ -61,53 +60,11 @@ export const createLease = async (flags: Flags, options: CreateOptions): Promise
   }
 }
 
-const createRemotely = async (options: CreateOptions, id: string): Promise<Created> => {
-  const { cli, client, keeper, request, fixedID, signal } = options
-  const createAttemptID = fixedID === null ? newCreateKey().createAttemptID : null
-  const { claim, created } = await keeper.begin(id, createAttemptID, request)
-  const creation = prepareCreate(client, request, {
-    leaseID: id,
-    createAttemptID,
-    signal,
-    sshPublicKey: () => keeper.store.locked(id, (file) => file.sshPublicKey()),
-    onReplay: (error) => cli.say(`${error.message}; retrying with the same idempotency key for up to ${replayMs / 1000} s`),
-    onAccepted: (answer) => warnOfChanges(options, answer),
-  })
-  try {
-    const { lease, leaseToken = null } = await creation.run()
-    await keeper.ready(claim, lease)
-    return { lease, leaseToken }
-  } catch (error) {
-    if (error instanceof Interrupted || signal.aborted) await cancel(options, creation, claim)
-    else if (error instanceof LeaseEnded) {
-      const gone = await keeper.settle(error.lease)
-      const left = gone
-        ? 'deletion of its box was verified'
-        : `any remaining resources are being deleted: leasehold status ${error.lease.id}`
-      throw new CliError(`${error.message}; ${left}`)
-    } else if (created && !creation.mayExist(error)) await keeper.drop(claim)
-    else if (error instanceof NoAnswer) {
-      throw new CliError(
-        `${error.message}. Lease ${id} may have been created: check with "leasehold status ${id}", release it with "leasehold stop ${id}"`,
-      )
-    }
-    throw error
-  }
-}
-
-const cancel = async ({ cli, keeper }: CreateOptions, creation: Creation, claim: Claim): Promise<void> => {
-  const id = claim.leaseID
-  try {
-    const lease = await creation.cancel()
-    if (lease === null) await keeper.drop(claim)
-    else if (!(await keeper.settle(lease))) cli.say(`cancelled the creation of ${id}; cleanup continues: leasehold status ${id}`)
-  } catch (error) {
-    cli.warn(`failed to cancel the creation of ${id}: ${messageOf(error)}. Release it with "leasehold stop ${id}"`)
-  }
-}
-
 const warnOfChanges = ({ cli, request }: CreateOptions, answer: LeaseAnswer): void => {
-  for (const warning of answer.warnings ?? []) cli.warn(asTyped(warning))
+  for (const warning of answer.warnings ?? []) {
+    const capped = answer.capped?.find((one) => one.warning === warning)
+    cli.warn(capped ? cappedText(capped) : asTyped(warning))
+  }
   const rewritten = slugRewritten(request.slug, answer.lease.slug)
   if (rewritten !== null) cli.warn(rewritten)
 }
@@ -117,7 +74,7 @@ const createDirectly = async (direct: Direct, options: CreateOptions, id: string
   const { cli, request, fixedID, signal } = options
   try {
     const answer = await direct.create({ ...request, ...(fixedID === null ? {} : { leaseID: fixedID }) }, signal, id)
-    warnOfChanges(options, answer)
+    warnOfChanges(options, { ...answer, capped: cappedFields(request) })
     return { lease: answer.lease, leaseToken: null }
   } catch (error) {
     if (!signal.aborted) throw error
@@ -127,11 +84,17 @@ const createDirectly = async (direct: Direct, options: CreateOptions, id: string
 }
 
 /** A coordinator counts in seconds under the names of its fields; a command line has options and units. */
+const cappedText = ({ field, requestedSeconds, capSeconds }: Omit<Capped, 'warning'>): string => {
+  const most = inOneUnit(capSeconds)
+  return `--${field === 'ttlSeconds' ? 'ttl' : 'idle'} ${inOneUnit(requestedSeconds)} is above the cap of ${most} and was set to ${most}`
+}
+
+/** For a response without `capped`, as from an older coordinator. */
 export const asTyped = (warning: string): string => {
   const [, field, asked, cap] = /^(ttlSeconds|idleTimeoutSeconds) (\d+) is above the cap and was set to (\d+)$/.exec(warning) ?? []
-  if (asked === undefined || cap === undefined) return warning
-  const most = inOneUnit(Number(cap))
-  return `--${field === 'ttlSeconds' ? 'ttl' : 'idle'} ${inOneUnit(Number(asked))} is above the cap of ${most} and was set to ${most}`
+  return field === undefined
+    ? warning
+    : cappedText({ field: field as Capped['field'], requestedSeconds: Number(asked), capSeconds: Number(cap) })
 }
 
 /** `30h` rather than `1d 6h`, so compared values have the same unit. */

@@ -1,19 +1,12 @@
 /** Waits for the command of `run` and passes signals on to it. */
-import { type ChildProcess, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { type Fate, passedSignals, watchFate } from '../../lib/remote/spawn.ts'
-import type { Access } from '../../model/wire/index.ts'
-import { CliError, exitCodes } from '../support/errors.ts'
-import { inAMoment, onceMore, signalStatus, type Interrupts } from '../support/interrupts.ts'
-import type { BoxDoor } from '../support/io.ts'
-
-export interface Ended {
-  /** The exit status; 128 + n if a signal ended the command. */
-  status: number
-  /** `run` was not interrupted. */
-  unasked: boolean
-  fate: Fate
-}
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Command, CommandResult } from '../../box/command.ts'
+import type { Reporter } from '../../box/context.ts'
+import type { RunOptions } from '../../box/run.ts'
+import { passedSignals } from '../../lib/remote/transport.ts'
+import { inAMoment, Interrupted, onceMore, signalStatus, type Interrupts } from '../support/interrupts.ts'
 
 /**
  * A process cannot tell whether a signal was sent to it or to its whole group. This shell in the same group can: it exits with 0 when its
@@ -29,44 +22,53 @@ const startWitness = (): { wasSignalled: () => Promise<boolean> } => {
   return { wasSignalled: () => (child.stdin.destroy(), signalled) }
 }
 
+/** How long the second interrupt may take to reach the command. */
+const lastSignalMs = 2000
+
 /** Every signal reaches the command once. The second interrupt ends the wait. */
-export const superviseCommand = async (
-  child: ChildProcess,
-  access: Access,
-  door: BoxDoor,
-  interrupts: Interrupts,
-  say: (text: string) => void,
-): Promise<Ended> => {
-  const fate = watchFate(child)
-  // Only a command in a namespace shares this process group.
-  let witness = access.kind === 'namespace' ? startWitness() : null
+const passSignals = async (command: Command, interrupts: Interrupts, reporter: Reporter): Promise<CommandResult> => {
+  let witness = command.signalAfterGroup ? startWitness() : null
   const pass = async (signal: NodeJS.Signals): Promise<void> => {
     const asked = witness
     if (asked) witness = startWitness()
-    door.signalInBox(access, child, signal, asked !== null && (await asked.wasSignalled()) ? 'group' : 'run')
+    if (await asked?.wasSignalled()) command.signalAfterGroup?.(signal)
+    else await command.signal(signal).catch(() => {})
   }
-  const abandon = new AbortController()
-  let wanted: NodeJS.Signals | null = null
+  const interrupt: { first: NodeJS.Signals | null; isAbandoned: boolean } = { first: null, isAbandoned: false }
+  const abandon = (): void => {
+    interrupt.isAbandoned = true
+    command.abandon()
+  }
   let quiet = (): void => {}
   const stopPassing = interrupts.onOthers((signal) => void pass(signal))
   interrupts.handle((signal, count) => {
-    wanted ??= signal
-    if (count > 1) return void pass(signal).then(() => abandon.abort())
-    void pass(signal)
-    quiet = inAMoment(() => say(`sent ${signal} to the command and waiting for it to exit; ${onceMore(signal)} stops waiting`))
+    interrupt.first ??= signal
+    const passing = pass(signal)
+    if (count > 1) void Promise.race([passing, sleep(lastSignalMs, undefined, { ref: false })]).then(abandon)
+    else
+      quiet = inAMoment(() => reporter.info(`sent ${signal} to the command and waiting for it to exit; ${onceMore(signal)} stops waiting`))
   })
-  try {
-    const [code, signal] = (await once(child, 'exit', { signal: abandon.signal })) as [number | null, NodeJS.Signals | null]
-    const status = signal === null ? (code ?? exitCodes.runFailed) : signalStatus(signal)
-    return { status, unasked: wanted === null, fate: await fate() }
-  } catch (error) {
-    if (!abandon.signal.aborted) throw new CliError(`failed to start the command: ${(error as Error).message}`, exitCodes.runFailed)
-    child.unref()
-    return { status: signalStatus(wanted ?? 'SIGINT'), unasked: false, fate: 'unknown' }
-  } finally {
-    stopPassing()
-    quiet()
-    await witness?.wasSignalled()
-    witness = null
+  const result = await command.result
+  stopPassing()
+  quiet()
+  const last = witness
+  witness = null
+  await last?.wasSignalled()
+  if (interrupt.first === null) return result
+  return { ...result, endedBy: 'interrupt', ...(interrupt.isAbandoned && { status: signalStatus(interrupt.first) }) }
+}
+
+/** While the command runs, it gets the interrupts. Before and after, they abort the step that is under way. */
+export const underInterrupts = (
+  interrupts: Interrupts,
+  reporter: Reporter,
+): Required<Pick<RunOptions, 'signal' | 'supervise' | 'ignoredSignals'>> => {
+  const steps = new AbortController()
+  const abortSteps = (): void => interrupts.handle((signal) => steps.abort(new Interrupted(signal)))
+  abortSteps()
+  return {
+    signal: steps.signal,
+    ignoredSignals: interrupts.ignored,
+    supervise: (command) => passSignals(command, interrupts, reporter).finally(abortSteps),
   }
 }

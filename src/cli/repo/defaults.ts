@@ -1,6 +1,7 @@
 /** Fills in the flags of `run` and `warmup` from `.leasehold.yml`. */
 import type { Command } from 'commander'
 import { repositoryRoot } from '../../lib/git-root.ts'
+import { withArguments } from '../../model/job-command.ts'
 import { forwardedBy, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo-defaults.ts'
 import { findYamlFile } from '../config-file.ts'
 import { idleSeconds } from '../leasing/request.ts'
@@ -22,6 +23,14 @@ export interface Defaulted {
   words: string[]
   /** Missing if no file applies. */
   approve?: Approve | undefined
+  /** Where a job starts. */
+  startFolder?: string
+  /** The downloads are defaults. They apply to every command, and most commands do not produce these files. */
+  downloadsAreOptional?: boolean
+  /** A job's downloads, which `--detach` cannot fetch. */
+  skippedDownloads?: string[] | undefined
+  /** The names of the file's jobs. */
+  jobs?: string[]
 }
 
 const givenIn = (flags: Flags): RepoOptions => {
@@ -38,8 +47,14 @@ const jobOf = (file: string, { jobs }: RepoFile, name: string): RepoOptions => {
 }
 
 /** Further arguments are appended, as by `npm run`. */
-const commandOf = (run: string | string[], name: string, more: string[]): string[] =>
-  Array.isArray(run) ? [...run, ...more] : ['sh', '-ec', more.length === 0 ? run : `${run.trimEnd()} "$@"`, name, ...more]
+const commandOf = (run: string | string[], name: string, more: string[]): string[] => {
+  if (Array.isArray(run)) return [...run, ...more]
+  const script = more.length === 0 ? run : withArguments(run)
+  if (script !== null) return ['sh', '-ec', script, name, ...more]
+  throw usageError(
+    `job ${name} does not end in a simple command, so arguments cannot be appended. Omit them, or change the job's last line`,
+  )
+}
 
 const unusedKeys = (flags: Flags, command: 'run' | 'warmup', syncs: boolean): string[] => {
   if (command === 'warmup') return Object.keys(without(defaultKeys, leaseKeys))
@@ -74,10 +89,11 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
       sync: sync === true,
       syncGit: sync === 'git',
       env: Object.entries(env).map(([one, value]) => (value === null ? one : `${one}=${value}`)),
-      // A default applies to every command, and most of them do not produce these files.
-      downloadsAreOptional: applied.download !== undefined && job.download === undefined,
-      ...(name === undefined ? {} : { startFolder: root }),
     },
+    downloadsAreOptional: applied.download !== undefined && job.download === undefined,
+    skippedDownloads: flags['detach'] ? job.download : undefined,
+    jobs: [...content.jobs.keys()],
+    ...(name === undefined ? {} : { startFolder: root }),
     words: run === undefined ? words : commandOf(run, name ?? '', words),
     approve: approverOf(cli, flags, file, applied),
   }

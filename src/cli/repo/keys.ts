@@ -1,4 +1,5 @@
 /** The keys of `.leasehold.yml`: how each is read, and its JSON Schema. Any other key is refused. */
+import { relativePath } from '../../box/transfer/paths.ts'
 import { isMapping } from '../../lib/mapping.ts'
 import { unsettable } from '../../lib/shell-variables.ts'
 import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
@@ -7,7 +8,6 @@ import { switchOf } from '../../model/settings/sweep.ts'
 import { gigabytes } from '../leasing/request.ts'
 import { wholeSeconds } from '../support/options.ts'
 import { bytes, excludePattern } from '../transfer/flags.ts'
-import { relativePath } from '../transfer/options.ts'
 
 interface Key {
   /** @param value with every scalar as a string. @throws with the problem */

@@ -61,8 +61,8 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     providers: await loadProviders({ dataFolder: data, boxesFolder: folder, installation: (await installationOf(store)).installation_id }),
     log: {
       ...silentLog,
-      error(fields: { event?: string }, message) {
-        const isReported = fields.event === 'lease.failed' && (isCreating || message.includes('(resource_missing)'))
+      error(fields: { event?: string; failureCode?: string }, message) {
+        const isReported = fields.event === 'lease.failed' && (isCreating || fields.failureCode === 'resource_missing')
         if (!isReported) cli.warn(message)
       },
     },

@@ -1,20 +1,22 @@
 /** What a command can ask of the direct door besides the API's requests. Types only: `serve/direct.ts` loads the engine. */
 import type { CleanupInput } from '../../engine/direct/cleanup.ts'
 import type { DirectCreated } from '../../engine/direct/create.ts'
-import type { DirectHeartbeat } from '../../engine/direct/heartbeat.ts'
+import type { DirectHeartbeat, RenewedLease } from '../../engine/direct/heartbeat.ts'
 import type { CreateInput } from '../../engine/leases/create.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
 import type { CleanupReport } from '../../model/direct/cleanup.ts'
-import type { DoctorCheck, LeaseView } from '../../model/wire/index.ts'
+import type { DoctorCheck } from '../../model/wire/index.ts'
 import type { Client } from './http.ts'
+
+export type { RenewedLease }
 
 /** Each throws `ApiError` for a refusal. */
 export interface Direct {
   /** @param newID the lease's id unless `input` has a fixed one */
   create(input: CreateInput, signal: AbortSignal, newID: string): Promise<DirectCreated>
-  touch(leaseID: string, input: DirectHeartbeat): Promise<LeaseView>
+  touch(leaseID: string, input: DirectHeartbeat): Promise<RenewedLease>
   /** Counts this command as running in the box until the result is called. */
   lockRun(leaseID: string): Promise<() => void>
   cleanup(input: CleanupInput): Promise<CleanupReport>

@@ -1,4 +1,5 @@
 /** What ends a command: one message for people and an exit code that scripts can rely on. */
+import { BoxError, type BoxErrorCode } from '../../box/errors.ts'
 import { ApiError, ClientError } from '../../client/errors.ts'
 
 export const exitCodes = {
@@ -13,6 +14,8 @@ export const exitCodes = {
   notFound: 4,
   waitTimeout: 5,
   removalFailed: 7,
+  /** The command of `run` was terminated by `--timeout`, as with timeout. */
+  timedOut: 124,
   /** `run`'s own failure, as with env and docker. */
   runFailed: 125,
 } as const
@@ -39,8 +42,20 @@ const exitCodeOf = ({ status, code }: ApiError): number => {
   return status === 403 || status === 404 ? exitCodes.notFound : exitCodes.failure
 }
 
+const boxExitCodes: Partial<Record<BoxErrorCode, number>> = {
+  invalid_input: exitCodes.usage,
+  claim_refused: exitCodes.usage,
+  detached_running: exitCodes.usage,
+  box_dead: exitCodes.runFailed,
+  login_failed: exitCodes.runFailed,
+  setup_failed: exitCodes.runFailed,
+  command_not_executable: 126,
+  command_not_found: 127,
+}
+
 /** An expected failure with its exit code; null for any other error. */
 export const asCliError = (error: unknown): CliError | null => {
+  if (error instanceof BoxError) return new CliError(error.message, boxExitCodes[error.code])
   if (!(error instanceof ClientError)) return error instanceof CliError ? error : null
   return new CliError(error.what, error instanceof ApiError ? exitCodeOf(error) : exitCodes.failure, error.remedy)
 }

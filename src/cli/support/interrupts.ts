@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import { passedSignals } from '../../lib/remote/spawn.ts'
+import { passedSignals } from '../../lib/remote/transport.ts'
 
 /** The signals that the caller ignores, as under `nohup`. Node resets them when it starts, so `bin/leasehold` passes their mask. */
 const takeIgnored = (): NodeJS.Signals[] => {

@@ -1,31 +1,13 @@
-import type { ChildProcess } from 'node:child_process'
 import { homedir } from 'node:os'
 import { isatty } from 'node:tty'
-import type { Open } from '../../lib/remote/marked.ts'
-import type { DoorOptions, LoginProblem } from '../../lib/remote/spawn.ts'
+import type { Transport } from '../../box/transport.ts'
+import type { Stdio } from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
-import { providerRegistry } from '../../providers/registry.ts'
-import { CliError, exitCodes } from './errors.ts'
-
-export interface EnterOptions extends DoorOptions {
-  /** The caller's folder. Only a process box runs the command there. */
-  cwd?: string
-}
-
-/** How commands enter one kind of box: the exports of its `enter.ts`. */
-export interface BoxDoor {
-  /** Opens the connection that later calls share. Null means that it worked, and `reused` that an earlier one is open but untested. */
-  login?: (access: Access, options: EnterOptions, signal: AbortSignal) => Promise<LoginProblem | 'reused' | null>
-  /** Starts helper scripts from this process. Without it, they go through `spawnInBox`. */
-  connect?: (access: Access, options: EnterOptions) => Promise<Open>
-  spawnInBox: (access: Access, command: string[], options: EnterOptions) => ChildProcess
-  /** `sentTo` is `group` if the caller's whole process group has received the signal. */
-  signalInBox: (access: Access, child: ChildProcess, signal: NodeJS.Signals, sentTo: 'run' | 'group') => boolean
-}
+import { CliError } from './errors.ts'
 
 /** The outside of a command, so that a test can stand in for a terminal. Data goes to `out`, everything said to people to `err`. */
 export interface Io {
-  out: (text: string) => void
+  out: (text: string | Buffer) => void
   err: (text: string) => void
   environment: Readonly<Record<string, string | undefined>>
   /** The working folder. */
@@ -41,7 +23,10 @@ export interface Io {
   ask?: (question: string) => Promise<string>
   /** Wall clock in milliseconds, for ages in tables only. */
   now: () => number
-  door: (access: Access) => Promise<BoxDoor>
+  /** Replaces the provider's way into a box. */
+  door?: (access: Access) => Promise<Transport>
+  /** The streams of a command in a box. Default: those of this process. */
+  stdio?: Stdio
 }
 
 const ask = async (question: string): Promise<string> => {
@@ -53,18 +38,11 @@ const ask = async (question: string): Promise<string> => {
   return first.done === true ? '' : first.value
 }
 
-const doorOf = async (access: Access): Promise<BoxDoor> => {
-  if (access.kind === 'ssh') return import('../../providers/ssh/enter.ts')
-  if (access.kind === 'docker') return import('../../providers/docker/enter.ts')
-  if (access.kind !== 'exec') return import('../../providers/process/enter.ts')
-  const door = await providerRegistry.find(({ name }) => name === access.provider)?.door?.()
-  if (door) return door
-  throw new CliError(`this version cannot run commands on provider ${access.provider}; upgrade Leasehold`, exitCodes.runFailed)
-}
-
 /** The process's own streams. A reader that went away (`… | head`) ends the program quietly. */
 export const processIo = (): Io => {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    // While a command in a box writes here, its relay handles the failure.
+    if (process.stdout.listenerCount('error') > 1) return
     if (error.code === 'EPIPE') process.exit(0)
     throw error
   })
@@ -87,6 +65,5 @@ export const processIo = (): Io => {
     terminal: process.stderr.isTTY === true && terminal !== 'dumb',
     ...(isatty(0) && isatty(2) ? { ask } : {}),
     now: Date.now,
-    door: doorOf,
   }
 }

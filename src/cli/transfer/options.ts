@@ -1,28 +1,24 @@
 /** Checks the options of `run` that move work in and out of a box, before a lease is created. The Action uses this without dependencies. */
 import { accessSync, constants, existsSync, statSync } from 'node:fs'
-import { dirname, posix, resolve } from 'node:path'
-import { unsettable } from '../../lib/shell-variables.ts'
+import { dirname, resolve } from 'node:path'
+import { relativePath } from '../../box/transfer/paths.ts'
+import type { SyncOptions } from '../../box/transfer/sync-options.ts'
+import { byteSize } from '../../box/transfer/work-tree.ts'
+import { stagedVariables, unsettable } from '../../lib/shell-variables.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 import type { Io } from '../support/io.ts'
-import { byteSize, checkSize, readWorkTree, type WorkTree } from '../../box/transfer/work-tree.ts'
 
 export interface Transfer {
   variables: Record<string, string>
-  /** Null without `--sync`. @param gitFolder where `--sync-git` keeps its files; null leaves them out */
-  readTree: ((gitFolder: string | null) => Promise<WorkTree>) | null
+  sync: SyncOptions | null
   downloads: string[]
   /** Null: a new folder. */
   downloadTo: string | null
 }
 
-/** The normal form of a path below the working folder; null for any other path. */
-export const relativePath = (path: string): string | null =>
-  path === '' || path.startsWith('/') || path.split('/').includes('..') ? null : posix.normalize(path).replace(/\/$/, '')
-
 /** Linux starts no program with a variable of 128 KiB. The total leaves room for a second copy in the 1 MiB of macOS. */
-const [mostVariableBytes, mostTotalBytes] = [131_000, 450_000]
-
-const defaultLimitBytes = 500e6
+export const mostVariableBytes = 131_000
+const mostTotalBytes = 450_000
 
 /** Values are never shown, because they may be secrets. */
 const variableOf = (entry: string, environment: Io['environment']): [string, string] => {
@@ -71,15 +67,13 @@ export const readTransfer = (flags: Readonly<Record<string, unknown>>, io: Pick<
     throw usageError(
       `--env: the variables have ${byteSize(total)}, above the limit of ${byteSize(mostTotalBytes)}; send large values in files`,
     )
+  // All names also travel in one variable.
+  if ((stagedVariables(variables)['_lh_exports'] ?? '').length > mostVariableBytes)
+    throw usageError(
+      `--env: ${Object.keys(variables).length} variables are too many; about 2,000 with short names fit. Send them in a file`,
+    )
   const downloads = list('download').map(downloadOf)
   const destination = downloads.length === 0 ? null : checkWritable(resolve(io.folder, to ?? '.'))
-  const readTree: Transfer['readTree'] = async (gitFolder) => {
-    const folder = (flags['startFolder'] as string | undefined) ?? io.folder
-    const tree = await readWorkTree({ folder, environment: io.environment }, limit ?? defaultLimitBytes, list('exclude'))
-    if (!flags['syncGit'] || gitFolder === null) return tree
-    await (await import('../../box/transfer/git-folder.ts')).addGitFolder(tree, gitFolder, io.environment)
-    checkSize(tree, limit ?? defaultLimitBytes)
-    return tree
-  }
-  return { variables, downloads, downloadTo: to === undefined ? null : destination, readTree: syncs ? readTree : null }
+  const sync = syncs ? { git: Boolean(flags['syncGit']), limitBytes: limit, excludes: list('exclude') } : null
+  return { variables, sync, downloads, downloadTo: to === undefined ? null : destination }
 }

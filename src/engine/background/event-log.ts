@@ -11,7 +11,8 @@ const levels = { info: 'info', warning: 'warn', error: 'error' } as const
 
 const logEvent = (log: Log, event: NewEvent, stored: boolean): void => {
   const { code, project, actor, targets } = event
-  const fields = { event: code, project, actor, targets: targets.map(({ type, id }) => `${type} ${id}`) }
+  const failure = code === 'lease.failed' && { failureCode: (event.payload as { code?: string }).code }
+  const fields = { event: code, project, actor, targets: targets.map(({ type, id }) => `${type} ${id}`), ...failure }
   // A stored info event would only duplicate the feed, so it is logged at debug level.
   log[event.level === 'info' && stored ? 'debug' : levels[event.level]](fields, event.message)
 }

@@ -24,6 +24,9 @@ export interface DirectHeartbeat extends Touch {
   intent?: 'use' | 'reclaim'
 }
 
+/** `guard_unarmed`: the box will not end itself when it expires. */
+export type RenewedLease = LeaseView & { accessWarningCode?: 'guard_unarmed' }
+
 const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = lease.provider): void => {
   if (expectedProvider !== lease.provider)
     throw new LeaseholdError('provider_mismatch', `${lease.id} was not renewed: its provider is ${lease.provider}, not ${expectedProvider}`)
@@ -49,7 +52,7 @@ const extended = ({ lease, attempt }: LeaseRecord, renewed: MovingFacts, bySecon
  * @throws LeaseholdError not_found, claim_refused, provider_mismatch, lease_not_ready, lease_ended, lease_expired, cleanup_in_progress,
  * backend_unavailable
  */
-export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: DirectHeartbeat): Promise<LeaseView> =>
+export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: DirectHeartbeat): Promise<RenewedLease> =>
   withClaim(runtime, leaseID, async (file) => {
     const record = await loadRecord(runtime, leaseID)
     requireUsable(record, input.expectedProvider)
@@ -87,5 +90,6 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     if (isRemote(providerOf(runtime.context, record.lease.provider)) || record.lease.access_warning !== null)
       await runtime.refreshAccess(record.lease, record.attempt)
     const view = await viewDirect(runtime, leaseID)
-    return { ...view, accessWarning: guardWarning(leaseID, observed) ?? view.accessWarning }
+    const unarmed = guardWarning(leaseID, observed)
+    return unarmed === null ? view : { ...view, accessWarning: unarmed, accessWarningCode: 'guard_unarmed' }
   })

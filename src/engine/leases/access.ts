@@ -31,7 +31,7 @@ const requestAccess = async (
   lease: LeaseRow,
   identity: ResourceIdentity,
   current?: Access,
-): Promise<RefreshOutcome | undefined> => {
+): Promise<(RefreshOutcome & { failed?: true }) | undefined> => {
   const provider = providerOf(context, lease.provider)
   const refresh = provider.refreshAccess?.bind(provider)
   const backend = await context.store.read((session) => findBackend(session, lease.project, lease.backend))
@@ -46,7 +46,7 @@ const requestAccess = async (
     return answer.rate?.throttled === true ? undefined : answer
   } catch (error) {
     if (error instanceof WaitsForBudget) return undefined
-    return { warning: `failed to refresh access to the box: ${errorText(error)}` }
+    return { warning: `failed to refresh access to the box: ${errorText(error)}`, failed: true }
   }
 }
 
@@ -65,23 +65,23 @@ const merge = (context: EngineContext, lease: LeaseRow, warning: string | null):
 /** `renew` also replaces the box's access token, after a login with it was refused. */
 export type Refresh = 'check' | 'renew'
 
-/** Asks the provider now, and stores the box's address and any warning. @returns the access that is stored afterwards */
+/** Asks the provider now, and stores the box's address and any warning. @returns the access that is stored afterwards, and whether the provider answered */
 export const refreshAccess = async (
   context: EngineContext,
   lease: LeaseRow,
   attempt: AttemptRow,
   how: Refresh = 'check',
-): Promise<Access | undefined> => {
+): Promise<{ access: Access | undefined; answered: boolean }> => {
   const identity = identityOf(attempt)
   const current = storedAccess(attempt)
   const toRefresh = how === 'renew' && current?.kind === 'exec' ? { ...current, expiresAt: new Date(0).toISOString() } : current
   const answer = identity && !isSkipped(context, lease) && (await requestAccess(context, lease, identity, toRefresh))
-  if (!answer) return current
+  if (!answer) return { access: current, answered: false }
   const renewed = answer.address && remoteAccess(context, lease.provider, attempt, answer.address)
   const access = renewed ? JSON.stringify(renewed) : attempt.access
   if (access !== attempt.access) await context.store.write((tx) => updateAttempt(tx, attempt.id, { access }))
   if (answer.warning !== lease.access_warning) await merge(context, lease, answer.warning)
-  return renewed ?? current
+  return { access: renewed ?? current, answered: !answer.failed }
 }
 
 /** Never rejects, so it need not be awaited. A caller that finds the queue idle can await its own refresh. */

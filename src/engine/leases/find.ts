@@ -231,17 +231,18 @@ export const accessTo = async (
     )
   const known = storedAccess(attempt)
   const expiring = known?.kind === 'exec' && Date.parse(known.expiresAt ?? '') < now + renewEarlyMs
-  const stored =
+  const { access: stored, answered } =
     expiring || renew || (refresh && lease.state === 'active')
       ? await refreshAccess(context, lease, attempt, renew ? 'renew' : 'check')
-      : known
+      : { access: known, answered: false }
   const provider = providerOf(context, lease.provider)
   if (refresh && isRemote(provider)) await checkIfWarned(context, lease, attempt.ref)
   const access = provider.access?.(identity, config) ?? stored
   if (access === undefined)
     throw new LeaseholdError('lease_not_ready', `the box of ${lease.id} has no address yet: wait until the lease is active`)
-  if (withholdsToken(lease.labels)) return { access, ...setup }
+  const answer: AccessAnswer = { access, ...setup, ...(refresh && { refresh: answered ? 'answered' : 'unanswered' }) }
+  if (withholdsToken(lease.labels)) return answer
   // These boxes were created without the lease's token.
-  if (!ofFleet && !isRemote(provider)) return { access, ...setup }
-  return { access, ...setup, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
+  if (!ofFleet && !isRemote(provider)) return answer
+  return { ...answer, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
 }

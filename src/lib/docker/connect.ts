@@ -22,7 +22,8 @@ export const connectEngine = (address: EngineAddress): Duplex => {
         minVersion: 'TLSv1.2',
         allowHalfOpen: true,
       }
-      return process.getBuiltinModule('node:tls').connect(options)
+      // Without a keepalive, a command on a silent link would be awaited forever.
+      return process.getBuiltinModule('node:tls').connect(options).setKeepAlive(true, 15_000)
     }
     case 'ssh':
       return connectSsh(address)

@@ -4,8 +4,10 @@
  */
 import { lookUpCommand } from '../shell-lookup.ts'
 import { readProfile } from '../shell-profile.ts'
+import { quote } from '../shell-variables.ts'
+import type { CommandSpec } from './transport.ts'
 
-/** Carries shell text that sets the command's variables. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
+/** Carries a command that has a terminal. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
 export const variablesName = 'LC_LEASEHOLD'
 
 /** No text contains this byte, so the end of a chunk rarely has to be held back as the possible start of a mark. */
@@ -14,13 +16,21 @@ const lead = 0xf8
 /** A shell command that prints a mark. The shell expands `tag` and `value`. */
 export const markCommand = (tag: string, value: string): string => `printf '\\${lead.toString(8)}%s%08d' "${tag}" "${value}"`
 
+/** One line of shell text, which the wrapper evaluates. It never travels as an argument, which a service may log. */
+export const commandText = ({ words, variables, folder }: Omit<CommandSpec, 'stdio'>): string => {
+  const word = (text: string): string => quote(text).replaceAll('\n', `'"$_lh_newline"'`)
+  const exports = Object.entries(variables).map(([name, value]) => `export ${name}=${word(value)}; `)
+  return `_lh_folder=${word(folder)}; _lh_variables() { ${exports.join('')}:; }; set -- ${words.map(word).join(' ')}`
+}
+
 /**
- * Arguments: a random tag, the working folder, the command. It marks its pid on stdout, and the exit status on both outputs. It must be
- * a process group leader, and outlives the signals that are sent to that group. Its own stderr is closed to notices such as "Killed".
+ * `$1`: a random tag. Runs the `commandText` in `_lh_command`, or else on the first line of stdin, so a session can be opened before its
+ * command is known. It marks its pid on stdout, and the exit status on both outputs. It must be a process group leader, and outlives the
+ * signals that are sent to that group. Its own stderr is closed to notices such as "Killed".
  */
 export const wrapperScript = `
-_lh_tag=$1 _lh_folder=$2 _lh_setup=$${variablesName}
-shift 2
+_lh_tag=$1 _lh_newline='
+'
 unset ${variablesName}
 _lh_mark() { ${markCommand('$_lh_tag', '$1')}; }
 trap : INT QUIT TERM HUP USR1 USR2 PIPE
@@ -28,13 +38,15 @@ exec 3>&2 2> /dev/null
 (
   exec 2>&3 3>&-
   _lh_mark $$
-  mkdir -p -- "$_lh_folder" && cd -- "$_lh_folder" || exit 125
-  if [ -z "$_lh_setup" ]; then
+  [ -n "\${_lh_command+set}" ] || IFS= read -r _lh_command || exit 125
+  if [ -z "$_lh_command" ]; then
     echo 'leasehold: the variable ${variablesName} did not arrive; check AcceptEnv in sshd_config' >&2
     exit 125
   fi
+  eval "$_lh_command"
+  cd -- "$_lh_folder" 2> /dev/null || { mkdir -p -- "$_lh_folder" && cd -- "$_lh_folder"; } || exit 125
 ${readProfile}
-  eval "$_lh_setup"
+  _lh_variables
 ${lookUpCommand}
   exec "$@"
 )

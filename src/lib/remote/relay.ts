@@ -1,31 +1,35 @@
-/** What the door programs of remote boxes share: arguments, signals, output and the exit status. `spawn.ts` starts them. */
+/** Connects a command in a remote box to streams of this process. A provider supplies the function that runs the command. */
 import { spawnSync } from 'node:child_process'
-import type { Readable } from 'node:stream'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { stagedPrefix } from '../shell-variables.ts'
-import { type Fate, passedSignals } from './spawn.ts'
+import { createWriteStream } from 'node:fs'
+import type { Readable, Writable } from 'node:stream'
+import { isatty } from 'node:tty'
+import { withDeadline } from '../deadline.ts'
+import { type CommandEnd, type CommandSpec, type CommandState, failedStatus, type StartedCommand, type Stdio } from './transport.ts'
 
 export type Output = 'stdout' | 'stderr'
 
-export interface Relay<Target> {
-  target: Target
-  command: string[]
-  variables: Record<string, string>
-  /** The command needs a terminal. */
+/** @returns whether the command's process group has a process */
+export type SendSignal = (name: NodeJS.Signals | 0, signal: AbortSignal) => Promise<boolean>
+
+export interface Relay extends Omit<CommandSpec, 'stdio'> {
+  /** The command gets this process's terminal. */
   tty: boolean
-  /** Says whether the command may be running, in case `enter` throws. At first it is not. */
-  mayBeRunning: (may: boolean) => void
+  /** Aborts when the command has ended or is abandoned. */
+  done: AbortSignal
+  /** Says whether the command may be running, in case the run throws. At first it is not. */
+  mayBeRunning(may: boolean): void
   /** Call this once the command runs. Signals that came earlier are passed first. */
-  passSignals: (pass: (signal: NodeJS.Signals) => Promise<unknown>) => void
-  /** Pauses `from` while the reader is slow. Data for an output that has failed is dropped, and `onLost` is called instead. */
-  write: (output: Output, data: Buffer, from: Readable) => void
-  onLost: (listener: (output: Output, readerLeft: boolean) => void) => void
+  passSignals(send: SendSignal): void
+  /** Copies the input to `to`, and then calls `onEnd`. */
+  sendInput(to: Writable, onEnd: () => void): void
+  /** Pauses `from` while the reader is slow. Data for an output that has failed is dropped. */
+  write(output: Output, data: Buffer, from: Readable): void
+  /** Called whenever data is dropped because the reader of an output has left. */
+  onReaderLeft(listener: (output: Output) => void): void
+  /** For a service that keeps reading a command's output after its client has left, so that the command never sees a broken pipe. */
+  signalBrokenPipe(): void
+  report(problem: string): void
 }
-
-export const failedStatus = 125
-const lastSignalMs = 10_000
-
-export const say = (text: string): void => void process.stderr.write(`leasehold: ${text}\n`)
 
 /** Node's raw mode still translates line ends, which the terminal in the box has already done. */
 export const rawTerminal = (): void => {
@@ -33,115 +37,137 @@ export const rawTerminal = (): void => {
   spawnSync('stty', ['-opost'], { stdio: ['inherit', 'ignore', 'ignore'] })
 }
 
-/** How long a command may keep writing after SIGPIPE before it is killed. */
-const brokenPipeMs = 2000
+/** Node writes to a terminal synchronously, so a paused terminal would stop the heartbeats. */
+const ownOutput = (fd: number, output: Output): Writable => (isatty(fd) ? createWriteStream('', { fd, autoClose: false }) : process[output])
 
-/**
- * For a service that keeps reading a command's output after its client has left, so that the command never sees a broken pipe by itself.
- * @returns whether the command had to be killed
- */
-export const breakPipe = (
-  { onLost }: Pick<Relay<unknown>, 'onLost'>,
-  pass: (signal: NodeJS.Signals) => Promise<unknown>,
-): (() => boolean) => {
-  let brokenAt: number | null = null
-  let killed = false
-  const send = (signal: NodeJS.Signals): Promise<unknown> => pass(signal).catch(() => {})
-  onLost((_output, readerLeft) => {
-    if (!readerLeft || killed) return
-    if (brokenAt === null) {
-      brokenAt = Infinity
-      void send('SIGPIPE').then(() => (brokenAt = performance.now()))
-    } else if (performance.now() - brokenAt > brokenPipeMs) {
-      killed = true
-      void send('SIGKILL')
-    }
-  })
-  return () => killed
-}
+const ownStdio = (): Stdio => ({ stdin: process.stdin, stdout: ownOutput(1, 'stdout'), stderr: ownOutput(2, 'stderr') })
 
-const flushed = (output: Output): Promise<unknown> => new Promise((resolve) => process[output].write('', () => setImmediate(resolve)))
-
-const takeVariables = (): Record<string, string> => {
-  const staged = Object.entries(process.env).filter(([name]) => name.startsWith(stagedPrefix))
-  for (const [name] of staged) delete process.env[name]
-  return Object.fromEntries(staged.map(([name, value = '']) => [name.slice(stagedPrefix.length), value]))
-}
+const outputs = ['stdout', 'stderr'] as const
 
 /** The whole output of a command that `lookUpCommand` refused. */
 const refusal = /^leasehold: .*: not (found|executable)\r?\n$/
 const refusalBytes = 1000
 
-/**
- * Exits with the status that `enter` returns, or with 125 and the message of its error. Lost output is never status 0. A command can exit
- * with 125 too, so its fate is reported in a message.
- */
-export const runDoor = async <Target>(enter: (relay: Relay<Target>) => Promise<number>): Promise<never> => {
-  const [target = '', ...command] = process.argv.slice(2)
-  const { TERM: terminal } = process.env
-  let fate: Fate = 'not-started'
-  let firstOutput = ''
-
-  const started = Promise.withResolvers<(signal: NodeJS.Signals) => Promise<unknown>>()
-  let passing: Promise<unknown> = started.promise
-  const receive = (signal: NodeJS.Signals): void => {
-    passing = passing.then(async () => (await started.promise)(signal)).catch(() => {})
-  }
-  // `run` reports each signal once, whether it was sent to `run` or to the whole group.
-  const released = Promise.withResolvers<void>()
-  process.on('message', (message: NodeJS.Signals | 'start') => (message === 'start' ? released.resolve() : receive(message)))
-  for (const signal of passedSignals) process.on(signal, () => {})
-  // Once `run` has exited, this process must not keep its terminal or pipes.
-  process.once(
-    'disconnect',
-    () => void Promise.race([passing, sleep(fate === 'not-started' ? 0 : lastSignalMs)]).then(() => process.exit(failedStatus)),
-  )
-
+const writerTo = (stdio: Stdio) => {
   const failures = new Map<Output, NodeJS.ErrnoException>()
   const paused = new Set<Readable>()
-  let lost = (_output: Output, _readerLeft: boolean): void => {}
-  const resume = (): void => paused.forEach((from) => paused.delete(from) && from.resume())
-  for (const output of ['stdout', 'stderr'] as const) {
-    process[output].on('drain', resume).on('error', (error: NodeJS.ErrnoException) => {
-      if (failures.has(output)) return
-      failures.set(output, error)
-      lost(output, error.code === 'EPIPE')
-      resume()
-    })
+  const listeners: ((output: Output) => void)[] = []
+  let head = ''
+  const resume = (): void => {
+    for (const from of paused) from.resume()
+    paused.clear()
   }
-  const write: Relay<Target>['write'] = (output, data, from) => {
-    if (firstOutput.length < refusalBytes) firstOutput += data.toString('latin1', 0, refusalBytes)
-    const failure = failures.get(output)
-    if (failure) lost(output, failure.code === 'EPIPE')
-    else if (data.length > 0 && !process[output].write(data)) paused.add(from.pause())
+  const dropped = (output: Output): void => {
+    if (failures.get(output)?.code === 'EPIPE') for (const listener of listeners) listener(output)
+  }
+  const detach = outputs.map((output) => {
+    const fail = (error: NodeJS.ErrnoException): void => {
+      if (!failures.has(output)) failures.set(output, error)
+      dropped(output)
+      resume()
+    }
+    stdio[output].on('drain', resume).on('error', fail)
+    return () => stdio[output].off('drain', resume).off('error', fail)
+  })
+  return {
+    listeners,
+    wasRefused: (): boolean => refusal.test(head),
+    write(output: Output, data: Buffer, from: Readable): void {
+      if (head.length < refusalBytes) head += data.toString('latin1', 0, refusalBytes)
+      if (failures.has(output)) dropped(output)
+      else if (data.length > 0 && !stdio[output].write(data)) paused.add(from.pause())
+    },
+    /** @returns why output was lost, unless its reader left */
+    async flush(): Promise<string | null> {
+      for (const output of outputs)
+        if (!failures.has(output) && stdio[output].writableLength > 0) await new Promise((resolve) => stdio[output].write('', resolve))
+      await new Promise(setImmediate)
+      const [output, error] = [...failures].find(([, { code }]) => code !== 'EPIPE') ?? []
+      return error ? `cannot write the command's ${output}: ${error.message}` : null
+    },
+    close: (): void => detach.forEach((one) => one()),
+  }
+}
+
+const signalMs = 20_000
+/** How long a command may keep writing after SIGPIPE before it is killed. */
+const brokenPipeMs = 2000
+const brokenPipeStatus = 141
+
+/** Lost output is never status 0. @param run returns the command's exit status, or throws why there is none */
+export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay: Relay) => Promise<number>): StartedCommand => {
+  const stdio = given === 'inherit' ? ownStdio() : given
+  const tty = given === 'inherit' && isatty(0) && isatty(1)
+  const writer = writerTo(stdio)
+  const [done, abandoned] = [new AbortController(), new AbortController()]
+  const sender = Promise.withResolvers<SendSignal | null>()
+  let state: CommandState = 'not-started'
+  let problem: string | null = null
+  let wasKilled = false
+
+  let passing: Promise<unknown> = Promise.resolve()
+  const signal: StartedCommand['signal'] = (name) => {
+    const earlier = passing
+    const sending = withDeadline('signalling the command', signalMs, abandoned.signal, async (limit) => {
+      await earlier
+      const send = await sender.promise
+      if (send === null && state === 'unknown') throw new Error('the connection was lost')
+      return send !== null && send(name, limit)
+    })
+    passing = sending.catch(() => {})
+    return sending
   }
 
-  if (process.env['_lh_held']) await released.promise
-  const status = await enter({
-    target: JSON.parse(target) as Target,
-    command,
-    variables: { ...(terminal ? { TERM: terminal } : {}), ...takeVariables() },
-    tty: process.stdin.isTTY === true && process.stdout.isTTY === true,
-    mayBeRunning: (may) => (fate = may ? 'unknown' : 'not-started'),
-    passSignals: started.resolve,
-    write,
-    onLost: (listener) => (lost = listener),
-  }).then(
-    (code) => {
-      fate = (code === 126 || code === 127) && refusal.test(firstOutput) ? 'not-started' : 'ended'
-      return code
+  const relay: Relay = {
+    ...spec,
+    tty,
+    done: done.signal,
+    mayBeRunning: (may) => void (state = may ? 'unknown' : 'not-started'),
+    passSignals: sender.resolve,
+    write: (output, data, from) => writer.write(output, data, from),
+    onReaderLeft: (listener) => void writer.listeners.push(listener),
+    report: (text) => void (problem = text),
+    sendInput(to, onEnd) {
+      const { stdin } = stdio
+      if (stdin === null || stdin.readableEnded) return onEnd()
+      stdin.on('error', onEnd).on('end', onEnd).pipe(to, { end: false })
+      // Input that the command never read must not keep this process alive.
+      done.signal.addEventListener('abort', () => stdin.off('end', onEnd).unpipe(to).pause())
     },
-    (error: unknown) => {
-      say(error instanceof Error ? error.message : String(error))
-      return failedStatus
+    signalBrokenPipe() {
+      let brokenAt: number | null = null
+      relay.onReaderLeft(() => {
+        if (brokenAt === null) {
+          brokenAt = Infinity
+          void Promise.allSettled([signal('SIGPIPE')]).then(() => void (brokenAt = performance.now()))
+        } else if (!wasKilled && performance.now() - brokenAt > brokenPipeMs) {
+          wasKilled = true
+          signal('SIGKILL').catch(() => {})
+        }
+      })
     },
-  )
-  if (process.connected) await new Promise((resolve) => process.send?.(fate, resolve))
-  if (process.stdout.writableLength > 0) await flushed('stdout')
-  await new Promise(setImmediate)
-  const unwritten = [...failures].find(([, error]) => error.code !== 'EPIPE')
-  if (unwritten) say(`cannot write the command's ${unwritten[0]}: ${unwritten[1].message}`)
-  if (process.stderr.writableLength > 0) await flushed('stderr')
-  // Input that the command never read must not keep this process alive.
-  process.exit(unwritten && status === 0 ? 1 : status)
+  }
+
+  const finish = async (): Promise<CommandEnd> => {
+    let status = failedStatus
+    try {
+      status = await run(relay)
+      state = (status === 126 || status === 127) && writer.wasRefused() ? 'not-started' : 'ended'
+    } catch (error) {
+      problem = error instanceof Error ? error.message : String(error)
+    }
+    const unwritten = await writer.flush()
+    if (wasKilled) return { state: 'ended', status: brokenPipeStatus, problem: unwritten }
+    return { state, status: unwritten !== null && status === 0 ? 1 : status, problem: problem ?? unwritten }
+  }
+  const left = new Promise<CommandEnd>((resolve) => {
+    abandoned.signal.addEventListener('abort', () => resolve({ state: 'unknown', status: failedStatus, problem: null }))
+  })
+  const ended = Promise.race([finish(), left]).finally(() => {
+    sender.resolve(null)
+    done.abort()
+    writer.close()
+    if (tty) process.stdin.setRawMode(false)
+  })
+  return { ended, signal, abandon: () => abandoned.abort() }
 }

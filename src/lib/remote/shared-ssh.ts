@@ -8,8 +8,8 @@ import { once } from 'node:events'
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
-import type { Channel } from './marked.ts'
-import { passedSignals, type DoorOptions } from './spawn.ts'
+import { hex } from '../ids.ts'
+import { type Channel, passedSignals, type TransportOptions } from './transport.ts'
 
 export interface SshCall {
   folder: string
@@ -17,11 +17,11 @@ export interface SshCall {
   socket: string
   /** The options and the destination. */
   args: string[]
-  env?: DoorOptions['env']
+  env?: TransportOptions['env']
 }
 
 /** How long an unused connection stays open. */
-const idleSeconds = 120
+const sharedSeconds = 120
 
 /** A jump host's client stays in this process group. It leaves ignored signals ignored, so Ctrl-C does not drop the connection. */
 const shielded = `trap '' ${passedSignals.map((signal) => signal.slice(3)).join(' ')}; exec ssh "$@"`
@@ -33,6 +33,23 @@ export const socketName = (...identity: unknown[]): string =>
 const control = (socket: string, request: string): string[] => ['-F', '/dev/null', '-S', socket, '-O', request, 'box']
 
 /**
+ * `$0`: a file for the messages of ssh, which are shown only if it fails. When sshd allows the shared connection no more sessions, ssh logs
+ * in by itself, and sshd drops some of many simultaneous logins. Such a login has read no input and started nothing, so it is repeated.
+ * Descriptor 3 closes when this program is done with the session or is killed, which ends the whole process group.
+ */
+const sessionScript = `{ read -r _ <&3; rm -f "$0"; kill -TERM 0; } > /dev/null 2>&1 &
+exec 3<&-
+for pause in 0 0 1 1 2 3 none; do
+  ssh -E "$0" "$@"
+  status=$?
+  [ $status = 255 ] && [ $pause != none ] && grep -q kex_exchange_identification "$0" 2> /dev/null || break
+  : > "$0"
+  sleep "$pause.$(($$ % 10))"
+done
+[ $status != 255 ] || cat "$0" >&2
+exit $status`
+
+/**
  * Runs shell text on the shared connection, or on its own if there is none. The client leaves this process group, because the client of a
  * shared connection exits on SIGINT, SIGTERM and SIGHUP even if they were ignored.
  */
@@ -40,9 +57,20 @@ export const sshSession = ({ folder, socket, args, env }: SshCall, script: strin
   // Setting the terminal's mode stops a background job until it is in the foreground, which the client can no longer do.
   if (tty) process.stdin.setRawMode(true).setRawMode(false)
   const words = ['-oControlMaster=no', `-oControlPath=${socket}`, tty ? '-tt' : '-T', ...args, script]
-  const child = spawn('ssh', words, { cwd: folder, env, stdio: [tty ? 'inherit' : 'pipe', 'pipe', 'pipe'], detached: true })
-  if (tty) process.on('SIGWINCH', () => child.kill('SIGWINCH'))
-  const { stdin, stdout, stderr } = child
+  const child = spawn('/bin/sh', ['-c', sessionScript, `session-${hex(6)}.log`, ...words], {
+    cwd: folder,
+    env,
+    stdio: [tty ? 'inherit' : 'pipe', 'pipe', 'pipe', 'pipe'],
+    detached: true,
+  })
+  const { stdin, stdout, stderr, pid } = child
+  const resize = (): void => void (pid && process.kill(-pid, 'SIGWINCH'))
+  const end = (): void => {
+    process.off('SIGWINCH', resize)
+    child.stdio[3]?.destroy()
+  }
+  if (tty) process.on('SIGWINCH', resize)
+  child.on('exit', end)
   return {
     stdin,
     stdout: stdout as Readable,
@@ -52,7 +80,7 @@ export const sshSession = ({ folder, socket, args, env }: SshCall, script: strin
       () => null,
     ),
     close: () => {
-      child.kill('SIGKILL')
+      end()
       // The shared connection holds the other ends until the remote processes have exited.
       for (const stream of [stdin, stdout, stderr]) stream?.destroy()
     },
@@ -87,7 +115,7 @@ export const isShared = async ({ folder, socket, env }: SshCall): Promise<boolea
   )
 
 /** Logs in and leaves the connection open. @returns null, or the messages of ssh */
-export const sshLogin = async (call: SshCall, signal: AbortSignal): Promise<string | null> => {
+export const sshLogin = async (call: SshCall, signal: AbortSignal, idleSeconds = sharedSeconds): Promise<string | null> => {
   const share = ['-oControlMaster=auto', `-oControlPath=${call.socket}`, `-oControlPersist=${idleSeconds}`]
   const errors = await attempt(call, share, signal)
   if (errors === null) return null

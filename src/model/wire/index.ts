@@ -124,6 +124,8 @@ export interface AccessAnswer {
   holder?: { leaseID: string; leaseToken: string }
   /** For a box with a setup script: the folder in the box with its `log` and, once it has ended, its exit `status`. */
   setupFolder?: string
+  /** After a refresh. `unanswered`: the provider could not be asked, so the lease's `accessWarning` says nothing new about the box. */
+  refresh?: 'answered' | 'unanswered'
 }
 
 export interface LeaseAnswer {
@@ -132,6 +134,15 @@ export interface LeaseAnswer {
   leaseToken?: string
   /** Warnings, such as caps that were applied; absent if there are none. */
   warnings?: string[]
+  /** The warnings about caps, as data. */
+  capped?: Capped[]
+}
+
+export interface Capped {
+  field: 'ttlSeconds' | 'idleTimeoutSeconds'
+  requestedSeconds: number
+  capSeconds: number
+  warning: string
 }
 
 export interface ErrorAnswer {

@@ -1,11 +1,19 @@
 /**
- * Commands in a box that is entered through its provider's API instead of SSH. The provider supplies two files:
- * `enter.ts` exports the result of `execDoor`, and `enter-main.ts` beside it calls `runExecDoor`.
+ * Commands in a box that is entered through its provider's API instead of SSH. The provider's `enter.ts` exports the result of `execDoor`.
+ * If it passes no `connect`, a file `enter-main.ts` beside it must call `runExecDoor`.
  */
 import type { ChildProcess } from 'node:child_process'
-import { runMarked, type Channel, type Open } from '../../lib/remote/marked.ts'
-import { rawTerminal, runDoor, type Relay } from '../../lib/remote/relay.ts'
-import { holderVariables, signalDoor, spawnDoor, type DoorOptions, type LoginProblem } from '../../lib/remote/spawn.ts'
+import { runHelper, signalHelper, spawnHelper } from '../../lib/remote/helper-process.ts'
+import { markedCommands } from '../../lib/remote/marked.ts'
+import { rawTerminal } from '../../lib/remote/relay.ts'
+import {
+  type Channel,
+  type Commands,
+  holderVariables,
+  type LoginProblem,
+  type Open,
+  type TransportOptions,
+} from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
 
 export type ExecAccess = Access & { kind: 'exec' }
@@ -18,21 +26,38 @@ export interface ExecChannel extends Channel {
 export type Exec = (words: string[], tty: boolean) => Promise<ExecChannel>
 
 /** It must verify that the box is still the one that `access` names. */
-type Connect = (access: ExecAccess, options: Pick<DoorOptions, 'env' | 'privateFolder'>) => Promise<Exec>
+type Connect = (access: ExecAccess, options: Pick<TransportOptions, 'env' | 'privateFolder'>) => Promise<Exec>
 
 export interface ExecDoor {
-  login?: (access: Access, options: DoorOptions, signal: AbortSignal) => Promise<LoginProblem | null>
-  connect?: (access: Access, options: DoorOptions) => Promise<Open>
-  spawnInBox: (access: Access, command: string[], options: DoorOptions) => ChildProcess
-  signalInBox: typeof signalDoor
+  login?: (access: Access, options: TransportOptions, signal: AbortSignal) => Promise<LoginProblem | null>
+  connect?: (access: Access, options: TransportOptions) => Promise<Open>
+  commands?: (access: Access, options: TransportOptions) => Commands
+  spawnInBox: (access: Access, command: string[], options: TransportOptions) => ChildProcess
+  signalInBox: typeof signalHelper
 }
 
 /** Keeps the access, which may hold a token, out of the process list. */
 const accessName = '_lh_access'
 
+const execCommands = (connect: Connect, access: ExecAccess, options: TransportOptions): Commands => {
+  let connected: Exec | undefined
+  const open = async (words: string[], tty: boolean): Promise<Channel> => {
+    connected ??= await connect(access, options)
+    const channel = await connected(words, tty)
+    if (!tty) return channel
+    const resize = (): void => channel.resize?.(process.stdout.columns, process.stdout.rows)
+    rawTerminal()
+    process.stdout.on('resize', resize)
+    void channel.closed.then(() => process.stdout.off('resize', resize))
+    resize()
+    return channel
+  }
+  return markedCommands({ name: `connection to ${access.provider}`, where: `through ${access.provider}`, open }, options)
+}
+
 /**
  * @param beside the `import.meta.url` of the provider's `enter.ts`
- * @param connect as for `runExecDoor`. With it, transfers run in the CLI's own process.
+ * @param connect as for `runExecDoor`. With it, commands and transfers run in the caller's own process.
  */
 export const execDoor = (beside: string, connect?: Connect): ExecDoor => ({
   ...(connect && {
@@ -40,10 +65,11 @@ export const execDoor = (beside: string, connect?: Connect): ExecDoor => ({
       const exec = await connect(access as ExecAccess, options)
       return (words) => exec(words, false)
     },
+    commands: (access, options) => execCommands(connect, access as ExecAccess, options),
   }),
-  signalInBox: signalDoor,
+  signalInBox: signalHelper,
   spawnInBox: (access, command, options) =>
-    spawnDoor(beside, { privateFolder: options.privateFolder }, command, {
+    spawnHelper(beside, command, {
       ...options,
       env: { ...(options.env ?? process.env), [accessName]: JSON.stringify(access) },
       variables: holderVariables(options),
@@ -51,25 +77,8 @@ export const execDoor = (beside: string, connect?: Connect): ExecDoor => ({
 })
 
 export const runExecDoor = (connect: Connect): Promise<never> =>
-  runDoor(async (relay: Relay<Pick<DoorOptions, 'privateFolder'>>) => {
+  runHelper((spec, options) => {
     const access = JSON.parse(process.env[accessName] ?? '') as ExecAccess
     delete process.env[accessName]
-    const { provider, folder } = access
-    const exec = await connect(access, relay.target)
-    // The first resize may arrive after the command has started.
-    const prologue = relay.tty ? `stty rows ${process.stdout.rows} cols ${process.stdout.columns} 2> /dev/null\n` : ''
-    const open = async (words: string[], tty: boolean): Promise<Channel> => {
-      const channel = await exec(words, tty)
-      if (!tty) return channel
-      const resize = (): void => channel.resize?.(process.stdout.columns, process.stdout.rows)
-      rawTerminal()
-      process.stdout.on('resize', resize)
-      resize()
-      return channel
-    }
-    try {
-      return await runMarked(relay, { name: `connection to ${provider}`, where: `through ${provider}`, folder, prologue, open })
-    } finally {
-      if (relay.tty) process.stdin.setRawMode(false)
-    }
+    return execCommands(connect, access, options).start({ ...spec, folder: access.folder })
   })

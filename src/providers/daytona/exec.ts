@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { PassThrough, Transform } from 'node:stream'
 import { markCommand, markReader } from '../../lib/remote/marks.ts'
-import type { DoorOptions } from '../../lib/remote/spawn.ts'
+import type { TransportOptions } from '../../lib/remote/transport.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import type { Exec, ExecAccess, ExecChannel } from '../cloud/exec.ts'
 import { openGateway, type Session } from './gateway.ts'
@@ -70,7 +70,7 @@ ${markCommand(tag, '$status')} >&2`)
   }
 }
 
-export const connectToSandbox = async (access: ExecAccess, options: DoorOptions): Promise<Exec> => {
+export const connectToSandbox = async (access: ExecAccess, options: TransportOptions): Promise<Exec> => {
   const session = openGateway(access, options)
   return (words, tty) => Promise.resolve(start(session, words, tty))
 }

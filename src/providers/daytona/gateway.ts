@@ -1,9 +1,9 @@
 /** Daytona's SSH gateway, through the system's OpenSSH client. The token is the user name. */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { collect, type Channel } from '../../lib/remote/marked.ts'
+import { collect } from '../../lib/remote/marked.ts'
 import { closeShared, isShared, socketName, type SshCall, sshLogin, sshSession } from '../../lib/remote/shared-ssh.ts'
-import type { DoorOptions, LoginProblem } from '../../lib/remote/spawn.ts'
+import type { Channel, LoginProblem, TransportOptions } from '../../lib/remote/transport.ts'
 import type { ExecAccess } from '../cloud/exec.ts'
 import { hostKeyFormat } from './config.ts'
 
@@ -24,7 +24,7 @@ ServerAliveInterval 15
 ServerAliveCountMax 8
 `
 
-const gatewayCall = ({ target, token }: ExecAccess, { env, privateFolder: folder }: DoorOptions): SshCall => {
+const gatewayCall = ({ target, token }: ExecAccess, { env, privateFolder: folder }: TransportOptions): SshCall => {
   if (folder === undefined) throw new TypeError('the lease has no private folder')
   if (token === undefined) throw new Error('Daytona has issued no SSH token for the sandbox; "leasehold status" shows the reason')
   const { host = '', port = '', hostKeys = '' } = target
@@ -43,7 +43,7 @@ const gatewayCall = ({ target, token }: ExecAccess, { env, privateFolder: folder
 }
 
 /** Sessions share one connection, so a signal still reaches a command after its token was replaced. */
-export const openGateway = (access: ExecAccess, options: DoorOptions): Session => {
+export const openGateway = (access: ExecAccess, options: TransportOptions): Session => {
   const call = gatewayCall(access, options)
   return (script) => sshSession(call, script)
 }
@@ -65,7 +65,7 @@ const explain = (errors: string, host: string): LoginProblem => {
 const reusedMs = 10_000
 
 /** Logs in, and checks that the sandbox has the programs that a command needs. */
-export const loginToGateway = async (access: ExecAccess, options: DoorOptions, signal: AbortSignal): Promise<LoginProblem | null> => {
+export const loginToGateway = async (access: ExecAccess, options: TransportOptions, signal: AbortSignal): Promise<LoginProblem | null> => {
   const call = gatewayCall(access, options)
   const problem = (errors: string): LoginProblem => explain(errors.replaceAll(access.token ?? '', '[token]'), access.target['host'] ?? '')
   const reused = await isShared(call)

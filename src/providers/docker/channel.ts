@@ -6,7 +6,7 @@ import { parseAddress } from '../../lib/docker/address.ts'
 import { createEngineClient } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { execBegun, execResult, readOutput, startExec } from '../../lib/docker/exec.ts'
-import type { Channel } from '../../lib/remote/marked.ts'
+import type { Channel } from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
 
 export const whyNotEntered = (error: unknown): string => {

@@ -1,19 +1,17 @@
 /** Runs a command in a container. The CLI connects to the Engine itself, so no byte of a command passes through the coordinator. */
-import type { ChildProcess } from 'node:child_process'
-import type { Open } from '../../lib/remote/marked.ts'
-import { type DoorOptions, holderVariables, spawnDoor } from '../../lib/remote/spawn.ts'
+import { type Commands, holderVariables, type Open, type TransportOptions } from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
+import { openChannel } from './channel.ts'
+import { startInContainer } from './command.ts'
 
-export { signalDoor as signalInBox } from '../../lib/remote/spawn.ts'
-
-export const connect = async (access: Access): Promise<Open> => {
+const containerOf = (access: Access): Access & { kind: 'docker' } => {
   if (access.kind !== 'docker') throw new TypeError('the box is not a container')
-  const { openChannel } = await import('./channel.ts')
-  return (words) => openChannel(access, words)
+  return access
 }
 
-/** The exit status is the command's, 126 if it is not executable, 127 if it is not found, or 125 if the box cannot be reached. */
-export const spawnInBox = (access: Access, command: string[], options: DoorOptions = {}): ChildProcess => {
-  if (access.kind !== 'docker') throw new TypeError('the box is not a container')
-  return spawnDoor(import.meta.url, access, command, { ...options, variables: holderVariables(options) })
-}
+export const connect = (access: Access): Promise<Open> => Promise.resolve((words) => openChannel(containerOf(access), words))
+
+export const commands = (access: Access, options: TransportOptions): Commands => ({
+  start: (spec) =>
+    startInContainer(containerOf(access), { ...spec, variables: holderVariables({ ...options, variables: spec.variables }) }),
+})

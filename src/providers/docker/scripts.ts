@@ -94,7 +94,7 @@ export const signalScript = `
 tries=0
 until read -r pid < "${privateFolder}/command-$1"; do
   tries=$((tries + 1))
-  [ "$tries" -le 100 ] || exit 1
+  [ "$tries" -le 100 ] || exit 2
   sleep 0.05 || sleep 1
 done
 kill "-$2" "-$pid"

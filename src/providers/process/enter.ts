@@ -2,7 +2,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { passedSignals } from '../../lib/remote/spawn.ts'
+import { passedSignals } from '../../lib/remote/transport.ts'
 import { bootId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
 import { stagedVariables } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
@@ -20,6 +20,8 @@ export interface EnterOptions {
   stdio?: StdioOptions
   /** The lease that has a box which was made before it: set inside as `LEASEHOLD_LEASE_ID`. */
   lease?: string
+  /** Starts a new session, so that the command and its children have a process group to themselves. */
+  detached?: boolean
 }
 
 /** The box is not there any more, is another one, or is on another machine. */
@@ -89,6 +91,7 @@ const nsenter = (access: Access & { kind: 'namespace' }, words: string[], option
       cwd: options.cwd ?? join(access.folder, 'home'),
       env: outside(options),
       stdio: [...threeOf(options.stdio), ...door],
+      detached: options.detached === true,
     })
   } finally {
     for (const descriptor of door) closeSync(descriptor)

@@ -1,5 +1,5 @@
 /** Classifies the messages of a failed `ssh` login. */
-import type { LoginProblem } from '../../lib/remote/spawn.ts'
+import type { LoginProblem } from '../../lib/remote/transport.ts'
 import type { SshTarget } from './client.ts'
 
 /** Errors of this machine's ssh, its configuration or its key. */

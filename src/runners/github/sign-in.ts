@@ -4,7 +4,8 @@ import { readFileSync } from 'node:fs'
 import { decodeJwt, SignJWT } from 'jose'
 import type { Environment } from '../../client/proxy.ts'
 import type { RunnerSet } from '../../model/settings/runners.ts'
-import { messageOf, usageError } from '../../cli/support/errors.ts'
+import { messageOf } from '../../client/errors.ts'
+import { invalidSettings } from '../errors.ts'
 import { GitHubError, incomplete, isRefusal, type Send } from './http.ts'
 
 /** Calls `load` again shortly before its result expires, or after `forget`. Concurrent callers share one call. */
@@ -31,7 +32,7 @@ const readSecret = (key: string, file: string): string => {
   try {
     return readFileSync(file, 'utf8').trim()
   } catch (error) {
-    throw usageError(`cannot read ${key}: ${messageOf(error)}. Check the path and its permissions`)
+    throw invalidSettings(`cannot read ${key}: ${messageOf(error)}. Check the path and its permissions`)
   }
 }
 
@@ -41,7 +42,7 @@ const readKey = (file: string): KeyObject => {
     const key = createPrivateKey(text)
     if (key.asymmetricKeyType === 'rsa') return key
   } catch {}
-  throw usageError(`keyFile ${file} is not an RSA private key in PEM format. Generate one in the settings of the GitHub App`)
+  throw invalidSettings(`keyFile ${file} is not an RSA private key in PEM format. Generate one in the settings of the GitHub App`)
 }
 
 export interface SignIn {
@@ -85,7 +86,7 @@ export const createSignIn = ({ github, app, tokenEnv, tokenFile }: RunnerSet, en
     if (installation) return `Bearer ${await installation.get()}`
     const token = tokenFile === undefined ? environment[tokenEnv ?? '']?.trim() : readSecret('tokenFile', tokenFile)
     if (token === undefined || !/^[\x21-\x7e]+$/.test(token))
-      throw usageError(`${tokenFile ?? `the variable ${tokenEnv}`} contains no token. Put a GitHub token in it`)
+      throw invalidSettings(`${tokenFile ?? `the variable ${tokenEnv}`} contains no token. Put a GitHub token in it`)
     return `Bearer ${token}`
   }
 

@@ -3,9 +3,9 @@ import { execFileSync, spawn } from 'node:child_process'
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
-import * as sshDoor from '../../../src/providers/ssh/enter.ts'
 import { loginProblem } from '../../../src/providers/ssh/login-errors.ts'
 import { openClaims } from '../../../src/store/claims.ts'
 import { hasSshd, makeSshKey } from '../../support/services/sshd.ts'
@@ -41,18 +41,12 @@ describe.runIf(hasSshd)('run over SSH', () => {
     rmSync(root, { recursive: true })
   })
 
-  /** The real door, whose output is added to `err`. */
+  /** The command's output is added to `err`. */
   const run = async (words, env = {}) => {
     let output = ''
-    const door = async () => {
-      const spawnInBox = (to, command, options) => {
-        const child = sshDoor.spawnInBox(to, command, { ...options, stdio: ['ignore', 'pipe', 'pipe'] })
-        for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk))
-        return child
-      }
-      return { ...sshDoor, spawnInBox }
-    }
-    const { status, err } = await cli.run(words, { door, environment: { ...cli.environment, ...env } })
+    const stdout = new PassThrough().on('data', (chunk) => (output += chunk))
+    const io = { door: undefined, stdio: { stdin: null, stdout, stderr: stdout }, environment: { ...cli.environment, ...env } }
+    const { status, err } = await cli.run(words, io)
     return { status, err: output + err }
   }
   const releases = () => coordinator.calls('POST', /\/release$/).length

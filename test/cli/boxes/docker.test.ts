@@ -1,10 +1,14 @@
 /** The image is BusyBox alone, as in Alpine. The SSH suite covers dash and the GNU tools. */
 import { execFileSync } from 'node:child_process'
-import { afterAll, beforeAll } from 'vitest'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { executable } from '../../support/coordinator.ts'
 import { openOperator } from '../../support/operator.ts'
 import { dockerEngine, withDocker } from '../../support/services/docker-suite.ts'
 import { boxAt } from './box.ts'
 import { supportsDailyUse } from './daily.ts'
+import { endsCommands, worksInParallel } from './parallel.ts'
 import { passesVariablesAndDownloads, syncs } from './transfer.ts'
 import { behavesAsWithoutRun } from './transparency.ts'
 
@@ -33,4 +37,17 @@ withDocker("run in a Docker box (needs Debian's busybox-static)", () => {
   passesVariablesAndDownloads(() => box)
   syncs(() => box)
   supportsDailyUse(() => box)
+  worksInParallel(() => box)
+  endsCommands(() => box)
+
+  it('carries data through a tunnel after the server has closed its sending side', async () => {
+    await box.sh('mkfifo /tmp/got; wc -c < /tmp/got & echo hello | nc -l -p 7000 > /tmp/got; wait', ['--detach'])
+    const tunnel = box.start([executable, 'tunnel', box.id, ':7000'])
+    onTestFinished(() => void tunnel.child.kill('SIGKILL'))
+    await tunnel.printed('\n')
+    const client = connect({ port: Number(/:(\d+)/.exec(tunnel.said.out)[1]), host: '127.0.0.1', allowHalfOpen: true })
+    await once(client.resume(), 'end')
+    client.end(Buffer.alloc(1000))
+    expect(await box.cli(['logs', box.id, '--follow'])).toMatchObject({ status: 0, out: '1000\n' })
+  })
 })

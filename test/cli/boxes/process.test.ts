@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe } from 'vitest'
 import { openOperator } from '../../support/operator.ts'
 import { boxAt } from './box.ts'
 import { supportsDailyUse } from './daily.ts'
+import { endsCommands } from './parallel.ts'
 import { passesVariablesAndDownloads } from './transfer.ts'
 import { behavesAsWithoutRun } from './transparency.ts'
 
@@ -19,6 +20,7 @@ describe.skipIf(!possible)('run in a process box', () => {
 
   behavesAsWithoutRun(() => box)
   passesVariablesAndDownloads(() => box)
+  endsCommands(() => box)
   supportsDailyUse(
     () => box,
     (port) =>

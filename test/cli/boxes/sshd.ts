@@ -41,7 +41,11 @@ export const startSshBox = async (root, authorizedKey, shape = {}) => {
   const args = ['-i', '-f', '/dev/null', '-h', join(root, 'host'), ...settings.flatMap((one) => ['-o', one])]
   const links = new Set()
   const server = createServer({ noDelay: true }, (socket) => {
-    const sshd = spawn('/usr/sbin/sshd', args, { stdio: ['pipe', 'pipe', 'ignore'] })
+    box.refusals -= 1
+    if (box.refusals >= 0) return void socket.destroy()
+    const sshd = spawn('/usr/sbin/sshd', [...args, ...(shape.settings ?? []).flatMap((one) => ['-o', one])], {
+      stdio: ['pipe', 'pipe', 'ignore'],
+    })
     const link = { stalled: false, cut: () => (socket.resetAndDestroy(), sshd.stdin.destroy(), sshd.stdout.destroy()) }
     links.add(link)
     box.connections += 1
@@ -56,6 +60,8 @@ export const startSshBox = async (root, authorizedKey, shape = {}) => {
     access: { kind: 'ssh', host: '127.0.0.1', port: server.address().port, user: userInfo().username, hostKey, folder: join(home, 'work') },
     /** How many were opened in all. */
     connections: 0,
+    /** How many of the next ones are dropped before the login. */
+    refusals: 0,
     open: () => links.size,
     cut: () => links.forEach((link) => link.cut()),
     stall: () => links.forEach((link) => (link.stalled = true)),

@@ -1,6 +1,6 @@
 /** The door of an `exec` provider, on a stand-in service that runs commands on this machine. */
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -32,7 +32,7 @@ it('keeps variables and tokens out of every argument list, and leaves no file', 
   expect((await result()).out).toBe("canary'$(id)\n|lh_1|lht_canary|")
   const log = readFileSync(access.target.log, 'utf8')
   expect(log).not.toMatch(/canary|valid-token/)
-  expect(existsSync(/rm -f (\S+)/.exec(log)[1])).toBe(false)
+  expect(log).not.toContain('/dev/shm')
 })
 
 it('passes a signal to the command', async () => {

@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
+import { PassThrough } from 'node:stream'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { parseAddress } from '../../../src/lib/docker/address.ts'
 import { createEngineClient } from '../../../src/lib/docker/client.ts'
 import { runExec } from '../../../src/lib/docker/exec.ts'
 import { openChannel } from '../../../src/providers/docker/channel.ts'
-import { spawnInBox } from '../../../src/providers/docker/enter.ts'
+import { startIn } from './start.ts'
 
 const frame = Buffer.concat([Buffer.of(1, 0, 0, 0, 0, 0, 0, 4), Buffer.from('out\n')])
 
@@ -41,12 +41,10 @@ const boxWith = async ({ bytes = frame, runningReads = 0, status = 0, resets = f
   return { kind: 'docker', host: `unix://${folder}/sock`, container: 'box', folder: '/work' }
 }
 
-const run = async (access, input = Buffer.alloc(0)) => {
-  const child = spawnInBox(access, ['true'], { stdio: ['pipe', 'pipe', 'pipe'] })
-  child.stdin.on('error', () => {}).write(input)
-  const [[status], out, err] = await Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)])
-  child.stdin.destroy()
-  return { status, out, err }
+const run = (access, input = Buffer.alloc(0)) => {
+  const stdin = new PassThrough()
+  stdin.write(input)
+  return startIn(access, ['true'], { stdin }).result
 }
 const transfer = async (access) => {
   const channel = await openChannel(access, ['true'])

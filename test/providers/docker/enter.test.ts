@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { signalInBox, spawnInBox } from '../../../src/providers/docker/enter.ts'
 import type { Access } from '../../../src/model/wire/index.ts'
 import { dockerEngine, withDocker } from '../../support/services/docker-suite.ts'
 import { until } from '../process/support.ts'
+import { startIn } from './start.ts'
 import { type Boxes, openBoxes } from './support.ts'
 
 // A shared Engine can be slow.
@@ -23,26 +23,10 @@ withDocker('a command in a box on an Engine', () => {
   })
   afterAll(() => boxes.dispose())
 
-  const run = async (
-    command: string[],
-    options: { input?: string | Buffer; env?: Record<string, string>; lease?: string; door?: Access } = {},
-  ) => {
-    const child = spawnInBox(options.door ?? access, command, {
-      stdio: ['pipe', 'pipe', 'pipe'],
-      ...(options.env ? { env: { PATH: process.env['PATH'] ?? '', ...options.env } } : {}),
-      ...(options.lease === undefined ? {} : { lease: options.lease }),
-    })
-    const said = { out: [] as Buffer[], err: '' }
-    child.stdout?.on('data', (chunk: Buffer) => said.out.push(chunk))
-    child.stderr?.on('data', (chunk: Buffer) => (said.err += chunk.toString()))
-    child.stdin?.on('error', () => {})
-    child.stdin?.end(options.input ?? '')
-    const [status, signal] = (await once(child, 'close')) as [number | null, string | null]
-    return { status, signal, out: Buffer.concat(said.out).toString(), err: said.err }
-  }
+  const run = (words, { door = access, ...options } = {}) => startIn(door, words, options).result
 
   it('streams both outputs separately, reads all input, and exits with its own status', async () => {
-    expect(await run(['sh', '-c', 'echo out; echo err >&2; exit 7'])).toEqual({ status: 7, signal: null, out: 'out\n', err: 'err\n' })
+    expect(await run(['sh', '-c', 'echo out; echo err >&2; exit 7'])).toEqual({ status: 7, out: 'out\n', err: 'err\n' })
     const input = 'x'.repeat(3_000_000)
     expect((await run(['wc', '-c'], { input })).out.trim()).toBe(String(input.length))
     expect((await run(['cat'], { input })).out).toBe(input)
@@ -80,22 +64,22 @@ withDocker('a command in a box on an Engine', () => {
   })
 
   it.each(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const)('receives %s, and can handle it', async (signal) => {
-    const child = spawnInBox(access, ['sh', '-c', `trap 'echo got; exit 9' ${signal.slice(3)}; echo ready; while :; do sleep 0.1; done`], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    })
-    let out = ''
-    child.stdout?.on('data', (chunk: Buffer) => (out += chunk.toString()))
-    await until('it runs', () => out.includes('ready'), 60_000)
-    expect(signalInBox(access, child, signal)).toBe(true)
-    const [status] = (await once(child, 'close')) as [number | null]
-    expect([status, out]).toEqual([9, 'ready\ngot\n'])
-    expect(signalInBox(access, child, signal)).toBe(false)
+    const { command, said, result } = startIn(access, [
+      'sh',
+      '-c',
+      `trap 'echo got; exit 9' ${signal.slice(3)}; echo ready; while :; do sleep 0.1; done`,
+    ])
+    await until('it runs', () => said.out.includes('ready'), 60_000)
+    expect(await command.signal(signal)).toBe(true)
+    expect(await result).toMatchObject({ status: 9, out: 'ready\ngot\n' })
+    expect(await command.signal(signal)).toBe(false)
   })
 
   it('has a terminal where the caller has one', async () => {
-    const program = `import { spawnInBox } from ${JSON.stringify(new URL('../../../src/providers/docker/enter.ts', import.meta.url).href)}
-      const child = spawnInBox(${JSON.stringify(access)}, ['sh', '-c', '[ -t 0 ] && [ -t 1 ] || exit 1; until [ "$(stty size)" = "33 77" ]; do sleep 0.1; done; stty size; exit 5'])
-      child.on('exit', (code) => process.exit(code))`
+    const program = `import { commands } from ${JSON.stringify(new URL('../../../src/providers/docker/enter.ts', import.meta.url).href)}
+      const words = ['sh', '-c', '[ -t 0 ] && [ -t 1 ] || exit 1; until [ "$(stty size)" = "33 77" ]; do sleep 0.1; done; stty size; exit 5']
+      const { ended } = commands(${JSON.stringify(access)}, {}).start({ words, variables: {}, folder: '/', stdio: 'inherit' })
+      process.exitCode = (await ended).status`
     const words = [process.execPath, '--no-warnings', '--input-type=module', '-e', program]
       .map((word) => `'${word.replaceAll("'", `'\\''`)}'`)
       .join(' ')

@@ -5,6 +5,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { loadCredentials } from '../../../src/providers/kubernetes/credentials.ts'
 import { execIn } from '../../../src/providers/kubernetes/exec.ts'
 import { boxAt } from '../../cli/boxes/box.ts'
+import { supportsDailyUse } from '../../cli/boxes/daily.ts'
+import { endsCommands } from '../../cli/boxes/parallel.ts'
 import { passesVariablesAndDownloads, syncs } from '../../cli/boxes/transfer.ts'
 import { behavesAsWithoutRun } from '../../cli/boxes/transparency.ts'
 import { crashSize, createUnderCrashes } from '../../support/cloud-kill.ts'
@@ -46,6 +48,8 @@ export const runsCommands = (cluster) => {
     behavesAsWithoutRun(() => w.box)
     passesVariablesAndDownloads(() => w.box)
     syncs(() => w.box)
+    supportsDailyUse(() => w.box)
+    endsCommands(() => w.box)
 
     it('ends a command that ignores SIGPIPE when its reader has left', async () => {
       const script = `{ "$@" sh -c "trap '' PIPE; while echo y; do sleep 0.1; done"; echo $? >&2; } | head -1`

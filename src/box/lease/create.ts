@@ -1,0 +1,73 @@
+/** Creates a lease at a coordinator. The claim is written first, so that an interrupted or crashed create can be found again. */
+import { newCreateKey, prepareCreate, replayMs, type Creation, type LeaseRequest } from '../../client/create.ts'
+import { LeaseEnded, messageOf, NoAnswer } from '../../client/errors.ts'
+import type { Client } from '../../client/index.ts'
+import type { Claim } from '../../model/direct/claim-file.ts'
+import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
+import type { Reporter } from '../context.ts'
+import { BoxError } from '../errors.ts'
+import type { ClaimKeeper } from './claims.ts'
+
+export interface Created {
+  lease: LeaseView
+  leaseToken: string | null
+}
+
+export interface CreateOptions {
+  client: Client
+  keeper: ClaimKeeper
+  reporter: Reporter
+  request: LeaseRequest
+  id: string
+  /** A repeated create with this id returns the same lease. */
+  isFixedID: boolean
+  /** Cancels the create at the coordinator. */
+  signal: AbortSignal
+  /** Called once the lease exists, before the wait for its box. Default: reports the coordinator's warnings. */
+  onAccepted?: (answer: LeaseAnswer) => void
+}
+
+/** @returns an active lease. @throws BoxError create_failed, which says what is left; ClientError; the reason of `signal` */
+export const createClaimedLease = async (options: CreateOptions): Promise<Created> => {
+  const { client, keeper, reporter, request, id, signal } = options
+  const createAttemptID = options.isFixedID ? null : newCreateKey().createAttemptID
+  const { claim, created } = await keeper.begin(id, createAttemptID, request)
+  const creation = prepareCreate(client, request, {
+    leaseID: id,
+    createAttemptID,
+    signal,
+    sshPublicKey: () => keeper.store.locked(id, (file) => file.sshPublicKey()),
+    onReplay: (error) => reporter.notice(`${error.message}; retrying with the same idempotency key for up to ${replayMs / 1000} s`),
+    onAccepted: options.onAccepted ?? (({ warnings = [] }) => warnings.forEach((warning) => reporter.warn(warning))),
+  })
+  try {
+    const { lease, leaseToken = null } = await creation.run()
+    await keeper.ready(claim, lease)
+    return { lease, leaseToken }
+  } catch (error) {
+    if (signal.aborted) await cancel(options, creation, claim)
+    else if (error instanceof LeaseEnded) {
+      const gone = await keeper.settle(error.lease)
+      const left = gone
+        ? 'deletion of its box was verified'
+        : `any remaining resources are being deleted: leasehold status ${error.lease.id}`
+      throw new BoxError('create_failed', `${error.message}; ${left}`)
+    } else if (created && !creation.mayExist(error)) await keeper.drop(claim)
+    else if (error instanceof NoAnswer) {
+      const next = `check with "leasehold status ${id}", release it with "leasehold stop ${id}"`
+      throw new BoxError('create_failed', `${error.message}. Lease ${id} may have been created: ${next}`)
+    }
+    throw error
+  }
+}
+
+const cancel = async ({ reporter, keeper }: CreateOptions, creation: Creation, claim: Claim): Promise<void> => {
+  const id = claim.leaseID
+  try {
+    const lease = await creation.cancel()
+    if (lease === null) await keeper.drop(claim)
+    else if (!(await keeper.settle(lease))) reporter.notice(`cancelled the creation of ${id}; cleanup continues: leasehold status ${id}`)
+  } catch (error) {
+    reporter.warn(`failed to cancel the creation of ${id}: ${messageOf(error)}. Release it with "leasehold stop ${id}"`)
+  }
+}

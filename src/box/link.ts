@@ -1,0 +1,119 @@
+/** One login to a box, with the same operations for every transport. */
+import type { ChildProcess } from 'node:child_process'
+import { posix } from 'node:path'
+import { messageOf } from '../client/errors.ts'
+import type { CommandSpec, Commands, Dialer, LoginProblem, Open, StartedCommand } from '../lib/remote/transport.ts'
+import type { Access } from '../model/wire/index.ts'
+import { channelOf, followChild, signalSession } from './local-command.ts'
+import type { Shell } from './script.ts'
+import { type EnterOptions, isProcessBox, type Transport } from './transport.ts'
+
+export interface StartOptions extends Omit<CommandSpec, 'folder'> {
+  /** Below the working folder. */
+  subfolder: string
+  /** In a process box, the command otherwise stays in the caller's process group, under its terminal's job control. */
+  ownGroup: boolean
+}
+
+export interface Started extends StartedCommand {
+  /** Set if the command is in the caller's process group. Passes on a signal that this whole group has received. */
+  signalAfterGroup?: (signal: NodeJS.Signals) => void
+}
+
+export interface Link {
+  access: Access
+  needsLogin: boolean
+  /** It is left from an earlier command, and has not answered yet. */
+  isUntested: boolean
+  /** Null if it worked. */
+  logIn(signal: AbortSignal): Promise<LoginProblem | null>
+  open: Open
+  shell: (signal: AbortSignal, subfolder?: string) => Shell
+  start(options: StartOptions): Started
+  prepareCommand(): void
+  dialer(signal: AbortSignal): Promise<Dialer | null>
+  close(): void
+}
+
+export const createLink = (transport: Transport, access: Access, options: EnterOptions, failure: (why: string) => Error): Link => {
+  let connected: Promise<Open> | undefined
+  let commands: Commands | undefined
+  const folderOf = (subfolder: string): string => posix.join('folder' in access ? access.folder : '', subfolder)
+  const isLocal = access.kind === 'docker' ? access.host.startsWith('unix:') : isProcessBox(access)
+
+  const entering = <T>(work: () => T): T => {
+    try {
+      return work()
+    } catch (error) {
+      throw failure(messageOf(error))
+    }
+  }
+  const spawn = (words: string[], more: EnterOptions, subfolder = ''): ChildProcess =>
+    entering(() => {
+      const place = access.kind === 'exec' ? { ...access, folder: folderOf(subfolder) } : access
+      if (!transport.spawnInBox) throw new Error('its provider cannot start commands')
+      return transport.spawnInBox(place, words, { ...options, ...more })
+    })
+  const remoteCommands = (): Commands | undefined => {
+    commands ??= entering(() => transport.commands?.(access, options))
+    return commands
+  }
+  const open = async (words: string[], subfolder = ''): ReturnType<Open> => {
+    if (!transport.connect) return channelOf(spawn(words, { stdio: 'pipe' }, subfolder))
+    connected ??= transport.connect(access, options)
+    return (await connected)(words)
+  }
+
+  const startLocally = ({ words, variables, stdio, subfolder, ownGroup }: StartOptions): Started => {
+    const detached = ownGroup && isProcessBox(access)
+    const more = { ...(Object.keys(variables).length > 0 && { variables }), ...(detached && { detached }) }
+    const child = spawn(words, { stdio: stdio === 'inherit' ? 'inherit' : 'pipe', ...more }, subfolder)
+    const send = (signal: NodeJS.Signals | 0, sentTo: 'run' | 'group'): boolean => {
+      if (detached) return signalSession(child, signal)
+      if (signal === 0) return child.exitCode === null && child.signalCode === null
+      return transport.signalInBox?.(access, child, signal, sentTo) ?? false
+    }
+    const sharesGroup = access.kind === 'namespace' && !detached
+    return {
+      ...followChild(child, stdio),
+      signal: (signal) => Promise.resolve(send(signal, 'run')),
+      ...(sharesGroup && { signalAfterGroup: (signal) => void send(signal, 'group') }),
+    }
+  }
+
+  const link: Link = {
+    access,
+    needsLogin: transport.login !== undefined,
+    isUntested: false,
+    async logIn(signal) {
+      try {
+        const result = (await transport.login?.(access, options, signal)) ?? null
+        link.isUntested = result === 'reused'
+        return result === 'reused' ? null : result
+      } catch (error) {
+        return { why: messageOf(error), retry: false }
+      }
+    },
+    open,
+    shell: (signal, subfolder = '') => ({
+      open: (words) => open(words, subfolder),
+      folder: transport.connect ? folderOf(subfolder) : null,
+      isLocal,
+      signal,
+    }),
+    start(start) {
+      const { words, variables, stdio, subfolder } = start
+      return remoteCommands()?.start({ words, variables, stdio, folder: folderOf(subfolder) }) ?? startLocally(start)
+    },
+    prepareCommand() {
+      try {
+        remoteCommands()?.prepare?.()
+      } catch {
+        // The start of the command reports this.
+      }
+    },
+    dialer: async (signal) => (await transport.dialer?.(access, options, signal)) ?? null,
+    close: () => commands?.close?.(),
+  }
+  return link
+}

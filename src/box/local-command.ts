@@ -1,0 +1,78 @@
+/** A command that a child of this process runs, as in a process box. */
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
+import { constants } from 'node:os'
+import type { Readable } from 'node:stream'
+import { messageOf } from '../client/errors.ts'
+import { processStat } from '../lib/host.ts'
+import { type Channel, type CommandEnd, type CommandState, failedStatus, type StartedCommand, type Stdio } from '../lib/remote/transport.ts'
+
+export const channelOf = (child: ChildProcess): Channel => ({
+  stdin: child.stdin,
+  stdout: child.stdout as Readable,
+  stderr: child.stderr,
+  closed: once(child, 'close').then(
+    ([code]) => code as number | null,
+    () => null,
+  ),
+  close: () => {
+    child.kill('SIGKILL')
+    for (const stream of [child.stdin, child.stdout, child.stderr]) stream?.destroy()
+  },
+})
+
+/** Signals the group of a child that leads a session. @returns whether the session has a process other than a zombie */
+export const signalSession = ({ pid }: ChildProcess, signal: NodeJS.Signals | 0): boolean => {
+  try {
+    if (pid === undefined || !process.kill(-pid, signal)) return false
+  } catch {
+    return false
+  }
+  const stats = readdirSync('/proc').map((name) => (/^\d+$/.test(name) ? processStat(Number(name)) : null))
+  return stats.some((stat) => stat?.session === pid && stat.alive)
+}
+
+/** How long the outputs may stay open after the exit, because a background process can hold them. */
+const lingerMs = 200
+
+const connectStreams = (child: ChildProcess, { stdin, stdout, stderr }: Stdio): (() => Promise<void>) => {
+  const closed = once(child, 'close').catch(() => {})
+  child.stdin?.on('error', () => {})
+  if (stdin && child.stdin) stdin.pipe(child.stdin)
+  else child.stdin?.end()
+  child.stdout?.pipe(stdout, { end: false })
+  child.stderr?.pipe(stderr, { end: false })
+  return async () => {
+    const timer = setInterval(() => {
+      if (!stdout.writableNeedDrain && !stderr.writableNeedDrain)
+        setImmediate(() => [child.stdout, child.stderr].map((one) => one?.destroy()))
+    }, lingerMs)
+    await closed
+    clearInterval(timer)
+  }
+}
+
+/** A provider's helper process reports the command's state in a message. Any other child is the command itself. */
+export const followChild = (child: ChildProcess, stdio: Stdio | 'inherit'): Omit<StartedCommand, 'signal'> => {
+  const abandoned = new AbortController()
+  const drain = stdio === 'inherit' ? null : connectStreams(child, stdio)
+  let state: CommandState = child.connected ? 'unknown' : 'ended'
+  child.on('message', (reported: CommandState) => (state = reported))
+  const wait = async (): Promise<CommandEnd> => {
+    const [code, signal] = (await once(child, 'exit', { signal: abandoned.signal })) as [number | null, NodeJS.Signals | null]
+    // The message can arrive after the exit.
+    child.channel?.ref()
+    if (child.connected) await once(child, 'disconnect')
+    await drain?.()
+    return { state, status: signal === null ? (code ?? failedStatus) : 128 + constants.signals[signal], problem: null }
+  }
+  const ended = wait().catch((error: unknown): CommandEnd => {
+    if (!abandoned.signal.aborted)
+      return { state: 'not-started', status: failedStatus, problem: `failed to start the command: ${messageOf(error)}` }
+    child.unref()
+    for (const stream of [child.stdin, child.stdout, child.stderr]) stream?.destroy()
+    return { state: 'unknown', status: failedStatus, problem: null }
+  })
+  return { ended, abandon: () => abandoned.abort() }
+}

@@ -1,0 +1,46 @@
+/** Files from a box are written to a hidden folder beside their destination, and renamed into place once they are whole. */
+import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { parentOf } from '../../model/sync.ts'
+
+/** Follows links. Null unless the path leads to a regular file. */
+export const fileMode = (path: string): number | null => {
+  const found = existsSync(path) ? statSync(path) : null
+  return found?.isFile() ? found.mode & 0o777 : null
+}
+
+/** @param work gets an empty folder on the file system of `folder`, which git ignores */
+export const withStage = async <T>(folder: string, work: (stage: string) => Promise<T>): Promise<T> => {
+  const outer = mkdtempSync(join(folder, '.leasehold-copy.'))
+  try {
+    writeFileSync(join(outer, '.gitignore'), '*\n')
+    mkdirSync(join(outer, 'new'))
+    return await work(join(outer, 'new'))
+  } finally {
+    rmSync(outer, { recursive: true, force: true, maxRetries: 3 })
+  }
+}
+
+/** No link below `folder` is followed. An overwritten file keeps its mode, and gains no permissions for its group or others. */
+export const moveIntoPlace = (stage: string, folder: string, { files, folders }: { files: Set<string>; folders: Set<string> }): void => {
+  const ready = new Set(['', '.'])
+  const makeFolder = (path: string): void => {
+    if (ready.has(path)) return
+    makeFolder(parentOf(path))
+    const to = join(folder, path)
+    if (!lstatSync(to, { throwIfNoEntry: false })) mkdirSync(to, { recursive: true, mode: statSync(join(stage, path)).mode })
+    if (!lstatSync(to).isDirectory()) throw new Error(`${to} is not a folder, but a file or a link; move or delete it`)
+    ready.add(path)
+  }
+  for (const path of [...folders, ...[...files].map(parentOf)]) makeFolder(path)
+  // Hard links share one mode, so each overwritten name after the first can only narrow it.
+  const seen = new Set<number>()
+  for (const path of files) {
+    const before = fileMode(join(folder, path))
+    if (before === null) continue
+    const { ino, mode } = statSync(join(stage, path))
+    chmodSync(join(stage, path), (seen.has(ino) ? mode & before : before) | 0o600)
+    seen.add(ino)
+  }
+  for (const path of files) renameSync(join(stage, path), join(folder, path))
+}

@@ -1,0 +1,77 @@
+/** Forwards ports of a box to this machine's loopback interface. */
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { messageOf } from '../../client/errors.ts'
+import type { Connection } from '../connection.ts'
+import type { Reporter } from '../context.ts'
+import { BoxError } from '../errors.ts'
+import { isProcessBox } from '../transport.ts'
+import { openCarrier } from './carriers.ts'
+
+export interface Ports {
+  /** 0: any free port. */
+  localPort: number
+  port: number
+}
+
+export interface Tunnel {
+  ports: Ports[]
+  /** Also ends the open connections. */
+  close(): void
+}
+
+const listen = async (server: Server, { localPort, port }: Ports): Promise<number> => {
+  await once(server.listen(localPort, '127.0.0.1'), 'listening').catch((error: unknown) => {
+    const next = `Name another with LOCAL:${port}, or any with :${port}`
+    throw new BoxError('tunnel_failed', `cannot listen on local port ${localPort}: ${messageOf(error)}. ${next}`)
+  })
+  return (server.address() as AddressInfo).port
+}
+
+/** A peer that leaves is no failure of the tunnel. */
+const peerLeft = new Set(['ECONNRESET', 'EPIPE'])
+
+/** @param options `signal` closes the tunnel. @throws BoxError tunnel_failed */
+export const openTunnel = async (
+  connection: Connection,
+  wanted: readonly Ports[],
+  options: { reporter: Reporter; signal: AbortSignal },
+): Promise<Tunnel> => {
+  const { reporter } = options
+  const closing = new AbortController()
+  const signal = AbortSignal.any([options.signal, closing.signal])
+  const [servers, sockets, ports] = [[] as Server[], new Set<Socket>(), [] as Ports[]]
+  const close = (): void => {
+    options.signal.removeEventListener('abort', close)
+    closing.abort()
+    for (const server of servers) server.close()
+    for (const socket of sockets) socket.destroy()
+  }
+  options.signal.addEventListener('abort', close)
+  try {
+    const carry = await openCarrier(connection, reporter, signal)
+    const accept = (port: number, socket: Socket): void => {
+      sockets.add(socket.on('error', () => {}).on('close', () => sockets.delete(socket)))
+      carry(port, socket).catch((error: NodeJS.ErrnoException) => {
+        // After a reset, the client cannot take a part of a response for the whole.
+        if (socket.bytesWritten > 0 && socket.writable) socket.resetAndDestroy()
+        else socket.destroy()
+        if (!signal.aborted && !peerLeft.has(error.code ?? ''))
+          reporter.warn(`a connection to port ${port} of the box failed: ${error.message || error.code}`)
+      })
+    }
+    for (const { localPort, port } of wanted) {
+      const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => accept(port, socket))
+      servers.push(server)
+      const isHere = isProcessBox(connection.access) && localPort === port
+      if (isHere)
+        reporter.notice(`a process box shares this machine's network, so port ${port} needs no forwarding; the lease is still renewed`)
+      ports.push({ localPort: isHere ? port : await listen(server, { localPort, port }), port })
+    }
+    signal.throwIfAborted()
+    return { ports, close }
+  } catch (error) {
+    close()
+    throw error
+  }
+}

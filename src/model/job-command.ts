@@ -1,0 +1,15 @@
+/** Appends arguments to a job's shell script. */
+
+/** A here-document, quoted text, an escaped character, or a comment. */
+const tokens = /<<-?[ \t]*['"\\]?(\w+)[^]*?\n\t*\1$|'[^']*'|"(?:\\[^]|[^"\\])*"|\\[^]|(?<=^|[\s;&|(])#.*/gm
+
+/** After these, an argument would be a syntax error or a command of its own. */
+const closed = /(?:[;&|]|(?:^|[;\n])\s*(?:done|fi|esac|\}|\)))$/
+
+/** @returns the script with `"$@"` after its last command; null if that command cannot take arguments */
+export const withArguments = (script: string): string | null => {
+  // Masks of the same length keep every position.
+  const mask = (token: string): string => (token.startsWith('#') ? ' ' : token.startsWith('<<') ? ';' : '_').repeat(token.length)
+  const code = script.replaceAll(tokens, mask).trimEnd()
+  return code === '' || closed.test(code) ? null : `${script.slice(0, code.length)} "$@"`
+}

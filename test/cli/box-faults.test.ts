@@ -1,0 +1,98 @@
+/** Cut links, full disks and dead lock holders, with the real scripts and a folder of this machine as the box. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Transform } from 'node:stream'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { readScript, startScript } from '../../src/box/detached/scripts.ts'
+import { copyIn, copyOut } from '../../src/box/transfer/copy.ts'
+import { download } from '../../src/box/transfer/download.ts'
+import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
+import { syncTree } from '../../src/box/transfer/sync.ts'
+import { withArguments } from '../../src/model/job-command.ts'
+import { scratchFolder } from '../support/git.ts'
+import { localBox } from './boxes/local.ts'
+
+let root, remove, here, there
+const sh = (script) => execFileSync('sh', ['-ec', script], { cwd: root, encoding: 'utf8' })
+const sync = (box) => syncTree(box, () => readSyncTree({ folder: here, environment: process.env }, {}, null), join(root, 'record'))
+beforeEach(() => {
+  ;({ folder: root, remove } = scratchFolder())
+  ;[here, there] = [join(root, 'here'), join(root, 'there')]
+  sh('git init -q here; mkdir there bin')
+})
+afterEach(() => remove())
+
+/** Ends both streams of each script after this many bytes. */
+const cutAfter = (limit) => {
+  const box = { ...localBox(there), isLocal: true }
+  const cutter = (left = limit) =>
+    new Transform({
+      transform(chunk, _encoding, done) {
+        if (left > 0) this.push(chunk.subarray(0, left))
+        if (left > 0 && left <= chunk.length) this.push(null)
+        left -= chunk.length
+        done()
+      },
+    })
+  const open = async (words) => {
+    const channel = await box.open(words)
+    const stdin = cutter()
+    stdin.pipe(channel.stdin.on('error', () => {}))
+    return { ...channel, stdin, stdout: channel.stdout.pipe(cutter()) }
+  }
+  return { ...box, open }
+}
+
+it.each([
+  ['sync', 'here', 'there', sync],
+  ['cp into a box', 'here', 'there', (box) => copyIn({ box }, join(here, 'file'), 'file')],
+  ['cp out of a box', 'there', 'here', (box) => copyOut({ box }, 'file', here)],
+  ['a download', 'there', 'here', (box) => download(box, ['file'], here)],
+])('%s leaves the old file if its link is cut, and otherwise writes the new one', async (_, from, to, transfer) => {
+  sh(`head -c 300000 /dev/urandom > ${from}/file; echo old > ${to}/file`)
+  await expect(transfer(cutAfter(100_000))).rejects.toThrow(/./)
+  expect([sh(`head -c 9 ${to}/file`), readdirSync(join(root, to)).filter((name) => name !== '.git')]).toEqual(['old\n', ['file']])
+  await transfer(cutAfter(Infinity))
+  sh('cmp here/file there/file')
+})
+
+it.each([
+  ['is dead', () => spawnSync('true').pid],
+  ['makes no progress', () => process.pid],
+])('takes the turn of a sync that %s', async (_, pid) => {
+  sh(`mkdir there/.leasehold-sync.${pid()}; touch here/file; ln -s /bin/true bin/sleep`)
+  await sync(localBox(there, { PATH: `${root}/bin:${process.env.PATH}` }))
+  expect(readdirSync(there)).toEqual(['file'])
+})
+
+it('waits for a sync that makes progress', async () => {
+  const other = `${there}/.leasehold-sync.${process.pid}`
+  const progress = `echo >> ${other}/part; [ $(wc -c < ${other}/part) -lt 250 ] || mv ${other} ${root}/finished`
+  sh(`mkdir ${other}; touch here/file; echo '${progress}' > bin/sleep; chmod +x bin/sleep`)
+  await sync(localBox(there, { PATH: `${root}/bin:${process.env.PATH}` }))
+  expect(readFileSync(join(root, 'finished/part'))).toHaveLength(250)
+})
+
+const canMount = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/tmp']).status === 0
+
+it.runIf(canMount)('keeps the later output and the status of a detached command whose disk was full', () => {
+  const fill = 'cat /dev/zero > there/fill 2> /dev/null'
+  const command = `${fill}; seq 100000; rm there/fill; echo; echo later; until grep -q later there/job/out.0; do sleep 0.05; done; ${fill}; exit 3`
+  const script = `mount -t tmpfs -o size=64k none there; job=$PWD/there/job
+    sh -c "$1" start $job $job 'id sh' stay sh -c "$3"; sh -c "$2" read $job $job 0 none 300; sh -c "$2" read $job $job 0 0 0 | tail -n 1
+    sh -c "$1" start $job-2 $job-2 'id sh' stay true 2>&1 || echo $?`
+  const output = execFileSync('unshare', ['-rm', 'sh', '-ec', script, 'sh', startScript, readScript, command], { cwd: root, input: '' })
+  expect(output.toString()).toMatch(/^ended 3 \d+ 0 0 dropped id sh\nlater\n.*No space left.*\n73\n$/)
+})
+
+it.each([
+  ['make # all of it\n# the end\n', 'make "$@"'],
+  ["echo '#' a#b \"it's # text\"", 'echo \'#\' a#b "it\'s # text" "$@"'],
+  ["cat <<END\nit's\nEND\nmake # it's last", 'cat <<END\nit\'s\nEND\nmake "$@"'],
+  ['cat <<END\ntext\nEND\n', null],
+  ['make;', null],
+  ['for a in b; do make; done', null],
+])('appends arguments to the job %j: %j', (script, expected) => {
+  expect(withArguments(script)).toBe(expected)
+})
