@@ -92,8 +92,9 @@ const watchLease = (context: BoxContext, lease: LeaseView, given: AbortSignal) =
 /** The command's session opens meanwhile. @returns the place and the variables for the command */
 const syncOrCheck = async (context: BoxContext, connection: Connection, { sync, variables, signal }: PrepareOptions) => {
   const step = sync ? context.reporter.during('sync', syncWorkTree(context, connection, sync, signal)) : connection.check(signal)
-  const preparing = setImmediate(() => connection.prepareCommand())
-  const subfolder = (await step.finally(() => clearImmediate(preparing))) ?? ''
+  // The sync's own session and git go first.
+  const preparing = setTimeout(() => connection.prepareCommand(), sync ? 30 : 0)
+  const subfolder = (await step.finally(() => clearTimeout(preparing))) ?? ''
   return { subfolder, variables: { ...(sync?.git && connection.access.kind === 'exec' && trustEveryOwner), ...variables } }
 }
 

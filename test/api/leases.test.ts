@@ -68,6 +68,9 @@ eachStore('leases over HTTP', (open) => {
     expect(status).toBe(201)
     expect(answer['lease']).toMatchObject({ ttlSeconds: 5400, idleTimeoutSeconds: 86_400, keep: false, labels: {} })
     expect(answer['warnings']).toEqual([mentions('idleTimeoutSeconds', '90000.5', '86400')])
+    expect(answer['capped']).toEqual([
+      { field: 'idleTimeoutSeconds', requestedSeconds: 90_000.5, capSeconds: 86_400, warning: answer['warnings'][0] },
+    ])
   })
 
   test('a create that the provider rejects is 424 create_failed, with the reason and the lease', async () => {

@@ -2,9 +2,10 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Transform } from 'node:stream'
+import { PassThrough, Transform } from 'node:stream'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { readScript, startScript } from '../../src/box/detached/scripts.ts'
+import { runScript } from '../../src/box/script.ts'
 import { copyIn, copyOut } from '../../src/box/transfer/copy.ts'
 import { download } from '../../src/box/transfer/download.ts'
 import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
@@ -58,6 +59,21 @@ it.each([
 })
 
 it.each([
+  ['sync', sync],
+  ['cp', (box) => copyIn({ box }, join(here, 'file'), 'file')],
+])('%s leaves the old file and gives the cause if the box cannot write the new one', async (_, transfer) => {
+  sh(`head -c 300000 /dev/urandom > here/file; echo old > there/file
+    printf '#!/bin/sh\\ntrap "" XFSZ; ulimit -f 100; exec /bin/sh "$@"' > bin/limited; chmod +x bin/limited`)
+  await expect(transfer(localBox(there, process.env, join(root, 'bin/limited')))).rejects.toThrow(/too large|Wrote only/)
+  expect([sh('cat there/file'), readdirSync(there)]).toEqual(['old\n', ['file']])
+})
+
+it('gives up on a script whose box stays silent', async () => {
+  const reading = runScript({ ...localBox(there), silenceMs: 50 }, 'read -r line', [], { input: new PassThrough() })
+  await expect(reading).rejects.toThrow('did not answer')
+})
+
+it.each([
   ['is dead', () => spawnSync('true').pid],
   ['makes no progress', () => process.pid],
 ])('takes the turn of a sync that %s', async (_, pid) => {
@@ -78,8 +94,8 @@ const canMount = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/
 
 it.runIf(canMount)('keeps the later output and the status of a detached command whose disk was full', () => {
   const fill = 'cat /dev/zero > there/fill 2> /dev/null'
-  const command = `${fill}; seq 100000; rm there/fill; echo; echo later; until grep -q later there/job/out.0; do sleep 0.05; done; ${fill}; exit 3`
-  const script = `mount -t tmpfs -o size=64k none there; job=$PWD/there/job
+  const command = `${fill}; seq 100000; rm there/fill; echo; echo later; until grep -q later there/job/out.0 || [ ! -d there ]; do sleep 0.05; done; ${fill}; exit 3`
+  const script = `mount -t tmpfs -o size=1m none there; job=$PWD/there/job
     sh -c "$1" start $job $job 'id sh' stay sh -c "$3"; sh -c "$2" read $job $job 0 none 300; sh -c "$2" read $job $job 0 0 0 | tail -n 1
     sh -c "$1" start $job-2 $job-2 'id sh' stay true 2>&1 || echo $?`
   const output = execFileSync('unshare', ['-rm', 'sh', '-ec', script, 'sh', startScript, readScript, command], { cwd: root, input: '' })

@@ -30,9 +30,13 @@ eachStore('heartbeats', (open) => {
     warning = null
     expect((await createHeartbeat(engine.context)(ann, lease.id, {})).accessWarning).toBe('the door sticks')
     await leaseWhen(engine, lease.id, (view) => view.accessWarning === null)
+    provider.access = () => ({ kind: 'none', why: 'scripted' })
+    const refresh = async () => (await accessTo(engine.context, ann, lease.id, true)).refresh
+    expect(await refresh()).toBe('answered')
     provider.refreshAccess = () => Promise.reject(new Error('HTTP 503'))
     expect((await createHeartbeat(engine.context)(ann, lease.id, {})).state).toBe('active')
     await leaseWhen(engine, lease.id, (view) => view.accessWarning?.endsWith(': HTTP 503') === true)
+    expect(await refresh()).toBe('unanswered')
   })
 
   it('an access warning is not written to a lease that has ended meanwhile', async () => {

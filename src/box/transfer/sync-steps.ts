@@ -16,10 +16,12 @@ const nameList = (paths: readonly string[]): Buffer => Buffer.from(paths.length 
  */
 const functions = `${compressionFunctions}
 export TZ=UTC0
-signatures() {
-  if stat -c %s / > /dev/null 2>&1; then set -- -c '%f %s %y %n//'; else set -- -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//'; fi
-  xargs -0 stat "$@" . 2> /dev/null
-}
+if stat -c %s / > /dev/null 2>&1; then
+  signatures() { xargs -0 stat -c '%f %s %y %n//' . 2> /dev/null; }
+else
+  signatures() { xargs -0 stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//' . 2> /dev/null; }
+fi
+newer_than() { find . -name node_modules -prune -o -name .git -prune -o -type f -newer "$1" "$2" 2> /dev/null; }
 for tool in tar stat find xargs head; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done`
 
 /** Each name on stdin begins with a letter for its step. */
@@ -40,26 +42,29 @@ exit 0' "$moved"`
  * outside it changes until the whole archive has arrived.
  *
  * Files get the box's time just before they move, so that they are newer than every earlier build. For the same reason, files from the
- * future are set to the present; the second mark spares files that are being written.
+ * future are set to the present; the second mark spares files that are being written. A first search for them runs while the listing is
+ * on its way, and usually finds none.
  */
 const syncScript = `${functions}
 ${turnFunctions}
 ${mergeFunctions}
 _lh_take_turn .leasehold-sync || exit
-stage=$_lh_turn
+stage=$_lh_turn future=
+unset newer
 { echo '*' > "$stage/.gitignore"; } 2> /dev/null
 while read -r request format size second moved || exit; [ "$request" = list ]; do
   ${listCompressors}
   date '+%s %Y-%m-%d %H:%M:%S'
   if [ "$format" = none ] || command -v gzip > /dev/null; then head -c "$size" | unpack | signatures | pack; else head -c "$size" > /dev/null; fi
   printf %s "$1"
+  : "\${newer=$(newer_than "$stage/.gitignore" -print)}"
 done
 if [ "$request" = apply ]; then
   receive "$stage" && true > "$stage/began" || {
     [ -d "$stage" ] || echo 'it made no progress, so a sync from another machine took its turn' >&2
     exit 1
   }
-  future=$(find . -name node_modules -prune -o -name .git -prune -o -type f -newer "$stage/began" -print0 2> /dev/null |
+  [ -z "$newer" ] || future=$(newer_than "$stage/began" -print0 |
     xargs -0 sh -c '[ $# = 0 ] || { touch "$0.now"; find "$@" -newer "$0.now" -exec touch -c -r "$0" {} + -print; }' "$stage/began" 2> /dev/null)
   [ -z "$future" ] || second=$(date +%s)
   while [ "$second" != none ] && [ "$(date +%s)" = "$second" ]; do sleep 0.03 2> /dev/null || sleep 1; done

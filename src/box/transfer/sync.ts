@@ -160,8 +160,9 @@ export const syncTree = async (
   let session: SyncSession | undefined
   try {
     session = startSync(shell)
-    // The session needs a round trip, so it starts before git does.
-    const reading = nextTurn().then(readTree)
+    // The session needs a round trip, so it opens before the record and the work tree are read.
+    await nextTurn()
+    const reading = readTree()
     reading.catch(() => {})
     return await bringUpToDate(session, reading, record)
   } finally {
