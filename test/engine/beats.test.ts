@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { accessTo } from '../../src/engine/leases/find.ts'
 import { applyToKnown } from '../../src/engine/leases/heartbeat-batch.ts'
 import { leaseById, type LeaseRow } from '../../src/store/leases.ts'
 import type { Tx } from '../../src/store/store.ts'

@@ -116,7 +116,7 @@ const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Sessio
   }
   // The connection then closes the command's stdout in the box.
   relay.onReaderLeft((output) => {
-    if (output !== 'stdout') return
+    if (output !== 'stdout' || channel.keepsOutputOpen) return
     channel.stdout.destroy()
     finished(output)
   })
