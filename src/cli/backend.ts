@@ -1,5 +1,6 @@
 /** `leasehold backend add|update|list|policy|remove`: a project's configuration of a provider. */
 import type { Command } from 'commander'
+import { backendConfig, normalised } from '../model/settings/shapes.ts'
 import type { BackendView } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
 import { definePolicy } from './settings/backend-policy.ts'
@@ -55,9 +56,10 @@ export const define = (command: Command, cli: Cli): void => {
   examples(remove, 'backend remove lab --project web')
   act(remove, async (flags, name = '') => {
     const { client, settings } = await cli.session(flags)
-    const { body } = await client.call<{ backend?: BackendView }>('DELETE', `/v1/backends/${segment(name)}`, {
+    const { body } = await client.call<{ backend?: BackendView; warnings?: string[] }>('DELETE', `/v1/backends/${segment(name)}`, {
       query: { project: settings.project.value },
     })
+    for (const warning of body.warnings ?? []) cli.warn(warning)
     cli.show(
       flags,
       body.backend ?? body,
@@ -98,8 +100,11 @@ const jsonOrText = (text: string): unknown => {
   }
 }
 
-const settingsOf = (flags: Flags): (readonly [string, unknown])[] =>
-  Object.entries((flags['set'] ?? {}) as Record<string, string>).map(([key, value]) => [key, jsonOrText(value)] as const)
+/** Values have the same spellings as in `leasehold.yml`. Paths are sent as typed, because they name files on the coordinator's host. */
+const settingsOf = (flags: Flags): (readonly [string, unknown])[] => {
+  const given = Object.entries((flags['set'] ?? {}) as Record<string, string>).map(([key, value]) => [key, jsonOrText(value)] as const)
+  return Object.entries(normalised(Object.fromEntries(given), backendConfig, (path) => path) as Record<string, unknown>)
+}
 
 const defineUpdate = (command: Command, cli: Cli): void => {
   command
@@ -137,7 +142,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
     .summary('Add a backend')
     .description('Add a backend to a project.')
     .argument('<name>')
-    .option('--provider <provider>', `provider (required): ${providerNames.join(', ')}`)
+    .option('--provider <provider>', `provider (required): ${providerNames.join(', ')}`, (name) => name.toLowerCase())
     .option('--project <project>', 'project name')
     .option('--set <key=value>', 'provider setting; repeatable. Do not pass secrets on the command line', keyValue)
     .option('--default', "make it the project's default")

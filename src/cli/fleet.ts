@@ -136,9 +136,10 @@ const defineDelete = (command: Command, cli: Cli): void => {
   examples(command, 'fleet delete ci --project web')
   act(command, async (flags, name = '') => {
     const { client, settings } = await cli.session(flags)
-    const { fleet } = (
-      await client.call<{ fleet: FleetView }>('DELETE', `/v1/fleets/${segment(name)}`, { query: { project: settings.project.value } })
-    ).body
+    const request = { query: { project: settings.project.value } }
+    const deleted = await client.call<{ fleet: FleetView; warnings?: string[] }>('DELETE', `/v1/fleets/${segment(name)}`, request)
+    const { fleet, warnings = [] } = deleted.body
+    for (const warning of warnings) cli.warn(warning)
     const left = fleet.ready + fleet.coming + fleet.ending
     const held =
       fleet.taken === 0

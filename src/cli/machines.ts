@@ -2,10 +2,11 @@
 import { Option, type Command } from 'commander'
 import { briefDuration } from '../lib/duration.ts'
 import { machineEnds, machineKinds } from '../model/cost.ts'
-import type { Costs, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
+import type { BackendView, Costs, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
 import { hourlyCell, runningText } from './output/cost-text.ts'
 import type { Column } from './output/table.ts'
 import { act, type Cli } from './support/cli.ts'
+import { usageError } from './support/errors.ts'
 import type { Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 
@@ -29,6 +30,13 @@ const readMachines = async (client: Client, { kind, owner, project, search, sort
     all.push(...machines)
     if (machines.length < pageSize) return all
   }
+}
+
+/** A mistyped name must not look like a backend without machines. */
+const checkBackend = async (client: Client, name: string, project: string | undefined): Promise<void> => {
+  const { backends } = await client.get<{ backends: BackendView[] }>('/v1/backends', { query: { project } })
+  const names = [...new Set(backends.map((one) => one.name))]
+  if (!names.includes(name)) throw usageError(`--backend: no backend "${name}"; available: ${names.join(', ') || 'none'}`)
 }
 
 const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<MachineView>[] => [
@@ -56,6 +64,7 @@ export const define = (command: Command, cli: Cli): void => {
     const options = flags as unknown as Options
     const { client } = await cli.session(flags)
     const machines = (await readMachines(client, options)).filter(({ backend }) => backend === (options.backend ?? backend))
+    if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
     cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : 'no machines are running')
     if (flags.json || machines.length === 0) return

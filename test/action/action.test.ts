@@ -69,6 +69,15 @@ describe('commands', () => {
     expect([readdirSync(job.temp), readdirSync(job.cwd), issuer.seen.length]).toEqual([[], [], 1])
   })
 
+  it("ignore the workspace's leasehold.yml", async () => {
+    const job = await jobWith({ run: 'true' })
+    writeFileSync(join(job.cwd, 'leasehold.yml'), 'project: other')
+    await succeeds(job.main().ended)
+    expect(await succeeds(job.step('leasehold-run -- echo ran').ended)).toBe('ran\n')
+    await succeeds(job.post())
+    await nothingIsLeft(job)
+  })
+
   it('fail the step with their status, and the post step releases the box', async () => {
     const job = await jobWith({ run: 'echo "${INPUT_TOKEN-hidden}" > report; exit 7', download: 'report' })
     expect(await job.main().ended).toEqual({ status: 7, log: expect.stringContaining('::error::the script exited with status 7') })

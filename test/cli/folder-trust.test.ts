@@ -107,6 +107,20 @@ describe('without approval', () => {
     expect([await run('list'), named.seen]).toMatchObject([refused, []])
   })
 
+  it('--direct overrides the url, but no other key', async () => {
+    write(here, `url: ${named.url}`)
+    expect([(await run('list --direct')).status, named.seen]).toEqual([0, []])
+    write(here, `url: ${named.url}\ndata: ./state`)
+    expect(await run('list --direct')).toMatchObject(refused)
+  })
+
+  it('the prompt names an overridden value too, because the approval covers it', async () => {
+    write(here, `url: ${named.url}\nproject: other`)
+    const terminal = answering('n')
+    const { err } = await run('list', { ...token, LEASEHOLD_URL: own.url }, terminal)
+    expect(err + terminal.ask.mock.calls.join()).toContain(`url to ${named.url}`)
+  })
+
   it('runners reads the file, but does not approve it', async () => {
     write(here, `url: ${named.url}`)
     expect((await run('runners --check')).err).toContain('no runner set is declared')

@@ -66,4 +66,10 @@ it('reports each of them', async () => {
   expect(await limits({ LEASEHOLD_CONFIG: file })).toEqual(
     matching(/never reached/, /"local" still exists/, /no prices/, /token "ana"/, /monthlyCap is 500 USD, but declared as 50 USD/),
   )
+
+  expect(await warningsOf('fleet create spare --size 0 --project bare')).toBe('')
+  expect(await warningsOf('fleet delete spare --project bare')).toBe('')
+  expect(await warningsOf('backend remove sim --project bare')).toBe('')
+  expect(await warningsOf('fleet delete warm --project web')).toMatch(/"warm" is declared.*next start/)
+  expect(await warningsOf('backend remove sim --project web')).toMatch(/"sim" is declared.*next start/)
 })

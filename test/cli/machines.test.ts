@@ -27,9 +27,10 @@ const machine = (name, more = {}) => ({
 })
 const serve = (machines) => {
   const running = { count: machines.length, unknown: 1, perHour: [{ amount: 0.768, currency: 'USD' }] }
+  const backends = [{ name: 'ec2' }, { name: 'lab' }]
   coordinator.override = ({ query: { offset, limit } }) => ({
     status: 200,
-    body: { costs: { running }, machines: machines.slice(Number(offset), Number(offset) + Number(limit)) },
+    body: { backends, costs: { running }, machines: machines.slice(Number(offset), Number(offset) + Number(limit)) },
   })
 }
 
@@ -45,6 +46,13 @@ lost        orphaned  -      lab      5m      unknown  a sweep in delete mode
   })
   expect((await box.run(['machines', '--backend', 'lab'])).err).toContain('1 of 2 machines')
   expect((await box.run(['machines', '--kind', 'lost'])).status).toBe(2)
+})
+
+it('tells an unknown backend from one without machines', async () => {
+  serve([machine('calm-otter')])
+  expect(await box.run(['machines', '--backend', 'lab'])).toMatchObject({ status: 0, err: 'leasehold: no running machine matches\n' })
+  const unknown = { status: 2, err: expect.stringContaining('no backend "web/ec2"; available: ec2, lab') }
+  expect(await box.run(['machines', '--backend', 'web/ec2'])).toMatchObject(unknown)
 })
 
 it('sends its filters, and reads every page', async () => {

@@ -76,9 +76,18 @@ export const fleetRoutes = (app: Api, { context }: Wiring): void => {
         tags,
         params: byName,
         querystring: ofProject,
-        response: answers({ 200: answer('The draining fleet.', { fleet: ref(Fleet) }) }),
+        response: answers({
+          200: answer('The draining fleet.', {
+            fleet: ref(Fleet),
+            warnings: may(Type.Array(text(), { description: 'One if the fleet is declared.' })),
+          }),
+        }),
       },
     },
-    async (request) => ({ fleet: await deleteFleet(context, request.actor, request.params.name, request.query.project) }),
+    async ({ actor, params, query }) => {
+      const fleet = await deleteFleet(context, actor, params.name, query.project)
+      const warnings = declaredWarnings(context, 'fleet', fleet.project, fleet.name)
+      return { fleet, ...(warnings.length > 0 ? { warnings } : {}) }
+    },
   )
 }

@@ -10,6 +10,7 @@ import {
   listProjects,
   updateBackend,
 } from '../../engine/admin/index.ts'
+import { declaredWarnings } from '../../engine/admin/access/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { backendBody, backendChangeBody, byName, ofProject, projectBody } from '../schemas/admin.ts'
 import { answer, closed, may, nothing, ref, text, textOrNull, withoutNulls } from '../schemas/kinds.ts'
@@ -169,9 +170,18 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
         tags,
         params: byName,
         querystring: ofProject,
-        response: answers({ 200: answer('The draining backend.', { backend: ref(Backend) }) }),
+        response: answers({
+          200: answer('The draining backend.', {
+            backend: ref(Backend),
+            warnings: may(Type.Array(text(), { description: 'One if the backend is declared.' })),
+          }),
+        }),
       },
     },
-    async (request) => ({ backend: await deleteBackend(context, request.actor, request.params.name, request.query.project) }),
+    async ({ actor, params, query }) => {
+      const backend = await deleteBackend(context, actor, params.name, query.project)
+      const warnings = declaredWarnings(context, 'backend', backend.project, backend.name)
+      return { backend, ...(warnings.length > 0 ? { warnings } : {}) }
+    },
   )
 }

@@ -15,6 +15,7 @@ import { dataOrigin } from './data-origin.ts'
 
 export interface SettingFlags extends Partial<Record<SettingName, string | undefined>> {
   config?: string | undefined
+  direct?: boolean | undefined
 }
 
 /**
@@ -42,10 +43,15 @@ const resolveWith = (file: ConfigFile | null, flags: SettingFlags, io: Io): Sett
   return result.settings
 }
 
-/** Covers the file's values whether or not they are overridden, and the foreign content of its data folder. */
-const approvalOf = (path: string, file: ConfigFile | null, io: Io): Approval => {
+/** The file's values that need approval, whether or not they are overridden. */
+const approvable = (file: ConfigFile | null, io: Io): { settings: Settings; keys: SettingName[] } => {
   const settings = resolveWith(file, {}, { ...io, environment: {} })
-  const keys = keysFromFile(settings).filter((name) => keyTrust[name] === 'approval')
+  return { settings, keys: keysFromFile(settings).filter((name) => keyTrust[name] === 'approval') }
+}
+
+/** Covers those values, and the foreign content of the file's data folder. */
+const approvalOf = (path: string, file: ConfigFile | null, io: Io): Approval => {
+  const { settings, keys } = approvable(file, io)
   const data = keys.includes('data') ? [realPath(settings.data.value), dataOrigin(settings.data.value).foreign] : []
   return { file: join(realPath(dirname(path)), basename(path)), entries: [...keys.map((name) => [name, settings[name].value]), ...data] }
 }
@@ -88,7 +94,7 @@ const withKeys = (own: Settings, wanted: Settings, keys: readonly SettingName[])
   ...Object.fromEntries(keys.map((name) => [name, wanted[name]])),
 })
 
-const chooseSettings = async (cli: Prompter, { config, ...flags }: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
+const chooseSettings = async (cli: Prompter, { config, direct, ...flags }: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
   const { io } = cli
   const named = config ?? (io.environment['LEASEHOLD_CONFIG'] || undefined)
   if (named !== undefined) {
@@ -117,7 +123,9 @@ const chooseSettings = async (cli: Prompter, { config, ...flags }: SettingFlags,
   if (unapproved === 'approve' || isApproved(io, approval)) return wanted
 
   const own = await readOwn()
-  const use = folderFileUse({ wanted, own, chosen: chosenKeys(wanted, own, io.folder), isBareCiJob: isBareCiJob(own, io) })
+  // Direct mode contacts no coordinator, so the file's url has no effect.
+  const asked = direct ? withKeys(wanted, own, ['url']) : wanted
+  const use = folderFileUse({ wanted: asked, own, chosen: chosenKeys(wanted, own, io.folder), isBareCiJob: isBareCiJob(own, io) })
   if (use.kind === 'use') return withKeys(own, wanted, use.keys)
   if (unapproved === 'ignore') return own
   if (use.kind === 'url-only') {
@@ -127,7 +135,8 @@ const chooseSettings = async (cli: Prompter, { config, ...flags }: SettingFlags,
     )
     return withKeys(own, wanted, ['url'])
   }
-  const request = `${path} sets ${use.keys.map((name) => describe(name, wanted)).join(', ')}`
+  const { settings, keys } = approvable(file, io)
+  const request = `${path} sets ${keys.map((name) => describe(name, settings)).join(', ')}`
   await askApproval(cli, approval, { request, trustFlag, ignoreFlag: `--config ${findOwn() ?? '/dev/null'}` })
   return wanted
 }

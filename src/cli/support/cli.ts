@@ -60,6 +60,7 @@ const settingFlags = (flags: Flags): SettingFlags => {
     config: text('config'),
     data: text('data'),
     url: text('url'),
+    direct: flags['direct'] === true,
     host: text('host'),
     port: text('port'),
     logLevel: text('logLevel'),

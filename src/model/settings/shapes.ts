@@ -18,7 +18,7 @@ const machine = { ...all('text', 'backend', 'type', 'image', 'region'), diskGB: 
 const sweepPolicy = { mode: 'word' } as const
 
 /** The settings of the built-in providers, and those that every backend has. */
-const backendConfig: Shape = {
+export const backendConfig: Shape = {
   currency: 'currency',
   prices: { '*': 'number' },
   ...all('boolean', 'spot', 'ownerTag', 'privateAddress', 'elasticIp', 'connectById', 'macHosts', 'ephemeralDisk', 'shieldedVm'),
@@ -55,7 +55,8 @@ export const shapes: Partial<Record<SettingName, Shape>> = {
 const readers: Record<ValueType, (text: string, absolute: (path: string) => string) => unknown> = {
   boolean: (text) => switchOf(text.trim()),
   number: (text) => numberOf(text.trim()),
-  word: (text) => text.trim().toLowerCase(),
+  // A provider package may use the same key for other text, such as a path.
+  word: (text) => (/^[\w-]+$/.test(text.trim()) ? text.trim().toLowerCase() : text),
   currency: (text) => text.trim().toUpperCase(),
   path: (text, absolute) => (text === '' || text.startsWith('/') ? text : absolute(text)),
   text: (text) => text,
