@@ -172,7 +172,7 @@ ${table(
 | 0 | Success |
 | 1 | Any other failure, including a failed \`doctor\` check or a result from \`admin lease-audit --fail-on-live\` |
 | 2 | Invalid usage or input (400, 413, 422), or a claim that is unusable or belongs to another repository |
-| 3 | \`prune status --check\`, \`prune plan --check\` or \`runners --check\` failed |
+| 3 | \`swarm status --check\`, \`swarm plan --check\` or \`runners --check\` failed |
 | 4 | Not found or forbidden (403, 404) |
 | 5 | A wait timed out |
 | 7 | A removal failed or is blocked, or a sweep's listing failed |

@@ -4,7 +4,7 @@ version: '3.8'
 services:
   controller:
     image: ${IMAGE:?set IMAGE to the Leasehold image that you built}
-    command: [prune, controller]
+    command: [swarm, controller]
     # The group gives access to the Docker socket, which amounts to root on every node.
     user: 10001:${DOCKER_GID:?set DOCKER_GID to the group id of /var/run/docker.sock on the node}
     # Do not set hostname: the controller uses the default one to recognize its own stack, which it never prunes.

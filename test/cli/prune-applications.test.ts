@@ -53,7 +53,7 @@ describe('the commands of applications', () => {
     const before = await prune('status')
     expect(before).toMatchObject({ status: 0, err: '' })
     expect(before.out).toMatch(/app set +.*applications\.yaml: 1 application, loaded/)
-    expect(before.out).toMatch(/edge +- +out-of-sync .*waiting for "leasehold prune apply edge"/)
+    expect(before.out).toMatch(/edge +- +out-of-sync .*waiting for "leasehold swarm apply edge"/)
     expect(before.out).toMatch(/\(default\) +\w{25} +1 +yes/)
     const check = await prune('status', '--check')
     expect(check.status).toBe(3)
@@ -62,7 +62,7 @@ describe('the commands of applications', () => {
     const plan = await prune('plan', 'edge')
     expect(plan.status).toBe(0)
     expect(plan.out).toContain('+ create    service web_app')
-    const hash = /leasehold prune apply edge --approve ([0-9a-f]{64})/.exec(plan.out)?.[1] ?? ''
+    const hash = /leasehold swarm apply edge --approve ([0-9a-f]{64})/.exec(plan.out)?.[1] ?? ''
     expect(hash).toHaveLength(64)
     expect((await prune('plan', '--check')).status).toBe(3)
     expect((await prune('diff', 'edge')).out).toContain('+ create    service web_app')
@@ -107,11 +107,11 @@ describe('the commands of applications', () => {
       [['diff'], /missing required argument 'application'/],
       [['history'], /missing required argument 'application'/],
       [['apply'], /specify an application.*--approve/],
-      [['apply', 'edge', '--approve', 'abc'], /"abc" is not a plan hash.*"leasehold prune plan edge"/],
+      [['apply', 'edge', '--approve', 'abc'], /"abc" is not a plan hash.*"leasehold swarm plan edge"/],
       [['apply', 'edge', '--no-wait', '--wait-timeout', '5m'], /--no-wait .*--wait-timeout/],
       [['apply', 'edge', '--wait-timeout', '5'], /has no unit/],
       [['controller', 'reclaim', '--instance', 'x'], /--reason TEXT/],
-      [['controller', 'reclaim'], /--instance INSTANCE.*"leasehold prune status"/],
+      [['controller', 'reclaim'], /--instance INSTANCE.*"leasehold swarm status"/],
       [['adopt'], /--from-controller ID/],
       [['adopt', '--from-controller', 'old'], /stop the other.*--original-is-stopped/],
       [['claim', 'edge', 'web', '--reason', 'x'], /--fingerprint HASH.*64 hex digits/],
@@ -158,7 +158,7 @@ describe('the commands of applications', () => {
     fake.change('config', current, (spec) => void delete spec.Labels?.[recordLabels.owner])
     await controller.later(180_000)
     const { out } = await prune('status')
-    const shown = /web, which edge declares: .*revision 1; .*"leasehold (prune claim edge web --fingerprint [0-9a-f]{64})/.exec(out)
+    const shown = /web, which edge declares: .*revision 1; .*"leasehold (swarm claim edge web --fingerprint [0-9a-f]{64})/.exec(out)
     const command = (shown?.[1] ?? '').split(' ').slice(1)
     expect(command).toHaveLength(5)
     const claimed = await prune(...command, '--reason', 'written over by hand')
@@ -251,7 +251,7 @@ describe('prune apply against a fake coordinator', () => {
     const { status, err } = await box.run(['prune', 'apply', 'edge'])
     expect({ status, err }).toEqual({
       status: 1,
-      err: expect.stringMatching(/rq_1 was superseded.*"leasehold prune status edge"/),
+      err: expect.stringMatching(/rq_1 was superseded.*"leasehold swarm status edge"/),
     })
   })
 
@@ -260,7 +260,7 @@ describe('prune apply against a fake coordinator', () => {
     const { status, err } = await box.run(['prune', 'apply', 'edge', '--wait-timeout', '1ms'])
     expect({ status, err }).toEqual({
       status: 5,
-      err: expect.stringMatching(/rq_1 is still running after 0\.001 s.*"leasehold prune status edge"/),
+      err: expect.stringMatching(/rq_1 is still running after 0\.001 s.*"leasehold swarm status edge"/),
     })
   })
 })

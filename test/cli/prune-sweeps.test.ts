@@ -41,7 +41,7 @@ it('shows a plan, takes a hold and an approval, and explains what became of each
 
   w.scratch.appSet()
   await w.pass()
-  const [, command = '', id = ''] = /^leasehold (prune apply --approve (pl_\w+))/m.exec(await out('prune plan')) ?? []
+  const [, command = '', id = ''] = /^leasehold (swarm apply --approve (pl_\w+))/m.exec(await out('prune plan')) ?? []
   expect(await out(`plans ${id}`)).toContain('claim secret shop_key')
   expect(await out('findings')).toContain('plan-waiting')
   await out(`hold add swarm/${w.fake.clusterId}/keep --reason needed`)

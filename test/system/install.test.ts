@@ -147,7 +147,7 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     expect(await sh(project(), 'node_modules/.bin/leasehold --version')).toBe(`${manifest.version}\n`)
     writeFileSync(project('releases.yaml'), 'releases:\n- name: web\n  compose: [compose.yaml]\n')
     writeFileSync(project('compose.yaml'), 'services:\n  web:\n    image: nginx\n    portz: []\n')
-    await expect(sh(project(), 'node_modules/.bin/leasehold prune validate --file releases.yaml 2>&1')).rejects.toMatchObject({
+    await expect(sh(project(), 'node_modules/.bin/leasehold swarm validate --file releases.yaml 2>&1')).rejects.toMatchObject({
       code: 2,
       stdout: expect.stringContaining('portz'),
     })

@@ -17,8 +17,8 @@ const became = (plan: PlanView, target: string): string => {
 
 const nextStep = (plan: PlanView): string => {
   if (plan.project === noProject && plan.state === 'waiting')
-    return `Approve: leasehold prune apply --approve ${shortPlanId(plan.id)}   (resources that change before then are skipped)`
-  if (plan.project === noProject) return 'Check a target: leasehold prune explain TARGET'
+    return `Approve: leasehold swarm apply --approve ${shortPlanId(plan.id)}   (resources that change before then are skipped)`
+  if (plan.project === noProject) return 'Check a target: leasehold swarm explain TARGET'
   switch (plan.state) {
     case 'waiting':
       return `Approve: leasehold plans approve ${shortPlanId(plan.id)} --reason TEXT   (needs delete mode; resources that change before then are skipped)`

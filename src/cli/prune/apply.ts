@@ -1,4 +1,4 @@
-/** `leasehold prune apply`: asks for a sync of one application, and waits for its end. */
+/** `leasehold swarm apply`: asks for a sync of one application, and waits for its end. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { ApplicationView, ApplyAnswerView } from '../../prune/wire.ts'
@@ -36,14 +36,14 @@ const waitForEnd = async (client: Client, name: string, id: string, waitMs: numb
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  changed: '; run "leasehold prune plan" to see the current plan',
-  refused: '; run "leasehold prune status" to see what blocks the sync',
+  changed: '; run "leasehold swarm plan" to see the current plan',
+  refused: '; run "leasehold swarm status" to see what blocks the sync',
 }
 
 const approvePrune = async (cli: Cli, flags: Flags): Promise<void> => {
   const hash = flags['approve'] as string | undefined
-  if (!hash) throw usageError('specify an application to sync, or pass --approve with a plan from "leasehold prune plan"')
-  const reason = approvalReason(flags['reason'] ?? 'approved with "leasehold prune apply"')
+  if (!hash) throw usageError('specify an application to sync, or pass --approve with a plan from "leasehold swarm plan"')
+  const reason = approvalReason(flags['reason'] ?? 'approved with "leasehold swarm apply"')
   const { client } = await cli.session(flags)
   const shown = await client.get<{ plan: PlanView }>(`/v1/plans/${segment(hash)}`)
   if (shown.plan.project !== noProject) throw usageError(`${hash} is not a prune plan; approve it with "leasehold plans approve"`)
@@ -59,7 +59,7 @@ export const defineApply = (command: Command, cli: Cli): void => {
       'Requests a sync from the active controller and waits for it to finish. With --approve, the sync applies exactly the plan with that hash, or nothing. A sync creates and updates resources but never deletes them. Without an application, --approve starts a prune plan that needs approval.',
     )
     .argument('[application]')
-    .option('--approve <hash>', 'apply only the plan with this hash, from "prune plan"')
+    .option('--approve <hash>', 'apply only the plan with this hash, from "swarm plan"')
     .option('--reason <text>', 'reason for approving a prune plan, for the audit log')
     .option('--no-wait', 'do not wait for the sync to finish')
     .option(
@@ -70,11 +70,11 @@ export const defineApply = (command: Command, cli: Cli): void => {
   withJson(withConnection(command))
   examples(
     command,
-    'prune apply edge',
-    'prune apply edge --approve HASH',
-    'prune apply --approve pl_3f9a1c0b7d22 --reason "the shop has closed"',
-    'prune apply edge --no-wait --json',
-    'prune apply edge --wait-timeout 30m',
+    'swarm apply edge',
+    'swarm apply edge --approve HASH',
+    'swarm apply --approve pl_3f9a1c0b7d22 --reason "the shop has closed"',
+    'swarm apply edge --no-wait --json',
+    'swarm apply edge --wait-timeout 30m',
   )
   act(command, async (flags, name?: string) => {
     if (name === undefined) return approvePrune(cli, flags)
@@ -83,7 +83,7 @@ export const defineApply = (command: Command, cli: Cli): void => {
     const approve = flags['approve'] as string | undefined
     if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))
       throw usageError(
-        `--approve: "${approve.slice(0, 100)}" is not a plan hash; use the 64 hex digits from "leasehold prune plan ${name}"`,
+        `--approve: "${approve.slice(0, 100)}" is not a plan hash; use the 64 hex digits from "leasehold swarm plan ${name}"`,
       )
     const wait = flags['wait'] !== false
     if (!wait && flags['waitTimeout'] !== undefined) throw usageError('--no-wait cannot be combined with --wait-timeout')
@@ -99,14 +99,14 @@ export const defineApply = (command: Command, cli: Cli): void => {
       cli.exitCode = exitCodes.waitTimeout
       cli.show(flags, asked, () => '')
       return cli.say(
-        `${name}: sync ${id} is still running after ${waitMs / 1000} s; check its progress with "leasehold prune status ${name}"`,
+        `${name}: sync ${id} is still running after ${waitMs / 1000} s; check its progress with "leasehold swarm status ${name}"`,
       )
     }
     const { application } = end
     if (end.kind === 'overtaken') {
       cli.exitCode = exitCodes.failure
       cli.show(flags, application, () => '')
-      return cli.say(`${name}: sync ${id} was superseded by another request; see "leasehold prune status ${name}"`)
+      return cli.say(`${name}: sync ${id} was superseded by another request; see "leasehold swarm status ${name}"`)
     }
     const { outcome, text } = application.ended as NonNullable<ApplicationView['ended']>
     if (outcome !== 'applied' && outcome !== 'unchanged') cli.exitCode = exitCodes.failure

@@ -1,4 +1,4 @@
-/** `leasehold prune claim`: assigns a declared release without ownership labels to its application. */
+/** `leasehold swarm claim`: assigns a declared release without ownership labels to its application. */
 import type { Command } from 'commander'
 import { approvalReason } from '../approve.ts'
 import { act, type Cli } from '../support/cli.ts'
@@ -20,19 +20,19 @@ export const defineClaim = (command: Command, cli: Cli): void => {
   command
     .summary('Restore the ownership labels of a declared release')
     .description(
-      'Restores ownership labels that were removed from the revision records of a release that the application declares. Applies only to the revisions shown by "prune status". Their content and the deployed objects are not modified.',
+      'Restores ownership labels that were removed from the revision records of a release that the application declares. Applies only to the revisions shown by "swarm status". Their content and the deployed objects are not modified.',
     )
     .argument('<application>')
     .argument('<release>')
-    .option('--fingerprint <hash>', 'fingerprint of the revisions, from "prune status" (required)')
+    .option('--fingerprint <hash>', 'fingerprint of the revisions, from "swarm status" (required)')
     .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
-  examples(command, `prune claim edge web --fingerprint ${hash} --reason "labels were overwritten manually"`)
+  examples(command, `swarm claim edge web --fingerprint ${hash} --reason "labels were overwritten manually"`)
   act(command, async (flags, application = '', release = '') => {
-    if (application === '' || release === '') throw usageError('specify the application and the release: prune claim APPLICATION RELEASE')
+    if (application === '' || release === '') throw usageError('specify the application and the release: swarm claim APPLICATION RELEASE')
     const fingerprint = flags['fingerprint']
     if (typeof fingerprint !== 'string' || !/^[0-9a-f]{64}$/.test(fingerprint))
-      throw usageError('pass --fingerprint HASH with the 64 hex digits from "leasehold prune status"')
+      throw usageError('pass --fingerprint HASH with the 64 hex digits from "leasehold swarm status"')
     const reason = approvalReason(flags['reason'])
     const { client } = await cli.session(flags)
     const body = { release, fingerprint, reason }

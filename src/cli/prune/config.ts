@@ -1,5 +1,5 @@
 /**
- * The application settings of `serve` and `prune controller`, validated together. An incomplete combination is refused, never partly
+ * The application settings of `serve` and `swarm controller`, validated together. An incomplete combination is refused, never partly
  * applied.
  */
 import { AddressError, defaultHost, parseAddress } from '../../lib/docker/address.ts'

@@ -1,5 +1,5 @@
 /**
- * `leasehold prune controller` runs the controller alone in the foreground. `prune controller reclaim` and `prune adopt` take over
+ * `leasehold swarm controller` runs the controller alone in the foreground. `swarm controller reclaim` and `swarm adopt` take over
  * controller ids.
  */
 import type { Command } from 'commander'
@@ -21,9 +21,9 @@ export const defineController = (command: Command, cli: Cli): void => {
   withServe(command)
   examples(
     command,
-    'prune controller --appset-file applications.yaml',
-    'prune controller --appset-repo https://git.example.org/ops/apps.git --appset-revision main --controller-id prod',
-    'prune controller reclaim --instance k3f9a1bc --reason "its key is lost"',
+    'swarm controller --appset-file applications.yaml',
+    'swarm controller --appset-repo https://git.example.org/ops/apps.git --appset-revision main --controller-id prod',
+    'swarm controller reclaim --instance k3f9a1bc --reason "its key is lost"',
   )
   act(command, async (flags) => {
     const options = await serveOptions(cli, flags, 'applications')
@@ -43,7 +43,7 @@ const defineReclaim = (command: Command, cli: Cli): void => {
   command
     .summary('Reassign the controller id to this installation')
     .description(
-      'Reassigns the controller id on one Swarm when the instance that owns it has lost its key. Specify that instance as shown by "prune status". It must no longer be running, or both controllers will write to the Swarm.',
+      'Reassigns the controller id on one Swarm when the instance that owns it has lost its key. Specify that instance as shown by "swarm status". It must no longer be running, or both controllers will write to the Swarm.',
     )
     .option('--instance <instance>', 'instance that currently owns the id (required)')
     .option('--swarm <swarm>', 'configured Swarm name (default: the default Swarm)')
@@ -51,11 +51,11 @@ const defineReclaim = (command: Command, cli: Cli): void => {
   withJson(withConnection(command))
   examples(
     command,
-    'prune controller reclaim --instance k3f9a1bc --reason "its key is lost"',
-    'prune controller reclaim --instance k3f9a1bc --swarm west --reason "its key is lost"',
+    'swarm controller reclaim --instance k3f9a1bc --reason "its key is lost"',
+    'swarm controller reclaim --instance k3f9a1bc --swarm west --reason "its key is lost"',
   )
   act(command, async (flags) => {
-    if (!flags['instance']) throw usageError('pass --instance INSTANCE with the current owner of the id, from "leasehold prune status"')
+    if (!flags['instance']) throw usageError('pass --instance INSTANCE with the current owner of the id, from "leasehold swarm status"')
     const reason = approvalReason(flags['reason'])
     const { client } = await cli.session(flags)
     const body = { instance: flags['instance'], reason, ...(flags['swarm'] === undefined ? {} : { swarm: flags['swarm'] }) }
@@ -87,7 +87,7 @@ export const defineAdopt = (command: Command, cli: Cli): void => {
     .option('--swarm <swarm>', 'configured Swarm name (default: the default Swarm)')
     .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
-  examples(command, 'prune adopt --from-controller old --original-is-stopped --reason "the id was changed"')
+  examples(command, 'swarm adopt --from-controller old --original-is-stopped --reason "the id was changed"')
   act(command, async (flags) => {
     if (!flags['fromController']) throw usageError('pass --from-controller ID with the controller to adopt from')
     if (!flags['originalIsStopped'])

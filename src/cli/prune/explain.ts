@@ -1,5 +1,5 @@
 /**
- * `leasehold prune explain` and `prune override`: why an object is deleted or kept, and how to override an application that blocks every
+ * `leasehold swarm explain` and `swarm override`: why an object is deleted or kept, and how to override an application that blocks every
  * sweep.
  */
 import type { Command } from 'commander'
@@ -17,7 +17,7 @@ export const defineExplain = (command: Command, cli: Cli): void => {
     .description('Shows the prune status of a resource, the evidence and the next step. Also works after the resource was deleted.')
     .argument('<name>', 'an application, a release, an object by name or id, a finding or a removal')
   withJson(withConnection(command))
-  examples(command, 'prune explain edge', 'prune explain web_worker --json')
+  examples(command, 'swarm explain edge', 'swarm explain web_worker --json')
   act(command, async (flags, key = '') => {
     if (key === '') throw usageError('the name is empty')
     const { client } = await cli.session(flags)
@@ -35,7 +35,7 @@ export const defineLetPass = (command: Command, cli: Cli): void => {
     .argument('<application>')
     .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
-  examples(command, 'prune override edge --reason "its repository is being moved"')
+  examples(command, 'swarm override edge --reason "its repository is being moved"')
   act(command, async (flags, name = '') => {
     if (name === '') throw usageError('the application name is empty')
     const reason = approvalReason(flags['reason'])

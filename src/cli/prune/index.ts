@@ -1,4 +1,4 @@
-/** `leasehold prune`: applications that are declared in files and go to Swarms. */
+/** `leasehold swarm`: applications that are declared in files and go to Swarms. */
 import type { Command } from 'commander'
 import { defineApply } from './apply.ts'
 import { defineClaim } from './claim.ts'

@@ -1,4 +1,4 @@
-/** `leasehold prune plan`, `prune diff` and `prune history`: what would be done, what differs, and what was done. */
+/** `leasehold swarm plan`, `swarm diff` and `swarm history`: what would be done, what differs, and what was done. */
 import type { Command } from 'commander'
 import type { ApplicationPlanView, DiffView, HistoryView, PlanAnswerView } from '../../prune/wire.ts'
 import { act, type Cli } from '../support/cli.ts'
@@ -18,7 +18,7 @@ const planText = (plan: ApplicationPlanView): string => {
     plan.refused.length > 0
       ? 'a sync would be refused and would change nothing\n'
       : plan.changes
-        ? `leasehold prune apply ${plan.application} --approve ${plan.hash}  # applies exactly this plan\n`
+        ? `leasehold swarm apply ${plan.application} --approve ${plan.hash}  # applies exactly this plan\n`
         : 'no changes\n'
   return `${printable(head.trimEnd())}\n${printableLines(plan.text)}${next}`
 }
@@ -33,19 +33,19 @@ export const definePlan = (command: Command, cli: Cli): void => {
   command
     .summary('Preview the changes of a sync')
     .description(
-      'Fetches, renders and compares one or all applications without writing anything. The plan hash identifies the exact changes: "prune apply --approve HASH" applies that plan or nothing. Also shows what prune would delete according to its latest sweep, even if prune is disabled.',
+      'Fetches, renders and compares one or all applications without writing anything. The plan hash identifies the exact changes: "swarm apply --approve HASH" applies that plan or nothing. Also shows what prune would delete according to its latest sweep, even if prune is disabled.',
     )
     .argument('[application]')
     .option('--check', 'exit with status 3 if there are changes or a sync would be refused')
   withJson(withConnection(command))
-  examples(command, 'prune plan', 'prune plan edge', 'prune plan edge --check --json')
+  examples(command, 'swarm plan', 'swarm plan edge', 'swarm plan edge --check --json')
   act(command, async (flags, application) => {
     if (application === '') throw usageError('the application name is empty')
     const { client } = await cli.session(flags)
     const body = application === undefined ? {} : { application }
     const { plans } = (await client.call<{ plans: PlanAnswerView[] }>('POST', '/v1/prune/plans', { body, deadlineMs: planDeadlineMs })).body
     cli.show(flags, plans, () => plans.map((one) => answerText(one, cli.io.now())).join('\n'))
-    if (plans.length === 0) cli.say('no applications; run "leasehold prune status" to check the app set')
+    if (plans.length === 0) cli.say('no applications; run "leasehold swarm status" to check the app set')
     const differs = plans.some((one) => one.kind === 'plan' && (one.plan.changes || one.plan.refused.length > 0))
     if (plans.some((one) => one.kind === 'failed')) cli.exitCode = exitCodes.failure
     else if (flags['check'] && differs) cli.exitCode = exitCodes.checkFailed
@@ -58,13 +58,13 @@ export const defineDiff = (command: Command, cli: Cli): void => {
     .description('Shows the stored plan from the latest reconciliation, without contacting the repository or the Swarm.')
     .argument('<application>')
   withJson(withConnection(command))
-  examples(command, 'prune diff edge', 'prune diff edge --json')
+  examples(command, 'swarm diff edge', 'swarm diff edge --json')
   act(command, async (flags, name = '') => {
     if (name === '') throw usageError('the application name is empty')
     const { client } = await cli.session(flags)
     const { diff } = await client.get<{ diff: DiffView }>(`/v1/prune/applications/${segment(name)}/diff`)
     cli.show(flags, diff, () => {
-      if (!diff.planned) return `${name}: not planned yet; run "leasehold prune status ${name}" to see why\n`
+      if (!diff.planned) return `${name}: not planned yet; run "leasehold swarm status ${name}" to see why\n`
       return `planned ${relative(diff.plannedAt, cli.io.now())} at ${diff.commit?.slice(0, 12) ?? 'an unknown commit'}\n${printableLines(diff.text ?? '')}`
     })
   })
@@ -78,7 +78,7 @@ export const defineHistory = (command: Command, cli: Cli): void => {
     )
     .argument('<application>')
   withJson(withConnection(command))
-  examples(command, 'prune history edge', 'prune history edge --json')
+  examples(command, 'swarm history edge', 'swarm history edge --json')
   act(command, async (flags, name = '') => {
     if (name === '') throw usageError('the application name is empty')
     const { client } = await cli.session(flags)

@@ -1,4 +1,4 @@
-/** `leasehold prune status` and `prune list`: where applications stand. */
+/** `leasehold swarm status` and `swarm list`: where applications stand. */
 import type { Command } from 'commander'
 import type { ApplicationView, PruneStatusView } from '../../prune/wire.ts'
 import { act, type Cli } from '../support/cli.ts'
@@ -11,12 +11,12 @@ export const defineStatus = (command: Command, cli: Cli): void => {
   command
     .summary('Show the status of one or all applications')
     .description(
-      'Shows the app set, the Swarms and their write access, resources that the app set does not account for, and three statuses per application: sync (git compared with the Swarm records), health, and drift (the live state compared with the last deployment). The data is from each application\'s latest reconciliation (every 3 minutes by default); use "prune plan --check" for a live check.',
+      'Shows the app set, the Swarms and their write access, resources that the app set does not account for, and three statuses per application: sync (git compared with the Swarm records), health, and drift (the live state compared with the last deployment). The data is from each application\'s latest reconciliation (every 3 minutes by default); use "swarm plan --check" for a live check.',
     )
     .argument('[application]')
     .option('--check', 'exit with status 3 if anything differs from its declaration or is unknown')
   withJson(withConnection(command))
-  examples(command, 'prune status', 'prune status edge', 'prune status --check', 'prune status --json')
+  examples(command, 'swarm status', 'swarm status edge', 'swarm status --check', 'swarm status --json')
   act(command, async (flags, name) => {
     if (name === '') throw usageError('the application name is empty')
     if (name !== undefined && flags['check']) throw usageError('--check covers all applications: omit the name')
@@ -49,7 +49,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     .option('--health <health>', `filter by health: ${axes.health.join(', ')}`)
     .option('--drift <drift>', `filter by drift: ${axes.drift.join(', ')}`)
   withJson(withConnection(command))
-  examples(command, 'prune list', 'prune list --sync out-of-sync', 'prune list --swarm west --json')
+  examples(command, 'swarm list', 'swarm list --sync out-of-sync', 'swarm list --swarm west --json')
   act(command, async (flags) => {
     const filters = Object.fromEntries(['swarm', ...Object.keys(axes)].map((name) => [name, flags[name] as string | undefined]))
     for (const [name, known] of Object.entries(axes)) {
@@ -59,7 +59,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     const { client } = await cli.session(flags)
     const { applications } = await client.get<{ applications: ApplicationView[] }>('/v1/prune/applications', { query: filters })
     const filtered = Object.values(filters).some((value) => value !== undefined)
-    const empty = filtered ? 'no matching applications' : 'no applications; run "leasehold prune status" to check the app set'
+    const empty = filtered ? 'no matching applications' : 'no applications; run "leasehold swarm status" to check the app set'
     cli.list(flags, applications, applicationColumns(cli.io.now()), empty)
   })
 }

@@ -35,13 +35,13 @@ const firstWord = (one: ApplicationView): string | null => {
   if (one.error !== null) return one.failures > 1 ? `${one.error} (${one.failures} times)` : one.error
   if (one.state !== 'active') return one.state
   if (one.request !== null) return `sync requested by ${one.request.by}`
-  if (one.waitsForPerson) return `waiting for "leasehold prune apply ${one.name}"`
+  if (one.waitsForPerson) return `waiting for "leasehold swarm apply ${one.name}"`
   const notes = one.releases.flatMap((release) => release.notes.map(({ code, text }) => ({ code, text: `${release.release}: ${text}` })))
   const note = degradedReasons(one)[0] ?? notes.find(({ code }) => code !== 'warning')?.text
   if (note !== undefined) return note
   const [dropped] = one.releases.flatMap((release) => release.orphaned)
-  if (dropped !== undefined) return `${dropped.kind} ${dropped.name} is no longer declared: "leasehold prune explain ${dropped.name}"`
-  return one.drift === 'detected' ? `drift detected: "leasehold prune plan ${one.name}"` : (notes[0]?.text ?? null)
+  if (dropped !== undefined) return `${dropped.kind} ${dropped.name} is no longer declared: "leasehold swarm explain ${dropped.name}"`
+  return one.drift === 'detected' ? `drift detected: "leasehold swarm plan ${one.name}"` : (notes[0]?.text ?? null)
 }
 
 export const applicationColumns = (nowMs: number): Column<ApplicationView>[] => [
@@ -84,7 +84,7 @@ const unclaimedText = (
 ): string =>
   fingerprint === null
     ? `it belongs to ${whoseText(controller, own)} and is never claimed automatically`
-    : `ownership labels are missing from ${unstamped.length === 1 ? 'revision' : 'revisions'} ${unstamped.join(', ')}; restore them with "leasehold prune claim ${application} ${release} --fingerprint ${fingerprint} --reason TEXT"`
+    : `ownership labels are missing from ${unstamped.length === 1 ? 'revision' : 'revisions'} ${unstamped.join(', ')}; restore them with "leasehold swarm claim ${application} ${release} --fingerprint ${fingerprint} --reason TEXT"`
 
 const leftLines = (one: LeftoversView, own: string): string[] => {
   const where = `${one.swarm === '' ? '' : `${one.swarm} `}${one.clusterId}`
@@ -133,7 +133,7 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
     ['controller', status.controllerId],
     [
       'active',
-      status.holder === null ? 'none active; start one with "leasehold serve" or "leasehold prune controller"' : `process ${status.holder}`,
+      status.holder === null ? 'none active; start one with "leasehold serve" or "leasehold swarm controller"' : `process ${status.holder}`,
     ],
     ['app set', appSetText(status.appSet, now)],
     ['updated', relative(status.updatedAt, now)],
@@ -170,7 +170,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
   const head = cli.fields([
     ['name', one.name],
     ['state', one.state],
-    ['sync', one.waitsForPerson ? `${one.sync}; waiting for "leasehold prune apply ${one.name}"` : one.sync],
+    ['sync', one.waitsForPerson ? `${one.sync}; waiting for "leasehold swarm apply ${one.name}"` : one.sync],
     ['health', healthText(one)],
     ['drift', one.drift],
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
@@ -210,7 +210,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
       ...(each.healthReason ? [`${each.release}: ${each.health}: ${each.healthReason}`] : []),
       ...each.notes.map(({ code, text }) => `${each.release}: ${code === 'doubt' ? 'warning' : code}: ${text}`),
       ...each.orphaned.map(
-        ({ kind, name }) => `${each.release}: ${kind} ${name} is no longer declared; see "leasehold prune explain ${name}"`,
+        ({ kind, name }) => `${each.release}: ${kind} ${name} is no longer declared; see "leasehold swarm explain ${name}"`,
       ),
     ])
     .map((line) => `  ${printable(line)}\n`)

@@ -1,4 +1,4 @@
-/** `leasehold prune validate`: files of applications, offline. */
+/** `leasehold swarm validate`: files of applications, offline. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { FileReport, ReleaseSummary } from '../../prune/validate.ts'
@@ -17,7 +17,7 @@ export const defineValidate = (validate: Command, cli: Cli): void => {
     )
     .requiredOption('--file <file>', 'app set or release file (repeatable)', andAlso)
   withJson(validate)
-  examples(validate, 'prune validate --file applications.yaml', 'prune validate --file deploy/releases.yaml --json')
+  examples(validate, 'swarm validate --file applications.yaml', 'swarm validate --file deploy/releases.yaml --json')
   act(validate, async (flags) => {
     const files = flags['file'] as string[]
     if (files.includes('')) throw usageError('--file is empty: specify a file')

@@ -1,4 +1,4 @@
-/** `leasehold prune volumes` and `prune acknowledge`: what became of the volumes of pruned releases, node by node. */
+/** `leasehold swarm volumes` and `swarm acknowledge`: what became of the volumes of pruned releases, node by node. */
 import type { Command } from 'commander'
 import type { VolumeCoverageView } from '../../prune/wire.ts'
 import { approvalReason } from '../approve.ts'
@@ -13,7 +13,7 @@ const nodeLines = (release: string, node: VolumeCoverageView['nodes'][number]): 
   if (deleted.length > 0) lines.push(`    deleted: ${deleted.join(', ')}`)
   if (left.length > 0) lines.push(`    not deleted: ${left.join(', ')}`)
   if (acknowledged !== null) lines.push(`    skipped by ${acknowledged.by}: ${acknowledged.reason}`)
-  else if (coverage === 'left') lines.push(`    to stop waiting for it: leasehold prune acknowledge ${release} ${nodeId} --reason TEXT`)
+  else if (coverage === 'left') lines.push(`    to stop waiting for it: leasehold swarm acknowledge ${release} ${nodeId} --reason TEXT`)
   return lines
 }
 
@@ -35,7 +35,7 @@ export const defineVolumes = (command: Command, cli: Cli): void => {
     )
     .argument('[release]')
   withJson(withConnection(command))
-  examples(command, 'prune volumes', 'prune volumes web --json')
+  examples(command, 'swarm volumes', 'swarm volumes web --json')
   act(command, async (flags, release) => {
     if (release === '') throw usageError('the release name is empty')
     const { client } = await cli.session(flags)
@@ -52,12 +52,12 @@ export const defineAcknowledge = (command: Command, cli: Cli): void => {
       'Lets the removal of a release finish although a node with its data has left the Swarm. No volume is deleted: if the machine still exists, the data is still on it.',
     )
     .argument('<release>')
-    .argument('<node>', 'node id or host name, from "prune volumes"')
+    .argument('<node>', 'node id or host name, from "swarm volumes"')
     .option('--reason <text>', 'reason, for the audit log (required)')
   withJson(withConnection(command))
-  examples(command, 'prune acknowledge web worker-3 --reason "its disk was destroyed"')
+  examples(command, 'swarm acknowledge web worker-3 --reason "its disk was destroyed"')
   act(command, async (flags, release = '', node = '') => {
-    if (release === '' || node === '') throw usageError('specify the release and the node: prune acknowledge RELEASE NODE')
+    if (release === '' || node === '') throw usageError('specify the release and the node: swarm acknowledge RELEASE NODE')
     const body = { release, node, reason: approvalReason(flags['reason']) }
     const { client } = await cli.session(flags)
     const { coverage } = (await client.call<{ coverage: VolumeCoverageView }>('POST', '/v1/prune/volumes/acknowledge', { body })).body

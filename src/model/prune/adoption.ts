@@ -41,4 +41,4 @@ export const adoptHint = 'set "adopt: true" on the release to take it over'
 export const adopts = ({ entries }: { entries: readonly { action: string }[] }): boolean => entries.some(({ action }) => action === 'adopt')
 
 export const needsApproval =
-  'adopting existing objects needs an approved plan: run "leasehold prune plan", then apply it with --approve HASH'
+  'adopting existing objects needs an approved plan: run "leasehold swarm plan", then apply it with --approve HASH'

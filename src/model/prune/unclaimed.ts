@@ -38,10 +38,10 @@ export const whyNoClaim = (facts: ClaimFacts): { kind: 'unfit' | 'changed'; why:
   if (declared?.includes(release) !== true) return unfit(`the last plan of ${application} does not declare release ${release}`)
   if (found === null) return unfit(`expected exactly one recorded release named ${release}`)
   if (found.headController !== controllerId)
-    return unfit(`release ${release} belongs to controller ${found.headController ?? '(unknown)'}: run "leasehold prune adopt" first`)
+    return unfit(`release ${release} belongs to controller ${found.headController ?? '(unknown)'}: run "leasehold swarm adopt" first`)
   if (found.otherDoubts.length > 0) return unfit(found.otherDoubts.join('; '))
   if (found.unstamped === 0) return unfit(`all revisions of ${release} have ownership labels, so there is nothing to claim`)
   return found.fingerprint === facts.fingerprint
     ? null
-    : { kind: 'changed', why: `the records of ${release} no longer match that fingerprint: check "leasehold prune status" again` }
+    : { kind: 'changed', why: `the records of ${release} no longer match that fingerprint: check "leasehold swarm status" again` }
 }

@@ -32,6 +32,6 @@ export const whyRefused = ({ plan, records, observed, objects }: Situation, inpu
 const whyOfRecords = (records: ReleaseRecords, controllerId: string): string[] => {
   const controller = controllerOf(parseStamp(records.stamp ?? records.head?.state.stamp)?.owner ?? '')
   if (controller !== controllerId)
-    return [`release ${records.release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold prune adopt" first`]
+    return [`release ${records.release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold swarm adopt" first`]
   return records.head === null ? [noHead(records)] : []
 }

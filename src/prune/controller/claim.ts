@@ -85,7 +85,7 @@ export const claimRelease = async (
   // Oldest first, so that the release stays unowned until the current revision has its stamp.
   for (const revision of found.revisions) {
     const stamped = await restampRevision(context, revision)
-    if (stamped.kind === 'lost') throw new LeaseholdError('records_changed', `${stamped.why}: check "leasehold prune status" again`)
+    if (stamped.kind === 'lost') throw new LeaseholdError('records_changed', `${stamped.why}: check "leasehold swarm status" again`)
     if (stamped.kind !== 'done')
       throw new LeaseholdError(
         'not_ready',

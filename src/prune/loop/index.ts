@@ -1,5 +1,5 @@
 /**
- * Syncs an installation's applications from its app set to its Swarms. `serve` runs this beside the lease pipelines, and `prune controller`
+ * Syncs an installation's applications from its app set to its Swarms. `serve` runs this beside the lease pipelines, and `swarm controller`
  * runs it alone. It creates and updates. Undeclared objects are left to the sweeps of `../sweep`, which it schedules.
  *
  * - **reconciliation**: one application is fetched, rendered, planned, reported and possibly applied.

@@ -55,7 +55,7 @@ export interface PlanAround {
 
 const unclaimedNote = (application: string, release: string): Note => ({
   code: 'declared-but-unclaimed',
-  text: `its current revision has no ownership labels; claim it with "leasehold prune claim ${application} ${release}"`,
+  text: `its current revision has no ownership labels; claim it with "leasehold swarm claim ${application} ${release}"`,
 })
 
 export const planApplication = (

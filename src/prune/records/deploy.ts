@@ -89,7 +89,7 @@ const findOrMake = async (
   if (first !== undefined && second === undefined) {
     const controller = controllerBehind(first)
     if (controller !== context.controllerId)
-      return refused(`release ${release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold prune adopt" first`)
+      return refused(`release ${release} belongs to controller ${controller ?? '(unknown)'}: run "leasehold swarm adopt" first`)
     if (first.head === null) return refused(noHead(first))
     return { kind: 'done', value: first }
   }

@@ -32,7 +32,7 @@ export const isPastVolumes = ({ removal }: Journal): boolean => removal.body.mem
 /** Stops looking for the planned volumes, and notes in the removal that they may remain. */
 export const giveUpVolumes = (journal: Journal, why: string): void => {
   const { release, body } = journal.removal
-  const where = `"leasehold prune volumes ${release}" shows which nodes were covered`
+  const where = `"leasehold swarm volumes ${release}" shows which nodes were covered`
   note(
     journal,
     body.volumeNames.map((name) => `volume ${name} may remain: ${why} (${where})`),

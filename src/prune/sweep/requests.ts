@@ -79,7 +79,7 @@ export const overrideBlock = async (
   if (hold === undefined)
     throw new LeaseholdError(
       'bad_request',
-      `"${application}" is not blocking prune with a missing plan; run "leasehold prune status" to see what is`,
+      `"${application}" is not blocking prune with a missing plan; run "leasehold swarm status" to see what is`,
     )
   return store.write(async (tx) => {
     const override = { ...hold, id: `ov_${uuidv7Hex(tx.now)}` }

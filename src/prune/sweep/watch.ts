@@ -31,7 +31,7 @@ export const backendOf = ({ controllerId, clusterId }: PrunePlace) => ({
   provider: swarmProvider,
 })
 
-export const approveCommand = (plan: string): string => `leasehold prune apply --approve ${shortPlanId(plan)}`
+export const approveCommand = (plan: string): string => `leasehold swarm apply --approve ${shortPlanId(plan)}`
 
 /** By target. */
 export const openFindings = async (session: Session, place: PrunePlace): Promise<Map<string, FindingRow>> => {
@@ -56,7 +56,7 @@ const recordSighting = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingR
     scope: swarmScope(sweep.clusterId),
     target: { type: 'release', id: releaseKey(unit), name: release },
     alsoTargets: [applicationTarget(application)],
-    message: `${release} of ${application}: ${ruleTexts[unit.rule]}; run "leasehold prune explain ${release}" for the next step`,
+    message: `${release} of ${application}: ${ruleTexts[unit.rule]}; run "leasehold swarm explain ${release}" for the next step`,
     evidence: { ...unit },
     fingerprint,
     sweep: {

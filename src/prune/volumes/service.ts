@@ -43,7 +43,7 @@ export const createVolumeService = ({ store, controllerId }: Pick<LoopContext, '
       const before = row && (await lockCoverage(tx, row.removalId))
       if (row === undefined || before === undefined) {
         const others = open.map((one) => nodeText({ id: one.nodeId, hostname: one.hostname })).join(', ')
-        const hint = others === '' ? '"leasehold prune volumes" lists the pending nodes' : `it is waiting for ${others}`
+        const hint = others === '' ? '"leasehold swarm volumes" lists the pending nodes' : `it is waiting for ${others}`
         throw new LeaseholdError('not_found', `no removal of "${release}" is waiting for node "${node}"; ${hint}`)
       }
       const said = acknowledge(before.nodes, row.nodeId, { by: actor.name, reason })

@@ -103,7 +103,7 @@ export const Application = ({ name }: { name: string }): JSX.Element => {
                 Source: `${source.repoURL} at ${source.revision}`,
                 Commit: commit && <code>{commit}</code>,
                 Synced: <Time at={syncedAt} />,
-                Sync: policy.automated ? 'automatic' : <Command line={`leasehold prune apply ${quoted(name)}`} />,
+                Sync: policy.automated ? 'automatic' : <Command line={`leasehold swarm apply ${quoted(name)}`} />,
               }}
             />
           </Card>

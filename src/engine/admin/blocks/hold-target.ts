@@ -34,7 +34,7 @@ const listed = (names: Iterable<string>): string => [...new Set(names)].toSorted
 export const requireLocation = async (context: EngineContext, { provider: name, location }: ResourceName): Promise<void> => {
   if (name === swarmProvider) {
     if (await context.store.read((session) => findScope(session, swarmScope(location)))) return
-    throw new LeaseholdError('bad_request', `targetID: unknown Swarm id "${location}"; see "leasehold prune status" for the ids`)
+    throw new LeaseholdError('bad_request', `targetID: unknown Swarm id "${location}"; see "leasehold swarm status" for the ids`)
   }
   const all = await context.store.read((session) => listBackends(session, null))
   const backends = all.filter((row) => row.provider === name)

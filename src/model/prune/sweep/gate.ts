@@ -177,7 +177,7 @@ export const gateText = (gate: Gate, plan: string | null): string => {
     case 'needs-approval':
       return plan === null
         ? 'needs-approval(empty set): the app set is empty'
-        : `needs-approval(empty set): the app set is empty; leasehold prune apply --approve ${plan}`
+        : `needs-approval(empty set): the app set is empty; leasehold swarm apply --approve ${plan}`
     case 'held':
       return `blocked: ${gate.by.map((one) => one.why).join('; ')}`
   }
