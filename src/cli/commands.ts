@@ -63,7 +63,14 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'freeze', summary: 'Pause or resume all deletions', direct: true, load: () => import('./freeze.ts') },
     { name: 'cleanup', summary: 'Delete expired boxes in direct mode (no coordinator)', direct: true, load: () => import('./cleanup.ts') },
   ],
-  'Swarm:': [{ name: 'swarm', aliases: ['prune'], summary: 'Deploy and prune Docker Swarm applications (GitOps)', load: () => import('./prune/index.ts') }],
+  'Swarm:': [
+    {
+      name: 'swarm',
+      aliases: ['prune'],
+      summary: 'Deploy and prune Docker Swarm applications (GitOps)',
+      load: () => import('./prune/index.ts'),
+    },
+  ],
   'Operate:': [
     { name: 'init', summary: 'Write a configuration file, repository defaults or an agent skill', load: () => import('./init.ts') },
     { name: 'serve', summary: 'Run the coordinator', load: () => import('./serve/command.ts') },

@@ -5,6 +5,7 @@ import { readAppSet } from '../model/prune/app-set.ts'
 import { isMap, type Document } from '../model/prune/document.ts'
 import { faultAt, faultOf, inOrder, type Fault } from '../model/prune/fault.ts'
 import { readReleaseFile } from '../model/prune/release-file.ts'
+import { specProblems } from '../model/prune/swarm/rules.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
 import { textOf } from './file-tree.ts'
 import { folderTree } from './folder-tree.ts'
@@ -67,6 +68,10 @@ export const validateFile = async (path: string, from: string): Promise<FileRepo
   const read = readReleaseFile(document, inside)
   if (!read.ok) return report('releases', read.faults)
   const { rendered, faults } = await renderReleases({ tree, releases: read.releases, allow: null, releaseFile: document })
+  for (const { entry, objects } of rendered)
+    for (const service of objects.services)
+      for (const problem of specProblems(service))
+        faults.push(faultAt(document.spotOf(['releases', entry.index, 'compose']), `service ${service.Name}: ${problem}`, null))
   const releases = rendered.map(({ entry, objects }) => summaryOf(objects, entry.wave))
   return report('releases', faults, { releases, warnings: named(rendered.flatMap((one) => one.warnings)) })
 }

@@ -24,7 +24,7 @@ eachStore('the commands of volumes', (open) => {
       w.engines.delete('c')
       await w.depart()
       expect((await run('prune volumes')).out).toMatch(
-        /volumes may remain.*host-node3 \(node3\): left.*not deleted: db_data.*prune acknowledge db node3/s,
+        /volumes may remain.*host-node3 \(node3\): left.*not deleted: db_data.*swarm acknowledge db node3/s,
       )
       for (const [words, why] of [
         ['db node3', '--reason'],

@@ -19,12 +19,20 @@ const put = (files: Record<string, string>): void => {
     writeFileSync(join(folder, path), text)
   }
 }
-const validate = (...words: string[]): Promise<Result> => box.run(['prune', 'validate', ...words])
+const validate = (...words: string[]): Promise<Result> => box.run(['swarm', 'validate', ...words])
 
 const releases = 'releases:\n- name: web\n  compose: [compose.yml]\n  values: [values.yml]\n'
 const compose = 'services:\n  web: {image: "web:${TAG}", configs: [site]}\nconfigs: {site: {file: ../shared/site.conf}}\n'
 
-describe('prune validate', () => {
+describe('swarm validate', () => {
+  it('reports a value that Swarm would reject, also under the alias prune', async () => {
+    put({ 'releases.yaml': releases, 'compose.yml': 'services:\n  web: {image: "Web:1"}\n', 'values.yml': '' })
+    const result = await validate('--file', 'releases.yaml')
+    expect(result.status).toBe(2)
+    expect(result.out + result.err).toContain('service web_web: image "Web:1" is not a valid reference')
+    expect(await box.run(['prune', 'validate', '--file', 'releases.yaml'])).toEqual(result)
+  })
+
   it('says what the releases of a good file are made of, and ends with 0', async () => {
     put({ 'deploy/releases.yaml': releases, 'deploy/compose.yml': compose, 'deploy/values.yml': 'TAG: 1\n', 'shared/site.conf': 'x' })
     expect(await validate('--file', 'deploy/releases.yaml')).toEqual({

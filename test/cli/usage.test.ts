@@ -76,18 +76,18 @@ const commands = [
   ['unfreeze'],
   ['doctor'],
   ['claims', 'list'],
-  ['prune', 'plan'],
-  ['prune', 'apply'],
-  ['prune', 'status'],
-  ['prune', 'list'],
-  ['prune', 'diff'],
-  ['prune', 'history'],
-  ['prune', 'controller'],
-  ['prune', 'controller', 'reclaim'],
-  ['prune', 'adopt'],
-  ['prune', 'claim'],
-  ['prune', 'volumes'],
-  ['prune', 'acknowledge'],
+  ['swarm', 'plan'],
+  ['swarm', 'apply'],
+  ['swarm', 'status'],
+  ['swarm', 'list'],
+  ['swarm', 'diff'],
+  ['swarm', 'history'],
+  ['swarm', 'controller'],
+  ['swarm', 'controller', 'reclaim'],
+  ['swarm', 'adopt'],
+  ['swarm', 'claim'],
+  ['swarm', 'volumes'],
+  ['swarm', 'acknowledge'],
 ]
 
 describe('every command', () => {
@@ -123,7 +123,7 @@ describe('the command line', () => {
     const { status, out } = await box.run(['--help'])
     expect(status).toBe(0)
     expect(out.match(/(?<=^ {2})[a-z]\S*/gm)?.join(' ')).toBe(
-      'run warmup ssh logs kill cp tunnel list status heartbeat extend stop dashboard machines explain receipt usage events findings sweep plans hold freeze cleanup prune init serve doctor backend notify fleet runners backup restore admin login logout whoami completion version',
+      'run warmup ssh logs kill cp tunnel list status heartbeat extend stop dashboard machines explain receipt usage events findings sweep plans hold freeze cleanup swarm init serve doctor backend notify fleet runners backup restore admin login logout whoami completion version',
     )
   })
 

@@ -111,11 +111,16 @@ describe('a release file', () => {
     ])
   })
 
-  it('refuses charts and their keys as not supported yet', async () => {
+  it('refuses charts and their keys, and names the migration guide', async () => {
     expect(await faults('repositories: []\nreleases:\n- {name: web, compose: [c], chart: x}\n')).toEqual([
-      '1:1: repositories: not supported yet',
-      '3:29: chart: not supported yet',
+      expect.stringMatching(/^1:1: repositories: charts are not supported; docs\/guide\/migrate.md/),
+      expect.stringMatching(/^3:29: chart: charts are not supported; docs\/guide\/migrate.md/),
     ])
+  })
+
+  it('says that the file is empty, or is not a mapping', async () => {
+    expect(await faults('')).toEqual([expect.stringContaining('the file is empty')])
+    expect(await faults('- web')).toEqual([expect.stringContaining('the file must be a mapping')])
   })
 
   it('refuses two releases whose names differ only in case', async () => {

@@ -5,6 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { EngineCalls, EngineRequest } from '../../src/providers/swarm/index.ts'
+import { serviceRefusal, taskShape } from './swarm-validation.ts'
 
 export class EngineSaysNo extends Error {
   readonly status: number
@@ -29,6 +30,8 @@ interface Stored {
   /** Of a service that was updated. */
   previous?: Stored['spec']
   update?: { State: string; Message: string }
+  /** How often a service's tasks were replaced. */
+  restarts?: number
 }
 /** One replica's task. Omitted fields mean that it runs normally. */
 export interface FakeTask {
@@ -51,6 +54,8 @@ export class FakeSwarm {
   /** `POST /configs/create`, in order. */
   readonly calls: string[] = []
   nodes = 1
+  /** Whether it has the ingress network, which is listed but is not among its `objects`. */
+  ingress = true
   /** Answers for the volumes and containers of the manager's own node. */
   local: EngineCalls | null = null
   /** ms: what the Swarm's clock says. */
@@ -143,6 +148,8 @@ export class FakeSwarm {
       const shown = [...this.#objects.values()]
         .filter((one) => one.kind === kind && this.#passes(one, filters))
         .map((one) => this.#show(one))
+      if (kind === 'network' && this.ingress && query?.['filters'] === undefined)
+        shown.push({ Id: 'ingress', Name: 'ingress', Scope: 'swarm', Driver: 'overlay', Ingress: true })
       return { status: 200, body: kind === 'volume' ? { Volumes: shown.length > 0 ? shown : null, Warnings: null } : shown }
     }
     if (method === 'POST' && which === 'create') return { status: 201, body: this.#create(kind, body as Stored['spec']) }
@@ -164,7 +171,7 @@ export class FakeSwarm {
         const replicas = mode?.Global === undefined ? (mode?.Replicated?.Replicas ?? 1) : this.nodes
         const given = this.tasks.get(service.spec.Name) ?? Array.from({ length: replicas }, (): FakeTask => ({}))
         return given.map(({ state = 'running', desiredState = 'running', error, old }, index) => ({
-          ID: `task${service.id}${index}`,
+          ID: `task${service.id}${index}${'r'.repeat(service.restarts ?? 0)}`,
           ServiceID: service.id,
           NodeID: `node${(index % this.nodes) + 1}`,
           ...(mode?.Global === undefined && { Slot: (index % Math.max(1, replicas)) + 1 }),
@@ -236,7 +243,7 @@ export class FakeSwarm {
     }
     if (kind === 'config' || kind === 'secret') this.#checkFile(kind, spec)
     if (kind === 'service' && name.length > 63) throw new EngineSaysNo(400, rpc('InvalidArgument', 'name must be 63 characters or fewer'))
-    if (kind === 'service') this.#checkReferences(spec)
+    if (kind === 'service') this.#checkService(spec)
     const twin = [...this.#objects.values()].find((one) => one.kind === kind && one.spec.Name.toLowerCase() === name.toLowerCase())
     if (twin) {
       if (kind === 'service')
@@ -275,8 +282,11 @@ export class FakeSwarm {
       throw new EngineSaysNo(400, rpc('InvalidArgument', `${kind} data must be larger than 0 and less than ${most} bytes`))
   }
 
-  /** What a service uses must be there. */
-  #checkReferences(spec: Stored['spec']): void {
+  /** The spec must be valid, and what it uses must be there. */
+  #checkService(spec: Stored['spec'], updated?: Stored): void {
+    const others = this.objects('service').flatMap((one) => (one.id === updated?.id ? [] : [one.spec]))
+    const refusal = serviceRefusal(spec, updated?.spec, others)
+    if (refusal) throw new EngineSaysNo(refusal[0], rpc(refusal[1], refusal[2]))
     const task = spec['TaskTemplate'] as
       | { ContainerSpec?: { Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[] }; Networks?: { Target: string }[] }
       | undefined
@@ -298,9 +308,10 @@ export class FakeSwarm {
         (data === undefined || data === found.spec['Data']) && Object.entries(rest).every(([key, value]) => found.spec[key] === value)
       if (!same) throw new EngineSaysNo(400, rpc('InvalidArgument', 'only updates to Labels are allowed'))
     }
-    if (found.kind === 'service') this.#checkReferences(spec)
+    if (found.kind === 'service') this.#checkService(spec, found)
     if (Number(version) !== found.index) throw new EngineSaysNo(500, rpc('Unknown', 'update out of sequence'))
     if (found.kind === 'service') {
+      if (taskShape(found.spec) !== taskShape(spec)) found.restarts = (found.restarts ?? 0) + 1
       found.previous = found.spec
       found.update = { State: 'completed', Message: 'update completed' }
     }

@@ -19,7 +19,7 @@ const notQuick = [
   'test/cli/boxes/parallel.test.ts',
   'test/house/{run,team,tour}.test.ts',
   'test/providers/{gcp/guard,process/crash}.test.ts',
-  'test/prune/{loop/adoption,sweep/gate,sweep/removal,volumes/purge}.test.ts',
+  'test/prune/{apply/pairs,loop/adoption,sweep/gate,sweep/removal,sweep/wanted,volumes/purge}.test.ts',
   'test/simulation/removals/workers.test.ts',
   'test/store/{durability,opening}.test.ts',
 ]
@@ -30,13 +30,14 @@ const releaseOnly = [
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
   'test/system/{hosts,image}.test.ts',
   'test/action/ssh.test.ts',
-  'test/prune/sweep/real-swarm.test.ts',
+  'test/prune/sweep/real-{swarm,wanted}.test.ts',
 ]
 
 /** Files that run other or more tests in the release tier. */
 const partlyRelease = [
   'test/system/{install,kubernetes}.test.ts',
   'test/deploy/files.test.ts',
+  'test/prune/apply/pairs.test.ts',
   'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',
   'test/simulation/engine/worlds.test.ts',
 ]

@@ -225,6 +225,7 @@ const PlanEntry = Type.Object({
     description: 'Values that look like secrets are masked.',
   }),
   why: textOrNull(),
+  restarts: Type.Optional(Type.Boolean({ description: "An apply may replace the service's running tasks." })),
 })
 export const ReleasePlan = component(
   'ReleasePlan',

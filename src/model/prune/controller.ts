@@ -81,11 +81,8 @@ export const classifyRegistration = (seen: RegistrationRead, local: { publicKey:
 export const rivalText = ({ controllerId, instance, appSet, lastBeatAt }: RivalView): string =>
   `the controller id "${controllerId}" is owned by instance ${instance}, which runs ${appSet} and last sent a heartbeat at ${lastBeatAt}`
 
-/** Whether the controller may write (exit status 0) or only reports (usually 3). */
+/** Whether the controller may write or only reports. */
 export type ControllerMode =
   | { mode: 'act'; epoch: number; appSetChanged: boolean }
   | { mode: 'report'; code: ReportOnly; why: string; rival: RivalView | null }
 export type ReportOnly = 'another-controller' | 'given-away' | 'unreadable-registration' | 'standing-by' | 'no-answer' | 'refused'
-
-/** Standing by for another replica or a clone is not a configuration error, so it exits with 0. */
-export const modeExitCode = (standing: ControllerMode): number => (standing.mode === 'act' || standing.code === 'standing-by' ? 0 : 3)

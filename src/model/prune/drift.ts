@@ -7,7 +7,7 @@ import type { JsonMap } from './document.ts'
 import type { Manifest } from './manifest.ts'
 import type { SwarmKind } from './names.ts'
 import { namespaceLabel, uidLabel } from './swarm/stamp.ts'
-import { specUses } from './sweep/specs.ts'
+import { specUses } from './sweep/wanted.ts'
 import { isSuperseded } from './swarm/versions.ts'
 
 export type DriftKind = 'modified' | 'missing' | 'unexpected' | 'rolled-back'

@@ -39,10 +39,14 @@ export interface ApplicationFacts {
   specHash: string
   /** The commit that the latest reconciliation resolved its revision to; null if that failed. */
   resolved: string | null
+  /** This process has not reconciled it yet. */
+  starting?: boolean
   /** The releases in its last successful plan. */
   declared: readonly string[] | null
   declaredFrom: DeclaredFrom | null
 }
+
+export const startingText = 'its first reconciliation since the controller started has not finished'
 
 const whys: Readonly<Record<HoldReason, string>> = {
   leaving: 'it left the app set and still has operations in progress',
@@ -85,8 +89,8 @@ export const pruneBlocksOf = (applications: readonly ApplicationFacts[]): PruneB
   const each = applications.map((one) => ({ one, reason: reasonOf(one) }))
   return {
     blockedBy: each
-      .flatMap(({ one: { application, clusterId }, reason }) =>
-        reason === null ? [] : [{ application, reason, clusterId, why: whys[reason] }],
+      .flatMap(({ one: { application, clusterId, starting }, reason }) =>
+        reason === null ? [] : [{ application, reason, clusterId, why: starting && reason === 'unresolved' ? startingText : whys[reason] }],
       )
       .toSorted((a, b) => (a.application < b.application ? -1 : 1)),
     desired: each.map(({ one: { application, clusterId, declared }, reason }) => ({

@@ -126,6 +126,9 @@ export const externalsIn = (text: string, kind: string): string[] | null => {
   return Array.isArray(names) ? names.map(textOf) : []
 }
 
+/** The name and labels of each volume that the revision declares. */
+export const volumesIn = (text: string): JsonMap[] => named(parse(text)?.['volumes'])
+
 /** Null if this version cannot read the format, so the content is unknown. */
 export const readManifest = (text: string): Manifest | null => {
   const value = parse(text)

@@ -1,4 +1,5 @@
 /** Name rules and length limits. They are checked before any change, because a Swarm would reject a name only midway through a deploy. */
+import { sampleOf } from './swarm/templates.ts'
 
 export const applicationName = /^[a-z0-9][a-z0-9._-]*$/
 /** A Swarm's name in the settings and in an app set. It cannot be mistaken for an address. */
@@ -11,7 +12,7 @@ export const swarmKinds: readonly SwarmKind[] = ['service', 'network', 'config',
 
 const limits: Readonly<Record<SwarmKind, { most: number; pattern: RegExp; of: string }>> = {
   service: { most: 63, pattern: /^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9])*$/, of: 'letters, digits, - and _' },
-  network: { most: 64, pattern: /^[a-zA-Z0-9](?:[-_.]*[A-Za-z0-9])*$/, of: 'letters, digits, -, _ and .' },
+  network: { most: 63, pattern: /^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9])*$/, of: 'letters, digits, - and _' },
   config: { most: 64, pattern: /^[a-zA-Z0-9](?:[-_.]*[A-Za-z0-9])*$/, of: 'letters, digits, -, _ and .' },
   secret: { most: 64, pattern: /^[a-zA-Z0-9](?:[-_.]*[A-Za-z0-9])*$/, of: 'letters, digits, -, _ and .' },
   volume: { most: 255, pattern: /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/, of: 'at least two letters, digits, -, _ and .' },
@@ -21,7 +22,8 @@ const limits: Readonly<Record<SwarmKind, { most: number; pattern: RegExp; of: st
 export const nameProblem = (kind: SwarmKind, name: string): string | null => {
   const { most, pattern, of } = limits[kind]
   if (name.length > most) return `the ${kind} name "${name}" has ${name.length} characters; Swarm allows at most ${most}`
-  return pattern.test(name)
+  // Of all names, Swarm expands templates only in those of volumes.
+  return pattern.test(kind === 'volume' ? sampleOf(name) : name)
     ? null
     : `the ${kind} name "${name}" is invalid: Swarm allows only ${of}, starting and ending with a letter or digit`
 }

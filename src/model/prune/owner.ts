@@ -100,11 +100,5 @@ export const ownedBy = ({ release, stamp }: Stamped, controller: string): string
   return parsed !== null && parsed.release === release ? applicationOf(parsed.owner, controller) : null
 }
 
-/**
- * Whether the release must be rewritten because its stamp names another owner or is unreadable. A missing stamp does not count, or the
- * first upgrade would rewrite every release.
- */
-export const stampDiffers = (now: string | undefined, wanted: string): boolean => now !== undefined && now !== wanted
-
 /** A declared release whose current revision has matching content but no stamp. It is never stamped automatically, so it is reported. */
 export const declaredButUnclaimed = (now: string | undefined, contentEqual: boolean): boolean => now === undefined && contentEqual

@@ -18,7 +18,7 @@ export const blame = (reader: Reader, path: Path, message: string, fix: string |
 
 const at = (reader: Reader, path: Path): Json | undefined => valueAt(reader.document.value, path)
 const wrong = (reader: Reader, path: Path, expected: string): void =>
-  blame(reader, path, `${pathText(path)} must be ${expected}, not ${kindOf(at(reader, path))}`)
+  blame(reader, path, `${pathText(path) || 'the file'} must be ${expected}, not ${kindOf(at(reader, path))}`)
 
 /** Reports a missing key at its parent. */
 const missing = (reader: Reader, path: Path, fix: string): void =>
@@ -32,6 +32,10 @@ export const mapping = (
   refused: Readonly<Record<string, string>> = {},
 ): JsonMap | null => {
   const value = at(reader, path)
+  if (path.length === 0 && (value ?? null) === null) {
+    blame(reader, path, 'the file is empty', `Add the top-level key "${known.at(-1)}"`)
+    return null
+  }
   if (!isMap(value)) {
     wrong(reader, path, 'a mapping of keys to values')
     return null

@@ -21,7 +21,7 @@ export interface ReleaseEntry {
 
 export type ReleaseFileResult = { ok: true; releases: ReleaseEntry[] } | { ok: false; faults: Fault[] }
 
-const notYet = 'not supported yet'
+const noCharts = 'charts are not supported; docs/guide/migrate.md shows how to convert one to a Compose file'
 
 /** `file` is the release file's path in its repository. Paths in it are relative to its folder. */
 export const readReleaseFile = (document: Document, file: string): ReleaseFileResult => {
@@ -29,7 +29,7 @@ export const readReleaseFile = (document: Document, file: string): ReleaseFileRe
   const releases: ReleaseEntry[] = []
   if (
     mapping(reader, [], ['apiVersion', 'releases'], {
-      repositories: notYet,
+      repositories: noCharts,
       owner: 'the owner is always the application that references this file',
     })
   ) {
@@ -53,8 +53,7 @@ export const readReleaseFile = (document: Document, file: string): ReleaseFileRe
 
 const readRelease = (reader: Reader, index: number, folder: string): ReleaseEntry | null => {
   const path = ['releases', index]
-  if (!mapping(reader, path, ['name', 'compose', 'values', 'wave', 'adopt'], { chart: notYet, version: 'charts are not supported yet' }))
-    return null
+  if (!mapping(reader, path, ['name', 'compose', 'values', 'wave', 'adopt'], { chart: noCharts, version: noCharts })) return null
   const name = text(reader, [...path, 'name'], 'Give the release a name')
   if (name !== undefined) {
     const problem = releaseName.test(name)

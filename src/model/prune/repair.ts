@@ -1,7 +1,7 @@
 /** Services that are broken although their declaration has not changed, and that a new update can fix. */
 import type { Observed, Listing, LiveObject, LiveTask } from './diff/observed.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
-import { isMap, valueAt } from './document.ts'
+import { hasDeadReference } from './diff/service-write.ts'
 import { healthOf } from './health.ts'
 import { imageOf } from './image.ts'
 
@@ -14,15 +14,6 @@ const reasons = {
 export type Repair = keyof typeof reasons
 /** By service name. */
 export type Repairs = ReadonlyMap<string, Repair>
-
-/** A config that was deleted and created again has the same name but a new id, so comparing specs by name misses this. */
-const hasDeadReference = ({ Spec: spec }: LiveObject, { configs, secrets }: Observed): boolean => {
-  const isDead = (list: string, key: string, files: Listing<LiveObject>): boolean => {
-    const used = valueAt(spec, ['TaskTemplate', 'ContainerSpec', list])
-    return files.ok && Array.isArray(used) && used.some((one) => isMap(one) && !files.list.some(({ ID }) => ID === one[key]))
-  }
-  return isDead('Configs', 'ConfigID', configs) || isDead('Secrets', 'SecretID', secrets)
-}
 
 const pullError = /no such image|pull access denied|failed to resolve reference/i
 
@@ -50,6 +41,13 @@ export const withRepairs = (plan: ReleasePlan, repairs: Repairs): ReleasePlan =>
   ...plan,
   entries: plan.entries.map((entry): PlanEntry => {
     const repair = entry.kind === 'service' ? repairs.get(entry.name) : undefined
-    return repair === undefined ? entry : { ...entry, action: 'update', why: reasons[repair] }
+    return repair === undefined ? entry : { ...entry, action: 'update', why: reasons[repair], restarts: true }
   }),
 })
+
+/** The plan as it is shown. Only the registry can tell whether a pull would now succeed, so such a service is only marked as restarting. */
+export const withShownRepairs = (plan: ReleasePlan, repairs: Repairs): ReleasePlan => {
+  const repaired = withRepairs(plan, repairs).entries
+  const isPull = ({ kind, name }: PlanEntry): boolean => kind === 'service' && repairs.get(name) === 'pull'
+  return { ...plan, entries: repaired.map((entry) => (isPull(entry) ? { ...entry, action: 'unchanged', why: null } : entry)) }
+}

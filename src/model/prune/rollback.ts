@@ -1,7 +1,7 @@
 /** Shows in a plan which undeclared objects prune will keep for a rollback. */
 import type { Observed } from './diff/observed.ts'
 import type { PlanEntry, ReleasePlan } from './diff/plan.ts'
-import { specUses } from './sweep/specs.ts'
+import { specUses } from './sweep/wanted.ts'
 
 /** An update makes the service's current spec its previous one. */
 export const keepForRollback = (plan: ReleasePlan, { services }: Observed): ReleasePlan => {

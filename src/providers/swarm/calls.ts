@@ -49,3 +49,12 @@ export const saysInUse = (failure: Failure): boolean =>
 /** As observed on API 1.41: the second deletion of a network that is still draining on this node. */
 export const saysDraining = (failure: Failure): boolean =>
   failure.kind === 'answer' && failure.status === 500 && /network .* not found/i.test(failure.text)
+
+const invalid =
+  /code = (InvalidArgument|FailedPrecondition|Unimplemented)|constraint expected one operator|desc = (key|value) '.*' is invalid|invalid subnet/i
+
+/**
+ * Whether the Engine refused a write for certain. As observed on API 1.41, a change of mode is a 501, and an invalid constraint or subnet a
+ * 500. After any other 5xx, the write may still be committed.
+ */
+export const saysRejected = (failure: Failure): boolean => failure.kind === 'answer' && (failure.status < 500 || invalid.test(failure.text))

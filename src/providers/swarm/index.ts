@@ -65,6 +65,8 @@ export interface SwarmService extends SwarmObject<NamedSpec> {
   update: UpdateStatus | null
   /** The spec that a rollback restores; null if there is none. */
   previous: Record<string, unknown> | null
+  /** The ports that are allocated to it. They follow an update of its spec with a short delay. */
+  ports: { Protocol?: string; PublishedPort?: number; PublishMode?: string }[]
 }
 
 export interface Swarm {
@@ -138,7 +140,8 @@ const serviceOf = (value: unknown): SwarmService => {
   const { State: state, Message: message } = rawOf(rawOf(value)['UpdateStatus'])
   const update = typeof state === 'string' && state !== '' ? { State: state, Message: text(message) } : null
   const previous = rawOf(value)['PreviousSpec'] ?? null
-  return { ...withSpec<NamedSpec>(value), update, previous: previous === null ? null : rawOf(previous) }
+  const ports = (rawOf(rawOf(value)['Endpoint'])['Ports'] ?? []) as SwarmService['ports']
+  return { ...withSpec<NamedSpec>(value), update, ports, previous: previous === null ? null : rawOf(previous) }
 }
 
 const taskOf = (value: unknown): SwarmTask => {

@@ -1,7 +1,17 @@
 /** One kind of object of a Swarm: listed, read, made, changed and removed, always by its id where it has one. */
 import { redact } from '../../lib/redact.ts'
 import type { CallContext } from '../contract.ts'
-import { type EngineCalls, type RegistryContext, failureOf, saysAbsent, saysDraining, saysInUse, saysStale, saysTaken } from './calls.ts'
+import {
+  type EngineCalls,
+  type RegistryContext,
+  failureOf,
+  saysAbsent,
+  saysDraining,
+  saysInUse,
+  saysRejected,
+  saysStale,
+  saysTaken,
+} from './calls.ts'
 import type { CreateOutcome, InspectOutcome, ListOutcome, RemoveOutcome, UpdateOutcome } from './outcomes.ts'
 
 export type Labels = Readonly<Record<string, string>>
@@ -109,9 +119,7 @@ export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
       } catch (error) {
         const failure = failureOf(error)
         if (saysTaken(failure)) return { kind: 'taken', why: failure.text }
-        return failure.kind === 'answer' && failure.status < 500
-          ? { kind: 'rejected', why: failure.text }
-          : { kind: 'uncertain', error: failure.text }
+        return saysRejected(failure) ? { kind: 'rejected', why: failure.text } : { kind: 'uncertain', error: failure.text }
       }
     },
     async update(id, version, spec, { signal, registryAuth }) {
@@ -129,9 +137,7 @@ export const objectsOf = <Spec, Shown = SwarmObject<Spec>>(
         const failure = failureOf(error)
         if (saysStale(failure)) return { kind: 'stale' }
         if (saysAbsent(failure)) return { kind: 'absent' }
-        return failure.kind === 'answer' && failure.status < 500
-          ? { kind: 'rejected', why: failure.text }
-          : { kind: 'uncertain', error: failure.text }
+        return saysRejected(failure) ? { kind: 'rejected', why: failure.text } : { kind: 'uncertain', error: failure.text }
       }
     },
     async remove(id, { signal }) {

@@ -48,6 +48,7 @@ export const liveService = (one: SwarmService): LiveObject => ({
   ...liveObject(one),
   ...(one.update !== null && { UpdateStatus: one.update }),
   ...(one.previous !== null && { PreviousSpec: jsonOf(one.previous) }),
+  ...(one.ports.length > 0 && { Ports: one.ports }),
 })
 
 const liveTask = ({ spec, labels: _, ...rest }: SwarmTask): LiveTask => ({ ...rest, spec: jsonOf(spec) })

@@ -3,8 +3,10 @@
  * deletes and never changes an unmanaged object, and every refusal comes before the first change.
  */
 import { adopts, needsApproval } from '../../model/prune/adoption.ts'
+import { isWriting } from '../../model/prune/diff/plan.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import { withRepairs, type Repairs } from '../../model/prune/repair.ts'
+import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { deployRecorded } from '../records/deploy.ts'
 import { confirmSwarm, type RecordsContext, type WriteFailure } from '../records/write.ts'
@@ -14,7 +16,7 @@ import type { Logins } from '../../lib/docker/logins.ts'
 import { observe, presentIn, recordsIn } from './observe.ts'
 import { goneClaims, isRecorded, situationOf, type Situation } from './situation.ts'
 import { whyRefused } from './why-refused.ts'
-import { isWriting, writeObjects, type ReleaseNotes } from './write-objects.ts'
+import { writeObjects, type ReleaseNotes } from './write-objects.ts'
 
 export interface ApplyInput {
   application: string
@@ -71,7 +73,8 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const asked = { clusterId, controllerId, signer, application: input.application, objects: input.objects, records: read.records }
   const situation = situationOf(observation, asked)
   if (input.approved !== null && input.approved !== situation.hash) return { kind: 'changed', hash: situation.hash }
-  const why = whyRefused(situation, asked)
+  const writes = [servicesToWrite(situation.objects, situation.plan)]
+  const why = [...whyRefused(situation, asked), ...portRefusals({ writes, swarm: observation.objects, dropped: new Map() }).flat()]
   if (why.length > 0) return { kind: 'refused', why }
   if (input.approved === null && adopts(situation.diff)) return { kind: 'refused', why: [needsApproval] }
   const notes: string[] = []

@@ -4,11 +4,12 @@ import { activeClaims } from '../../model/prune/claims.ts'
 import { planRelease, type OnRecord, type ReleasePlan } from '../../model/prune/diff/plan.ts'
 import { planHash } from '../../model/prune/diff/plan-hash.ts'
 import type { Observed } from '../../model/prune/diff/observed.ts'
+import { blockChangedVolumes, type DeployedSpec } from '../../model/prune/diff/volumes.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { currentOf, newestOf } from '../../model/prune/history.ts'
-import { manifestText, readManifest, sameService, type Manifest } from '../../model/prune/manifest.ts'
+import { asDeclared, digestless, manifestText, readManifest, sameService, type Manifest } from '../../model/prune/manifest.ts'
 import { ownerId } from '../../model/prune/owner.ts'
-import { repairsOf, withRepairs, type Repairs } from '../../model/prune/repair.ts'
+import { repairsOf, withShownRepairs, type Repairs } from '../../model/prune/repair.ts'
 import { keepForRollback } from '../../model/prune/rollback.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import type { ReleaseObjects, Versionable } from '../../model/prune/swarm/types.ts'
@@ -46,6 +47,8 @@ export interface Situation {
   /** Whether the newest revision's digests were made with this controller's key. */
   sameKey: boolean
   observed: Observed
+  /** All objects of the Swarm, of which `observed` are those that concern the release. */
+  swarm: Observed
   /** As shown and approved. It omits `pull` repairs, because only the registry can tell whether they would help. */
   plan: ReleasePlan
   /** The plan without any repair. */
@@ -96,6 +99,18 @@ export const situationOf = (observation: Observation, input: PlanInput): Situati
   return input.objects.versionable?.some(isBlocked) ? named(isBlocked) : first
 }
 
+/** Lazy, because the live specs usually settle the question before any manifest is parsed. */
+function* deployedSpecs({ services }: Observed, records: ReleaseRecords | null, signer: Signer): Generator<DeployedSpec> {
+  for (const { Spec } of services.ok ? services.list : []) yield { spec: Spec, comparable: (declared) => declared }
+  if (records === null) return
+  for (const { state, body, key } of records.revisions.toReversed()) {
+    if (state !== 'committed') continue
+    const mask = key.publicKey === signer.publicKey ? (spec: JsonMap): JsonMap => spec : digestless
+    for (const [name, spec] of readManifest(body.manifest)?.services ?? [])
+      yield { spec: mask(spec), comparable: (declared) => mask(asDeclared(declared, records.release, name, signer.digest)) }
+  }
+}
+
 const situationWith = (objects: ReleaseObjects, observation: Observation, input: PlanInput): Situation => {
   const { signer } = input
   const owner = ownerId(input.controllerId, input.application)
@@ -121,10 +136,10 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
       (newest?.state === 'committed' || (seen.Version?.Index ?? 0) > (newest?.version ?? Infinity)),
     networkName: observation.releases.networkName,
   }
-  const diff = planRelease(stamped, observed, uid, facts)
+  const deployed = (): Iterable<DeployedSpec> => deployedSpecs(observed, records, signer)
+  const diff = blockChangedVolumes(planRelease(stamped, observed, uid, facts), objects, deployed)
   const repairs = repairsOf(diff, observation.objects, observation.releases.tasksOf)
-  const shown = new Map([...repairs].filter(([, repair]) => repair !== 'pull'))
-  const plan = keepForRollback(withRepairs(diff, shown), observed)
+  const plan = keepForRollback(withShownRepairs(diff, repairs), observed)
   const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
   return {
     objects,
@@ -136,6 +151,7 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
     recorded,
     sameKey,
     observed,
+    swarm: observation.objects,
     plan,
     diff,
     repairs,

@@ -2,12 +2,15 @@
  * Creates or updates one object, exactly as the plan saw it. After a lost response or a name conflict, the object is looked up before
  * anything is concluded, so each step can be repeated after a crash. Unmanaged objects are never changed.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { labelsFor } from '../../model/prune/adoption.ts'
 import { serviceChanges, wasRolledBack } from '../../model/prune/diff/compare.ts'
 import type { ListedKind, PlanEntry } from '../../model/prune/diff/plan.ts'
 import type { LiveObject } from '../../model/prune/diff/observed.ts'
+import { keepingTasks } from '../../model/prune/diff/service-write.ts'
 import { valueAt, type JsonMap } from '../../model/prune/document.ts'
 import type { Repair } from '../../model/prune/repair.ts'
+import { hasStalePorts } from '../../model/prune/swarm/published-ports.ts'
 import { claimId, claimLabel, contentLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
 import type {
   CreateOutcome,
@@ -38,6 +41,8 @@ export interface Target {
 }
 
 const failed = (error: string): ObjectOutcome => ({ kind: 'failed', error })
+const rejected = ({ kind, name }: Target, why: string): ObjectOutcome =>
+  failed(`Swarm rejected ${kind} ${name}: ${why}. Fix the cause or revert the commit; the next sync resumes the apply`)
 const done = (id: string, did: 'created' | 'updated' | null, notes: string[] = []): ObjectOutcome => ({ kind: 'done', id, did, notes })
 
 const warned = ({ kind, name }: Target, warnings: readonly string[]): string[] => warnings.map((one) => `warning: ${kind} ${name}: ${one}`)
@@ -85,7 +90,7 @@ export const makeObject = async (target: Target, spec: NamedSpec | FileSpec, reg
   if (!context.ownsLease()) return { kind: 'lost' }
   const made = await create(context.swarm, kind, spec, { signal: context.signal, registryAuth })
   if (made.kind === 'created') return done(made.id, 'created', warned(target, made.warnings))
-  if (made.kind === 'rejected') return failed(`Swarm rejected ${kind} ${name}: ${made.why}`)
+  if (made.kind === 'rejected') return rejected(target, made.why)
   const there = await lookUp(target)
   if (there?.kind === 'ours') return done(there.seen.ID, 'created')
   if (there?.kind === 'not') return failed(there.why)
@@ -170,17 +175,36 @@ export const updateService = async (target: Target, entry: PlanEntry, update: Se
     }
     const { spec, registryAuth } = await update.images.request(update.spec, { spec: seen.Spec, refresh: update.repair === 'pull' })
     if (!context.ownsLease()) return { kind: 'lost' }
-    const outcome = await context.swarm.services.update(id, version ?? 0, withForceUpdate(spec, seen.Spec), {
+    const sent = update.repair === undefined ? (keepingTasks(seen.Spec, spec as JsonMap, update.networkName) as NamedSpec) : spec
+    const outcome = await context.swarm.services.update(id, version ?? 0, withForceUpdate(sent, seen.Spec), {
       signal: context.signal,
       registryAuth,
     })
-    if (outcome.kind === 'updated') return done(id, 'updated', [...notes, ...warned(target, outcome.warnings)])
+    if (outcome.kind === 'rejected') return rejected(target, outcome.why)
+    if (outcome.kind === 'updated') {
+      await awaitReleasedPorts(context, seen, sent)
+      return done(id, 'updated', [...notes, ...warned(target, outcome.warnings)])
+    }
     if (outcome.kind === 'uncertain') {
       const after = await context.swarm.services.inspect(id, context)
       const took = after.kind === 'present' && after.object.version !== version && matches(liveService(after.object))
       return took ? done(id, 'updated', notes) : failed(`cannot tell whether service ${name} was updated: ${outcome.error}`)
     }
     if (outcome.kind !== 'stale' || left <= 0) return failed(`failed to update service ${name}: ${updateText(outcome)}`)
+  }
+}
+
+const portPolls = 50
+const portPollMs = 100
+
+/** Swarm releases a port shortly after the update that drops it, and rejects another service that takes the port before then. */
+const awaitReleasedPorts = async (context: RecordsContext, before: LiveObject, sent: NamedSpec): Promise<void> => {
+  let now: LiveObject = { ...before, Spec: sent as JsonMap }
+  for (let poll = 0; poll < portPolls && hasStalePorts(before, now); poll++) {
+    await sleep(portPollMs)
+    const found = await context.swarm.services.inspect(before.ID, context)
+    if (found.kind !== 'present') return
+    now = liveService(found.object)
   }
 }
 

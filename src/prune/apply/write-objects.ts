@@ -1,7 +1,8 @@
 /** Writes a release's objects in dependency order: networks, configs, secrets, then the services that use them. */
 import { adoptedVolume, adopts } from '../../model/prune/adoption.ts'
-import type { ListedKind, PlanEntry, PlannedKind } from '../../model/prune/diff/plan.ts'
+import { isWriting, type ListedKind, type PlannedKind } from '../../model/prune/diff/plan.ts'
 import { nameIn, type Listing, type LiveObject } from '../../model/prune/diff/observed.ts'
+import { orderByPorts, portHolders, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import { claimId } from '../../model/prune/swarm/stamp.ts'
 import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
@@ -11,9 +12,6 @@ import type { Images } from './images.ts'
 import type { Situation } from './situation.ts'
 import { fileSpec, networkSpec, serviceSpec, type Ids } from './specs.ts'
 import { makeObject, relabelObject, updateService, type ObjectOutcome, type Target } from './write-object.ts'
-
-/** Whether an apply would write the entry. Volumes are created by the nodes. */
-export const isWriting = ({ kind, action }: PlanEntry): boolean => kind !== 'volume' && ['create', 'update', 'adopt'].includes(action)
 
 export interface Writing {
   context: RecordsContext
@@ -64,11 +62,14 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
       ? updateService(target, entry, updateOf(writing, name, make() as NamedSpec))
       : relabelObject(target, entry, labels)
   }
+  const live = situation.swarm.services
+  const { order } = orderByPorts(servicesToWrite(objects, situation.plan), portHolders(live.ok ? live.list : []))
+  const services = objects.services.toSorted((a, b) => order.indexOf(a.Name) - order.indexOf(b.Name))
   const steps: { kind: ListedKind; named: { Name: string; Labels: Labels }; make: () => NamedSpec | FileSpec }[] = [
     ...objects.networks.map((one) => ({ kind: 'network' as const, named: one, make: () => networkSpec(one) })),
     ...objects.configs.map((one) => ({ kind: 'config' as const, named: one, make: () => fileSpec(one) })),
     ...objects.secrets.map((one) => ({ kind: 'secret' as const, named: one, make: () => fileSpec(one) })),
-    ...objects.services.map((one) => ({ kind: 'service' as const, named: one, make: () => serviceSpec(one, ids) })),
+    ...services.map((one) => ({ kind: 'service' as const, named: one, make: () => serviceSpec(one, ids) })),
   ]
   for (const { kind, named, make } of steps) {
     const outcome = await write(kind, named, make)

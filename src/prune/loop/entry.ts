@@ -47,6 +47,8 @@ export interface Entry {
   state: 'waiting' | 'active' | 'draining'
   shown: Shown
   rendered: Rendered | null
+  /** Whether this process has finished a reconciliation of it. */
+  reconciled: boolean
   /** When the next reconciliation is due, in ms of the store's clock. */
   dueAt: number
   running: Promise<void> | null
@@ -115,6 +117,7 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     // A commit that another process resolved may be outdated.
     shown: { ...before, resolved: null, failures: row?.spec_hash === hash ? before.failures : 0 },
     rendered: null,
+    reconciled: false,
     dueAt: now,
     running: null,
     request: row?.request ?? null,
@@ -153,13 +156,17 @@ export const statusOf = ({ application, specHash: hash, state, shown, dueAt, run
 }
 
 /** @param clusterId the id that its destination Swarm now reports; null if that is unreachable */
-export const applicationFactsOf = ({ application, specHash: hash, state, shown }: Entry, clusterId: string | null): ApplicationFacts => ({
+export const applicationFactsOf = (
+  { application, specHash: hash, state, shown, reconciled }: Entry,
+  clusterId: string | null,
+): ApplicationFacts => ({
   application: application.name,
   state,
   // The last known Swarm applies only while the app set entry is unchanged.
   clusterId: clusterId ?? (shown.declaredFrom?.specHash === hash ? shown.clusterId : null),
   specHash: hash,
   resolved: shown.resolved,
+  starting: !reconciled,
   declared: shown.declared,
   declaredFrom: shown.declaredFrom,
 })

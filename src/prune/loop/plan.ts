@@ -8,14 +8,13 @@ import { faultLine } from '../../model/prune/fault.ts'
 import { healthReason, worst } from '../../model/prune/health.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
 import { volumeRefusals, type VolumeOwners } from '../../model/prune/swarm/allow.ts'
+import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { withVersions } from '../../model/prune/swarm/versions.ts'
-import { mountsOf } from '../../model/prune/sweep/node-volumes.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
-import { isWriting } from '../apply/write-objects.ts'
 import type { Signer } from '../records/keys.ts'
-import { claimsOf } from '../records/read.ts'
 import type { RenderedRelease } from '../render-releases.ts'
+import { deployedVolumes, droppedServices } from './deployed.ts'
 import type { Snapshot } from './snapshots.ts'
 import { applicationBehind } from './ownership.ts'
 import type { Rendered } from './render.ts'
@@ -68,31 +67,41 @@ export const planApplication = (
   const records = snapshot.records.kind === 'read' ? snapshot.records.records : null
   const own = rendered.releases.map(({ entry }) => ({ clusterId, release: entry.name, application: application.name }))
   const twice = contested([...around.others.filter((one) => one.application !== application.name), ...own])
-  const { services } = snapshot.observation.objects
-  const owners: VolumeOwners = {
-    declared: around.rendered ?? [],
-    hasDeployed: (stack, volume) =>
-      (records?.releases ?? []).some(
-        (one) => one.release === stack && claimsOf(one).some(({ kind, name }) => kind === 'volume' && name === volume),
-      ) ||
-      (services.ok &&
-        services.list.some(({ Spec }) => mountsOf(Spec['TaskTemplate']).some((one) => one.stack === stack && one.volume === volume))),
-  }
-  const parts = rendered.releases.map((one): PlannedPart => {
-    const planned = planFor(snapshot.observation, {
+  const owners: VolumeOwners = { declared: around.rendered ?? [], deployed: () => deployedVolumes(snapshot) }
+  const plans = rendered.releases.map((one) => ({
+    one,
+    planned: planFor(snapshot.observation, {
       clusterId,
       controllerId,
       application: application.name,
       objects: one.objects,
       records,
       signer,
-    })
+    }),
+  }))
+  const names = new Set(own.map((one) => one.release.toLowerCase()))
+  const orphaned = (records?.releases ?? []).filter(
+    (one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()),
+  )
+  const isHandedOver = (release: string): boolean =>
+    around.others.some((one) => one.application !== application.name && one.clusterId === clusterId && one.release === release)
+  const portClashes = portRefusals({
+    writes: plans.map(({ one, planned }) => servicesToWrite(one.objects, planned.plan)),
+    swarm: snapshot.observation.objects,
+    dropped: droppedServices(
+      snapshot,
+      application.syncPolicy,
+      plans.map(({ planned }) => planned.plan),
+      orphaned.filter((one) => !isHandedOver(one.release)),
+    ),
+  })
+  const parts = plans.map(({ one, planned }, index): PlannedPart => {
     const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === one.entry.name.toLowerCase())
     const claimed =
       rivals === undefined
         ? []
         : [`applications ${rivals.applications.join(' and ')} both declare release ${one.entry.name}, so neither deploys it`]
-    const refused = [...planned.refusals, ...volumeRefusals(one.objects, application.allow, owners)]
+    const refused = [...planned.refusals, ...volumeRefusals(one.objects, application.allow, owners), ...(portClashes[index] ?? [])]
     const refusals = [...claimed, ...refused]
     const notes: Note[] = [
       ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
@@ -107,10 +116,6 @@ export const planApplication = (
     )
     return { ...one, objects, planned, notes, refusals }
   })
-  const names = new Set(own.map((one) => one.release.toLowerCase()))
-  const orphaned = (records?.releases ?? [])
-    .filter((one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()))
-    .map((one) => one.release)
   const planned = parts.map((one) => one.planned)
   return {
     clusterId,
@@ -121,7 +126,7 @@ export const planApplication = (
       { release: '', hash: sha256(JSON.stringify(parts.map(({ entry }) => [entry.name, entry.wave]))) },
     ]),
     parts,
-    orphaned,
+    orphaned: orphaned.map((one) => one.release),
     sync: records === null ? 'unknown' : syncOf(planned.map((one) => one.sync)),
     health: worst(planned.map((one) => one.health.health)),
     drift: driftOfAll(planned.map((one) => one.drift.state)),
@@ -131,12 +136,8 @@ export const planApplication = (
 }
 
 /** The images of the services that a sync would create or update. */
-export const imagesToDeploy = ({ parts }: PlannedApplication): string[] =>
-  parts.flatMap(({ objects, planned }) =>
-    objects.services
-      .filter(({ Name }) => planned.plan.entries.some((one) => one.kind === 'service' && one.name === Name && isWriting(one)))
-      .map((one) => one.TaskTemplate.ContainerSpec.Image),
-  )
+export const imagesToDeploy = (parts: readonly PlannedPart[]): string[] =>
+  parts.flatMap(({ objects, planned }) => servicesToWrite(objects, planned.plan).map((one) => one.TaskTemplate.ContainerSpec.Image))
 
 const actionOf = ({ planned, refusals }: PlannedPart): ReleasePlanView['action'] => {
   if (refusals.length > 0) return 'refused'
@@ -153,7 +154,14 @@ export const releasePlanView = (part: PlannedPart): ReleasePlanView => {
     wave: entry.wave,
     uid: planned.uid,
     action: actionOf(part),
-    entries: planned.plan.entries.map(({ kind, name, action, changes, why }) => ({ kind, name, action, changes, why })),
+    entries: planned.plan.entries.map(({ kind, name, action, changes, why, restarts = false }) => ({
+      kind,
+      name,
+      action,
+      changes,
+      why,
+      restarts,
+    })),
     missing: planned.plan.missing,
     unknown: planned.plan.unknown,
     notes,

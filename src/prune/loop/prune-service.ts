@@ -102,7 +102,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     const around = { clusterId, controllerId, signer: identity.signer, others }
     const planned = planApplication(application, rendered.rendered, await snapshots.after(askedMs), around)
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
-    const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned)))]
+    const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned.parts)))]
     return { kind: 'plan', plan: planView(application, { ...planned, refusals }, await store.now()) }
   }
 

@@ -15,11 +15,12 @@ import { appendEvents } from '../../store/events.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
+import { createImages } from '../apply/images.ts'
 import { obstacleTo } from '../sweep/context.ts'
 import type { LoopContext } from './context.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
 import type { Leader } from './leader.ts'
-import { planApplication, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
+import { imagesToDeploy, planApplication, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
 import { renderApplication } from './render.ts'
 import type { EndedRequestView, RequestView } from './service.ts'
 import type { Sources } from './sources.ts'
@@ -141,6 +142,7 @@ const finish = async (context: ReconcileContext, entry: Entry, request: string |
   const soon = end.held === true || (end.outcome === 'applied' && shown.health === 'progressing')
   entry.dueAt = end.again === true ? now : now + (soon ? Math.min(deferMs, inMs) : inMs)
   entry.state = entry.state === 'draining' ? 'draining' : 'active'
+  entry.reconciled = true
   entry.prunesFirstAt = end.prunesFirstAt ?? null
   entry.deferredRequest = end.held === true ? request : null
   const next: Shown = {
@@ -303,6 +305,10 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
       break
   }
   if (writer.kind !== 'may') throw new Error('an apply without a lease')
+  // Each release checks its own credentials too, but by then earlier releases are written and `pruneFirst` has deleted.
+  const changed = planned.parts.filter((part) => part.planned.sync !== 'synced')
+  const problems = await createImages(writer.context, loop.logins?.(application.registryAuth), []).problems(imagesToDeploy(changed))
+  if (problems.length > 0) return { end: { outcome: 'refused', text: problems.join('; '), failed: true }, synced: false }
   const before = await context.sweeper.beforeApply(place, application, planned)
   if (before.kind === 'refuse') return { end: { outcome: 'refused', text: before.why, failed: true }, synced: false }
   if (before.kind !== 'apply') {

@@ -196,6 +196,8 @@ export interface PlanEntryView {
   /** Values that look like secrets are masked. */
   changes: readonly { field: string; from: string | null; to: string | null }[]
   why: string | null
+  /** An apply may replace the service's running tasks. Missing in plans that earlier versions stored. */
+  restarts?: boolean
 }
 
 export interface ReleasePlanView {

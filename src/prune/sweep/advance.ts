@@ -10,10 +10,11 @@ import { appendEvents } from '../../store/events.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
-import { obstacleTo, Paused, type Sweep } from './context.ts'
+import { obstacleTo, Paused, StartOver, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
-import { aboutRemoval, save, type Journal } from './journal.ts'
+import { aboutRemoval, noteWanted, save, type Journal } from './journal.ts'
 import { inspect } from './member.ts'
+import { wantedIn } from './signs.ts'
 import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remove.ts'
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
@@ -56,10 +57,14 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
     now: unitNow(survey, body.uid),
     others,
   })
-  if (continuation.kind === 'withdraw') {
-    await restore(journal, records, continuation.why)
-    return { state: 'withdrawn', why: continuation.why }
+  const withdraw = async (why: string): Promise<Reached> => {
+    await restore(journal, records, why)
+    return { state: 'withdrawn', why }
   }
+  if (continuation.kind === 'withdraw') return withdraw(continuation.why)
+  // Also while the removal waits, because the other release may be gone again when it continues.
+  const remaining = body.members.filter((one) => !one.gone)
+  noteWanted(journal, wantedIn(sweep, removal.release, remaining, body.volumeNames))
   if (records === undefined) return withoutRecords(journal)
   if (continuation.kind !== 'go') throw new Paused(continuation.why)
   if (records.doubts.length > 0) throw new Paused(records.doubts.map((one) => one.why).join('; '))
@@ -67,7 +72,11 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   // Scale down while any service remains: it may have been scaled up since an earlier deletion failed.
   const scales = isReversible(removal.state) || body.members.some((one) => one.kind === 'service' && !one.gone)
   const until = scales ? await scaleDown(work) : null
-  if (until === null) return remove(work, continuation.volumes)
+  if (until === null)
+    return remove(work, continuation.volumes).catch((error: unknown) => {
+      if (error instanceof StartOver) return withdraw(error.message)
+      throw error
+    })
   const scaled = body.members.some((one) => one.kind === 'service') ? 'is scaled to zero and ' : ''
   return {
     state: removal.state,

@@ -71,11 +71,19 @@ export const beforeApply = async (
   if (snapshot.records.kind !== 'read')
     return { kind: 'refuse', why: `pruneFirst: the records could not be read: ${snapshot.records.error}` }
   const { services } = snapshot.observation.objects
+  const candidates = droppedBy(parts, application, planned, snapshot)
+  // Otherwise the other dropped services would be deleted for an apply that never starts.
+  const labelled = candidates.find((one) => one.kept !== null)
+  if (labelled !== undefined)
+    return {
+      kind: 'refuse',
+      why: `pruneFirst: service ${labelled.name} must be deleted first, but ${labelled.kept}, or disable pruneFirst`,
+    }
   const own = open.filter((one) => one.application === application.name && one.state !== 'residual')
   const bound = own.flatMap(({ release, body }) =>
     body.members.filter(({ kind }) => kind === 'service').map((one) => ({ ...one, release })),
   )
-  const dropped = [...new Map([...droppedBy(parts, application, planned, snapshot), ...bound].map((one) => [one.id, one])).values()]
+  const dropped = [...new Map([...candidates, ...bound].map((one) => [one.id, one])).values()]
   const now = await store.now()
   const seen = { tasks: readOf(snapshot.observation.tasks), nodes: await nodesOn({ swarm: place.swarm, signal }) }
   const decision = pruneFirst({

@@ -2,6 +2,7 @@
 import { defaultLimits } from '../../model/sweep/limits.ts'
 import { releaseKey, swarmScope, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import type { Place } from '../../model/prune/places.ts'
+import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { defaultGraceMs } from '../../model/settings/sweep.ts'
 import type { Obstacles } from '../../store/obstacles.ts'
@@ -47,6 +48,9 @@ export interface Sweep extends SweepParts, PrunePlace {
 /** Work must pause for now. This is not a failure. */
 export class Paused extends Error {}
 
+/** The removal was about to delete something that others have used since it opened. It is cancelled, and a new quarantine starts. */
+export class StartOver extends Error {}
+
 /**
  * A write under the app set's lock (I3).
  * @throws Paused if another process has the lock
@@ -69,6 +73,11 @@ export const obstacleTo = (
   const resourceKeys = [release, ...volumeNames, ...members.flatMap(({ name, id }) => [name, id])].map((name) =>
     releaseKey({ clusterId, release: name }),
   )
+  // A hold names a volume as a node lists it, which may be an expansion of a claimed name.
+  const prefix = releaseKey({ clusterId, release: '' })
+  for (const { targetId } of obstacles.holds)
+    if (targetId.startsWith(prefix) && volumeNames.some((source) => mayExpandTo(source, targetId.slice(prefix.length))))
+      resourceKeys.push(targetId)
   const target = { resourceKeys, instanceId: '', leaseId: null, project: '', scope: swarmScope(clusterId), madeAt }
   // Holds come first, so that a hold can still restore a release during a freeze.
   return blockedBy(target, obstacles.holds, []) ?? blockedBy(target, [], obstacles.frozenScopes)

@@ -4,6 +4,7 @@ import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { countsAsPlan, type GateApplication, type GateSnapshot } from '../../model/prune/sweep/gate.ts'
 import type { Progress } from '../../model/prune/sweep/ordering.ts'
 import type { PruneRule, UnitObject } from '../../model/prune/sweep/unit.ts'
+import { namesIn } from '../../model/prune/sweep/wanted.ts'
 import { applicationFactsOf, type Entry } from '../loop/entry.ts'
 
 export interface Declaration extends GateApplication {
@@ -27,7 +28,7 @@ export const declarationOf = (entry: Entry, found: string | null): Declaration =
   const plan = declared === null || declaredFrom === null ? null : { ...declaredFrom, releases: declared }
   // A running reconciliation may have rendered a commit that it has not planned yet.
   const { commit } = entry.newer ?? (rendered !== null && resolved === plan?.commit ? rendered : { commit: resolved })
-  const gate = { application, clusterId, specHash, commit, plan }
+  const gate = { application, clusterId, specHash, commit, plan, starting: !entry.reconciled }
   const current = rendered !== null && countsAsPlan(gate)
   const synced = current && found !== null && shown.sync === 'synced'
   const converged = synced && shown.health === 'healthy'
@@ -44,10 +45,6 @@ export const basisOf = ({ applications, ...rest }: Declarations): string =>
   ])
 
 export const sameName = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()
-
-/** The names of one kind that a release declares or uses as external. */
-export const namesIn = (objects: ReleaseObjects, kind: UnitObject['kind']): string[] =>
-  kind === 'record' ? [] : [...objects[`${kind}s`].map((one) => one.Name), ...(kind === 'service' ? [] : objects.external[`${kind}s`])]
 
 /** Whether these releases declare something that the removal would delete (I10). */
 export const declaresAgain = (

@@ -73,6 +73,9 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
   const reportBlocked = async (before: PruneSweepView | null, { gate, why, clusterId, heldBy }: PruneSweepView): Promise<void> => {
     const wanted = parts.pruning.prune || parts.declarations().applications.some(({ policy }) => policy.prune || policy.pruneResources)
     if (!wanted || (gate !== 'held' && gate !== 'unknown')) return
+    // After a restart, every sweep waits for the applications' first reconciliations. That is not worth a report.
+    const starting = parts.declarations().applications.flatMap((one) => (one.starting ? [one.application] : []))
+    if (gate === 'held' && heldBy.every(({ code, application }) => code === 'plan-outdated' && starting.includes(application ?? ''))) return
     const cause = why.replace(/^blocked: /, '')
     log.info({ swarm: clusterId }, `prune is blocked: ${cause}`)
     const reported = new Set(before?.heldBy.map((one) => one.why))

@@ -5,7 +5,15 @@
 import { systemActor } from '../../engine/record.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import type { RemovalId, ScopeId } from '../../model/ids.ts'
-import { objectText, releaseKey, swarmScope, type BoundObject, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
+import {
+  keptNote,
+  objectText,
+  releaseKey,
+  swarmScope,
+  type BoundObject,
+  type PruneRemoval,
+  type Wanted,
+} from '../../model/prune/sweep/unit.ts'
 import type { AuditKind } from '../../model/wire/audit.ts'
 import { appendAudit } from '../../store/audit.ts'
 import { readObstacles } from '../../store/obstacles.ts'
@@ -14,7 +22,7 @@ import type { Tx } from '../../store/store.ts'
 import { applicationTarget } from '../loop/status-events.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import type { RecordsContext, Write } from '../records/write.ts'
-import { fenced, obstacleTo, Paused, type Sweep } from './context.ts'
+import { fenced, obstacleTo, Paused, StartOver, type Sweep } from './context.ts'
 import { basisOf } from './declarations.ts'
 
 /** One removal while a sweep works on it; `removal` is changed in place, and written by `save`. */
@@ -53,6 +61,21 @@ export const save = ({ sweep, removal }: Pick<Journal, 'sweep' | 'removal'>, mor
 /** Adds readable notes to the removal, without duplicates. */
 export const note = ({ removal: { body } }: Journal, lines: readonly string[]): void => {
   body.notes = [...new Set([...body.notes, ...lines])]
+}
+
+const wasWanted = ({ body }: PruneRemoval, { kind, name }: Wanted): boolean =>
+  (body.wanted ?? []).some((one) => one.kind === kind && one.name === name)
+
+/** Records that others use these objects. The removal is saved at the end of its step. */
+export const noteWanted = ({ removal }: Pick<Journal, 'removal'>, objects: readonly Wanted[]): void => {
+  for (const { kind, name } of objects)
+    if (!wasWanted(removal, { kind, name })) removal.body.wanted = [...(removal.body.wanted ?? []), { kind, name }]
+}
+
+/** @throws StartOver if others have used the object since the removal opened */
+export const requireNeverWanted = ({ removal }: Pick<Journal, 'removal'>, object: Wanted): void => {
+  if (wasWanted(removal, object))
+    throw new StartOver(`${objectText(object)} was in use elsewhere until now, so its deletion needs a new decision`)
 }
 
 export const audit = async (
@@ -133,6 +156,7 @@ export const recordAbsence = async (work: Journal, member: BoundObject): Promise
   const { removal, sweep } = work
   const wasCalled = member.calls > 0
   const proof = `the Swarm has no object with this id${wasCalled ? '' : '; it was deleted outside Leasehold'}`
+  removal.body.notes = removal.body.notes.filter((line) => !line.startsWith(keptNote(member, '')))
   if (!wasCalled) note(work, [`${objectText(member)} was deleted outside Leasehold`])
   await save(work, async (tx) => {
     await audit(tx, removal, 'proof', { absent: identityOf(removal, member), proof })

@@ -6,9 +6,9 @@ import { runsNothing } from '../../model/prune/sweep/scale-first.ts'
 import { scaledService } from '../../model/prune/sweep/specs.ts'
 import { approvedAdopted, type BoundObject } from '../../model/prune/sweep/unit.ts'
 import { objectVerdict, type ObjectVerdict } from '../../model/prune/sweep/verdict.ts'
-import { liveObject } from '../apply/observe.ts'
+import { liveObject, observeServices } from '../apply/observe.ts'
 import { confirmSwarm } from '../records/write.ts'
-import { answer, intend, recordAbsence, written, type Journal, type Work } from './journal.ts'
+import { answer, intend, noteWanted, recordAbsence, requireNeverWanted, written, type Journal, type Work } from './journal.ts'
 import { factsOf, runningOf, type Users } from './object-facts.ts'
 
 /** After this many consecutive "in use" refusals, the delete is retried only once an hour. */
@@ -62,18 +62,28 @@ export const refusalText = (verdict: Extract<ObjectVerdict, { kind: 'spared' | '
 /** `kept`: the verdict or the Swarm refused the deletion. `lingers`: the deletion was accepted, but the object is still listed. */
 export type DeleteResult = { kind: 'gone' } | { kind: 'kept' | 'lingers'; why: string }
 
-/** @throws Paused, or any other error if it failed */
-export const deleteMember = async (work: Work, member: BoundObject, users: Users): Promise<DeleteResult> => {
+const noUsers: Users = { services: { ok: true, list: [] }, tasks: { ok: true, list: [] } }
+
+/**
+ * Reads the object and its users again, and deletes it if nothing wants it.
+ * @throws Paused, StartOver, or any other error if it failed
+ */
+export const deleteMember = async (work: Work, member: BoundObject): Promise<DeleteResult> => {
   const { sweep, context, records } = work
+  // Nothing can use a service or a record.
+  const isUsable = member.kind !== 'service' && member.kind !== 'record'
+  const users = isUsable ? await observeServices(context.swarm, context.signal) : noUsers
   const readMs = sweep.loop.time.monotonic()
   const live = await inspect(work, member)
   if (live === null) return { kind: 'gone' }
   // A record has no claim: its signature proves ownership, and a config's data is immutable.
   const verdict = member.kind === 'record' ? null : verdictOn(work, member, live, users, readMs)
   if (verdict?.kind === 'gone') return verdict
+  if (verdict?.kind === 'spared' && (verdict.code === 'declared' || verdict.code === 'shared')) noteWanted(work, [member])
   if (verdict?.kind === 'spared') return { kind: 'kept', why: verdict.why }
   if (verdict?.kind === 'held') throw new Error(refusalText(verdict))
   if (member.kind === 'service' && !runsNothing(scaledService(live).mode)) throw new Error('it was scaled up again outside Leasehold')
+  requireNeverWanted(work, member)
   const now = await context.now()
   const refused = sweep.inUse.get(member.id)
   if (refused !== undefined && refused.times >= mostInUse && now < refused.at + inUseRetryMs) return { kind: 'kept', why: refused.by }

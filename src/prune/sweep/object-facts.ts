@@ -1,16 +1,16 @@
 /** Gathers the facts for one object's verdict, in the same way for the plan and just before the deletion. */
 import { labelOf, nameIn, type Listing, type LiveObject, type LiveTask } from '../../model/prune/diff/observed.ts'
 import type { ListedKind } from '../../model/prune/diff/plan.ts'
-import { externalsIn } from '../../model/prune/manifest.ts'
+import { externalsIn, volumesIn } from '../../model/prune/manifest.ts'
 import type { SwarmKind } from '../../model/prune/names.ts'
 import { createdLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
 import { known, unread, type Read, type RunningObject } from '../../model/prune/sweep/facts.ts'
-import { referencesTo } from '../../model/prune/sweep/specs.ts'
 import type { PruneRule } from '../../model/prune/sweep/unit.ts'
 import type { Reference, PlanFacts } from '../../model/prune/sweep/verdict.ts'
+import { keptByLabel, referencesTo, releaseWants, type ObjectName } from '../../model/prune/sweep/wanted.ts'
 import { claimsOf, type ReleaseRecords } from '../records/read.ts'
 import type { Sweep } from './context.ts'
-import { namesIn, sameName } from './declarations.ts'
+import { sameName, type Declarations } from './declarations.ts'
 
 export interface Users {
   services: Listing<LiveObject>
@@ -25,6 +25,7 @@ export const runningOf = (kind: ListedKind, { ID, Spec }: LiveObject): RunningOb
   name: nameIn(Spec),
   uid: labelOf(Spec, uidLabel),
   created: labelOf(Spec, createdLabel) !== null,
+  kept: keptByLabel(kind, Spec),
 })
 
 /** The names that any recorded revision used as external. */
@@ -35,6 +36,23 @@ export const externalsOf = (records: ReleaseRecords, kind: SwarmKind): Read<stri
     ? unread('its latest revision has a format that this version cannot read')
     : known(each.flatMap((one) => one ?? []))
 }
+
+/** By volume name, why a keep label in a recorded revision protects it. A node may have a volume that is older than the label. */
+export const labelledVolumesOf = (records: ReleaseRecords): Map<string, string> =>
+  new Map(
+    records.revisions
+      .flatMap((one) => volumesIn(one.body.manifest))
+      .flatMap((volume) => {
+        const why = keptByLabel('volume', volume)
+        return why === null ? [] : [[nameIn(volume), why] as const]
+      }),
+  )
+
+/** The applications on this Swarm whose declarations want an object of the release `owner`. */
+export const applicationsWanting = ({ applications }: Declarations, clusterId: string, object: ObjectName, owner: string): string[] =>
+  applications
+    .filter((one) => one.clusterId === clusterId && one.releases.some((objects) => releaseWants(objects, object, owner)))
+    .map((one) => one.application)
 
 type ObjectRef = Pick<RunningObject, 'kind' | 'id' | 'name'>
 
@@ -54,15 +72,6 @@ export const factsOf = (
   const { kind, id, name } = object
   const { release, uid, doubts } = records
   const isIt = (other: string): boolean => sameName(other, name)
-  const fresh = declared.applications.filter(
-    (one) =>
-      one.clusterId === clusterId &&
-      one.releases.some((objects) =>
-        sameName(objects.release, release)
-          ? namesIn(objects, kind).some(isIt)
-          : kind !== 'service' && objects.external[`${kind}s`].some(isIt),
-      ),
-  )
   const last = declared.applications
     .filter(({ plan }) => plan?.clusterId === clusterId && plan.releases.some((one) => sameName(one, release)))
     .filter((one) => rule !== 'undeclared' || one.application !== application)
@@ -74,7 +83,7 @@ export const factsOf = (
         ? unread(doubts.map((one) => one.why).join('; '))
         : known(claimsOf(records).find((one) => one.kind === kind && one.name === name) ?? null),
     external: externals.read ? known(externals.value.some(isIt)) : externals,
-    freshPlan: known(fresh.map((one) => one.application)),
+    freshPlan: known(applicationsWanting(declared, clusterId, object, release)),
     lastPlans: known(last.map((one) => one.application)),
     references: usersOf(object, users),
     leaving,

@@ -13,7 +13,7 @@ import { objectText, type BoundObject, type PruneState } from '../../model/prune
 import { observeServices } from '../apply/observe.ts'
 import { moveHead, shrinkRevision } from '../records/release.ts'
 import { nodesOn } from '../volumes/nodes.ts'
-import { Paused } from './context.ts'
+import { Paused, StartOver } from './context.ts'
 import { note, written, type Journal, type Work } from './journal.ts'
 import { readOf, type Users } from './object-facts.ts'
 import { serviceIds, deleteMember } from './member.ts'
@@ -87,12 +87,12 @@ interface Tried {
  * Attempts every member and collects the failures. Records are the exception: each is deleted only after the previous one, so that the head
  * is last.
  */
-const deleteAll = async (work: Work, members: readonly BoundObject[], users: Users, tried: Tried): Promise<void> => {
+const deleteAll = async (work: Work, members: readonly BoundObject[], tried: Tried): Promise<void> => {
   for (const member of members) {
     const { kind, name, id } = member
     tried.ids.add(id)
-    const result = await deleteMember(work, member, users).catch((error: unknown) => {
-      if (error instanceof Paused) throw error
+    const result = await deleteMember(work, member).catch((error: unknown) => {
+      if (error instanceof Paused || error instanceof StartOver) throw error
       return { kind: 'failed', why: errorText(error) } as const
     })
     if (result.kind === 'gone') continue
@@ -102,7 +102,7 @@ const deleteAll = async (work: Work, members: readonly BoundObject[], users: Use
   }
 }
 
-/** @throws Paused, or another error that lists all failures */
+/** @throws Paused, StartOver, or another error that lists all failures */
 export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<Reached> => {
   const { context, removal, records } = work
   const { body } = removal
@@ -128,12 +128,11 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
         await deleteAll(
           work,
           left.filter((one) => one.kind === stage.what),
-          users,
           tried,
         )
         break
       case 'volumes':
-        volumes = await volumeStage(work)
+        volumes = await volumeStage(work, users)
         break
       case 'wait':
         return { state: 'draining', why: stage.why, until: stage.until }

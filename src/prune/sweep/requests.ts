@@ -37,7 +37,15 @@ const unsweptReleases = ({ applications, leftovers }: StatusView): PruneItemView
  */
 export const explainPrune = async (store: Store, status: StatusView, key: string): Promise<PruneItemView[]> => {
   const isNamed = (one: PruneItemView): boolean =>
-    [one.target, one.release, one.application, one.finding, one.removal, ...one.objects.flatMap(({ name, id }) => [name, id])].includes(key)
+    [
+      one.target,
+      one.release,
+      one.application,
+      one.finding,
+      one.removal,
+      ...one.volumes,
+      ...one.objects.flatMap(({ name, id }) => [name, id]),
+    ].includes(key)
   const removals = await store.read(async (session) => {
     const found = await pruneRemovalsNamed(session, key)
     for (const { clusterId } of status.sweeps)

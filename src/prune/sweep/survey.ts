@@ -18,14 +18,16 @@ import { networksLeft, removalOf } from '../../model/prune/sweep/removal-order.t
 import { orderingOf } from '../../model/prune/sweep/ordering.ts'
 import { anonymousVolumesOf } from '../../model/prune/sweep/specs.ts'
 import { beginWalk, byKind, endWalk, isDone, undeclaredIn, walk, walkFolded } from '../../model/prune/sweep/undeclared.ts'
-import { objectText, ruleTexts, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import { keptNote, objectText, ruleTexts, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import { reasonToSpare } from '../../model/prune/sweep/verdict.ts'
+import { namesIn } from '../../model/prune/sweep/wanted.ts'
 import type { Observation } from '../apply/observe.ts'
 import { applicationBehind } from '../loop/ownership.ts'
 import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
 import type { Sweep, SweepParts } from './context.ts'
-import { namesIn, sameName, type Declaration } from './declarations.ts'
-import { externalsOf, factsOf, runningOf } from './object-facts.ts'
+import { sameName, type Declaration } from './declarations.ts'
+import { externalsOf, factsOf, labelledVolumesOf, runningOf } from './object-facts.ts'
+import { degradedIn, takenOverIn, wantedIn } from './signs.ts'
 
 export interface Survey {
   /** In deletion order. */
@@ -45,6 +47,8 @@ export interface SurveyInput {
   observation: Observation
   records: SwarmRecords
   open: readonly PruneRemoval[]
+  /** The cancelled removals of releases that are not declared. */
+  withdrawn: readonly PruneRemoval[]
   appSetChanged: boolean
 }
 
@@ -86,6 +90,9 @@ const allIn = (near: Near) => Object.values(near).flatMap((listed) => (listed.ok
 interface Found extends Pick<Unit, 'rule' | 'application' | 'mode' | 'volumes' | 'notes'> {
   records: ReleaseRecords
   objects: ReturnType<typeof allIn>
+  /** The objects that an open removal has already bound, if they are not among `objects`. */
+  bound?: ReturnType<typeof allIn>
+  emptiedOf?: readonly string[]
 }
 
 /** Swarm deletes an anonymous volume with its container, so no opt-in can protect it. */
@@ -97,7 +104,7 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
 }
 
 /** Each object needs its own proof of ownership, even when the whole release is deleted. */
-const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: SurveyInput, found: Found): Unit => {
+const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: SurveyInput, found: Found): Unit => {
   const { records, rule, application, mode, volumes } = found
   const { clusterId, release, uid, wave, createdAt } = ownedOf(sweep, records)
   const users = { services: observation.objects.services, tasks: observation.tasks }
@@ -108,12 +115,15 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: SurveyInput,
   const claims = volumes === 'delete' ? claimsOf(records) : []
   const isAdoptedSecret = ({ kind, id, created }: RunningObject): boolean =>
     kind === 'secret' && !created && claims.some(({ object }) => object === id)
+  // A labelled service needs the rest of its release, so it stops a removal that would delete both.
+  const labelled = (found.bound ?? []).filter((one) => one.kind === 'service' && one.kept !== null)
   const ownedObjects = found.objects.filter((one) => {
     const facts = { ...factsOf(sweep, found, one, users, leaving), evenIfAdopted: isAdoptedSecret(one) }
     const spared = reasonToSpare(facts, one)
     if (spared === null && one.kind === 'service') leaving.add(one.id)
     if (spared === null) return true
-    notes.push(`${objectText(one)} is kept: ${spared.why}`)
+    if (spared.code === 'keep-label' && one.kind === 'service' && rule !== 'undeclared') labelled.push(one)
+    else notes.push(keptNote(one, spared.why))
     // An owned object that is only kept because others need it stays a member, and keeps the release's records until it can be deleted.
     return rule !== 'undeclared' && reasonToSpare({ ...facts, freshPlan: known([]), references: known([]) }, one) === null
   })
@@ -135,7 +145,13 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: SurveyInput,
     appSetChanged,
     volumeNames,
     adopted,
+    emptiedOf: found.emptiedOf ?? [],
+    takenOver: volumeNames.length === 0 ? [] : takenOverIn(withdrawn, uid),
   })
+  const isDropped = rule === 'orphaned' || (rule === 'undeclared' && objects.length + (found.bound?.length ?? 0) > 0)
+  const degraded = isDropped && declaration !== undefined ? degradedIn(observation, declaration) : null
+  const stoppedBy = labelled.map((one) => keptNote(one, one.kept ?? '')).join('; ') || degraded
+  const wanted = wantedIn(sweep, release, objects, volumeNames)
   const newest = newestOf(records.revisions)
   const proof = [
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
@@ -148,7 +164,9 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: SurveyInput,
     ...gate.ground.overridden.map((one) => `the prune block from ${one.application} was overridden (${one.id})`),
   ]
   const shape = ownedObjects.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
-  const fingerprint = sha256(JSON.stringify([uid, application, rule, volumes, shape]))
+  // The quarantine starts again when a sign appears or ends. Without any, the fingerprint is that of earlier versions.
+  const signs = [...wanted.map(objectText), ...(stoppedBy === null ? [] : ['stopped'])]
+  const fingerprint = sha256(JSON.stringify([uid, application, rule, volumes, shape, ...signs]))
   const refusal = order.kind === 'refused' && { waitsFor: order.why }
   return {
     clusterId,
@@ -166,7 +184,10 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged }: SurveyInput,
     volumes,
     volumeNames,
     adopted,
+    wanted,
+    stoppedBy,
     ...ordering,
+    waitsFor: stoppedBy ?? ordering.waitsFor,
     ...refusal,
   }
 }
@@ -176,22 +197,32 @@ const volumesOf = (records: ReleaseRecords): string[] => claimsOf(records).flatM
 /** If the external volumes cannot be read, the plan names all, and the volume stage refuses to run. */
 const prunableVolumesOf = (records: ReleaseRecords): string[] => {
   const external = externalsOf(records, 'volume')
-  return volumesOf(records).filter((name) => !external.read || !external.value.includes(name))
+  const labelled = labelledVolumesOf(records)
+  return volumesOf(records).filter((name) => !labelled.has(name) && (!external.read || !external.value.includes(name)))
 }
 
-const wholeRelease = (sweep: Sweep, input: SurveyInput, candidate: Candidate, records: ReleaseRecords): Unit => {
+const wholeRelease = (
+  sweep: Sweep,
+  input: SurveyInput,
+  candidate: Candidate,
+  records: ReleaseRecords,
+  emptiedOf: readonly string[],
+): Unit => {
   const { networks } = input.observation.objects
   const externals = externalsOf(records, 'network')
   const left = networksLeft(externals.read ? externals.value : [], networks.ok ? networks.list.map((one) => one.Name) : null)
   const notes = [
     ...left.map((name) => `network ${name} is kept: the release used it as an external network, so it may be shared`),
-    ...(candidate.volumes === 'keep' ? volumesOf(records).map((name) => `volume ${name} is kept: volume pruning is disabled`) : []),
+    ...(candidate.volumes === 'keep'
+      ? volumesOf(records).map((name) => `volume ${name} is kept: volume pruning is disabled`)
+      : [...labelledVolumesOf(records)].map(([name, why]) => keptNote({ kind: 'volume', name }, why))),
   ]
   return unitOf(sweep, input, {
     ...candidate,
     rule: candidate.reason,
     records,
     notes,
+    emptiedOf,
     objects: allIn(nearTo(records, input.observation)),
   })
 }
@@ -228,7 +259,16 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
     ...volumes.map((name) => `volume ${name} is kept: volumes are deleted only with their entire release`),
   ]
   const mode = policy.pruneResources ? 'delete' : 'report'
-  return unitOf(sweep, input, { rule: 'undeclared', application, mode, volumes: 'keep', records, notes, objects })
+  return unitOf(sweep, input, {
+    rule: 'undeclared',
+    application,
+    mode,
+    volumes: 'keep',
+    records,
+    notes,
+    objects,
+    bound: allIn(running).filter(({ id }) => bound.has(id)),
+  })
 }
 
 export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
@@ -263,11 +303,16 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
   }
   const policies = applications.map(({ application, policy, converged }) => ({ ...policy, application, converged }))
   const { candidates, spared } = departed({ ground: gate.ground, owned: rest, policies, optIn: sweep.pruning, ownStack })
+  const emptiedOf = ({ application, reason, volumes }: Candidate): string[] => {
+    if (reason !== 'orphaned' || volumes === 'keep' || gate.ground.declared.some((one) => one.application === application)) return []
+    const lost = new Set(candidates.flatMap((one) => (one.application === application ? [one.uid] : [])))
+    return input.records.releases.filter(({ uid }) => lost.has(uid)).flatMap(prunableVolumesOf)
+  }
   for (const one of candidates) {
     const records = input.records.releases.find(({ uid }) => uid === one.uid)
     // The release's records are deleted with it, so every kind must have been listed (I5).
     if (records === undefined || unlisted.length > 0) survey.spared.push({ ...one, code: 'unknown', why: unlisted.join('; '), warn: true })
-    else survey.units.push(wholeRelease(sweep, input, one, records))
+    else survey.units.push(wholeRelease(sweep, input, one, records, emptiedOf(one)))
   }
   return { ...survey, candidates, spared: [...survey.spared, ...spared] }
 }

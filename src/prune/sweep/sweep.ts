@@ -4,7 +4,7 @@ import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import { countsAsPlan, gateOf, gateText, type Gate, type HoldOverride } from '../../model/prune/sweep/gate.ts'
 import type { PruneRemoval } from '../../model/prune/sweep/unit.ts'
 import { endOverrides, activeOverrides } from '../../store/prune/overrides.ts'
-import { openPruneRemovals, recentPruneRemovals } from '../../store/prune/removals.ts'
+import { openPruneRemovals, recentPruneRemovals, withdrawnPruneRemovals } from '../../store/prune/removals.ts'
 import { advanceAll } from './advance.ts'
 import { fenced, type Sweep } from './context.ts'
 import { basisOf, declaresAgain } from './declarations.ts'
@@ -41,7 +41,10 @@ const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonl
   const standing = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.standing
   if (standing?.mode !== 'act')
     return nothing(`this controller may not write to the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
-  const input = { gate, observation, records: records.records, open, appSetChanged: standing.appSetChanged }
+  const names = new Set(gate.ground.declared.flatMap((one) => (one.clusterId === sweep.clusterId ? [one.release] : [])))
+  const dropped = records.records.releases.map((one) => one.release).filter((release) => !names.has(release))
+  const withdrawn = dropped.length === 0 ? [] : await sweep.loop.store.read((session) => withdrawnPruneRemovals(session, sweep, dropped))
+  const input = { gate, observation, records: records.records, open, withdrawn, appSetChanged: standing.appSetChanged }
   return { sweep, gate, at, survey: known(surveyOf(sweep, input)) }
 }
 

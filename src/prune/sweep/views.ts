@@ -68,8 +68,9 @@ export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, n
   if (unit.mode === 'report') return { ...item(`report only: ${optIns[unit.rule]} is off`), stage: 'reported' }
   if (blockedBy !== null) return item(`blocked by ${blockedBy}`)
   if (unit.waitsFor !== null) return item(unit.waitsFor)
+  const reason = unit.needsPerson === null ? '' : `${unit.needsPerson}, so `
   if (waiting?.entries.includes(one))
-    return item(`its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)}`)
+    return item(`${reason}its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)}`)
   if (isEligible(quarantine, graceMs, now)) return item('waiting for the first removals of this kind to finish')
   const nextAt = eligibleAt(quarantine, graceMs)
   return { ...item(`in quarantine until ${iso(nextAt)}`), stage: 'quarantine', nextAt }

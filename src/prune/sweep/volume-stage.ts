@@ -1,8 +1,9 @@
 /** The volume stage of a removal, after the stack is gone and before the records are deleted. The work is done in `../volumes`. */
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
-import { labelOf } from '../../model/prune/diff/observed.ts'
+import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
 import { approvedAdopted } from '../../model/prune/sweep/unit.ts'
+import { referencesTo } from '../../model/prune/sweep/wanted.ts'
 import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
 import { claimsOf } from '../records/read.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
@@ -11,8 +12,8 @@ import { purgeVolumes, type Purged } from '../volumes/purge.ts'
 import type { VolumeJournal } from '../volumes/visit.ts'
 import { fenced, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
-import { audit, identityOf, intend, note, type Work } from './journal.ts'
-import { externalsOf, type Users } from './object-facts.ts'
+import { audit, identityOf, intend, note, noteWanted, requireNeverWanted, type Work } from './journal.ts'
+import { applicationsWanting, externalsOf, labelledVolumesOf, type Users } from './object-facts.ts'
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
@@ -38,8 +39,9 @@ const journalOf = (work: Work): VolumeJournal => {
   const { sweep, removal } = work
   return {
     write: (body) => fenced(sweep, body),
-    async intend(nodeId, volume) {
-      await intend(work, volumeOn(nodeId, volume.name), { by: 'label and claim', seen: volume })
+    // Users' labels may contain secrets, so they stay out of the audit log.
+    async intend(nodeId, { labels: _labels, ...seen }) {
+      await intend(work, volumeOn(nodeId, seen.name), { by: 'label and claim', seen })
     },
     // Fenced, unlike other outcomes: a process that takes over resolves the same intent from its own listing.
     answer: ({ intentId, nodeId, name }, outcome) =>
@@ -65,14 +67,28 @@ const journalOf = (work: Work): VolumeJournal => {
 
 /**
  * Only if volume pruning is enabled.
- * @throws Paused
+ * @throws Paused, StartOver
  */
-export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
+export const volumeStage = async (work: Work, users: Users): Promise<Purged['stage']> => {
   const { sweep, context, removal, records } = work
   const { application, release } = removal
   const declared = () => sweep.declarations().applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
   const external = externalsOf(records, 'volume')
   if (!external.read) return { unread: external.why }
+  const claimed = claimsOf(records).flatMap(({ kind, name }) => (kind === 'volume' ? [name] : []))
+  const labelled = labelledVolumesOf(records)
+  if (claimed.length > 0 && claimed.every((name) => labelled.has(name))) return { complete: true }
+  const wantedBy = (name: string, services: readonly LiveObject[]): string[] => {
+    const volume = { kind: 'volume', name } as const
+    // A task's container protects its volume on that node, so tasks are not consulted.
+    const live = referencesTo(volume, services, []).map((one) => (one.by === 'service' ? one.name : `${one.name} (previous spec)`))
+    const applications = applicationsWanting(sweep.declarations(), sweep.clusterId, volume, release)
+    const all = [...live, ...applications.map((one) => `application ${one}`)]
+    if (all.length > 0) noteWanted(work, [volume])
+    return all
+  }
+  // A use counts even if it begins and ends while the volume's node is unreachable.
+  if (users.services.ok) for (const name of removal.body.volumeNames) wantedBy(name, users.services.list)
   const { stage, lines, notes } = await purgeVolumes({
     store: sweep.loop.store,
     // A running job is stopped once the release is declared again.
@@ -83,16 +99,15 @@ export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
     owner: {
       release,
       uid: records.uid,
-      names: claimsOf(records).flatMap(({ kind, name }) => (kind === 'volume' ? [name] : [])),
+      names: claimed,
+      labelled,
       external: external.value,
       adopted: approvedAdopted(removal.body, 'volume'),
       policy: { kind: 'after', minAgeMs: sweep.pruning.graceMs },
       undeclaredForMs: (await context.now()) - removal.body.firstSeenAt,
     },
-    declaring: (name) =>
-      declared()
-        .filter((one) => one.volumes.some(({ Name }) => Name === name) || one.external.volumes.includes(name))
-        .map((one) => `the release ${one.release}`),
+    wantedBy,
+    requireNeverWanted: (name) => requireNeverWanted(work, { kind: 'volume', name }),
   })
   for (const { level, text } of lines) sweep.loop.log[level]({ application, release, removal: removal.id }, text)
   note(work, notes)

@@ -70,7 +70,17 @@ const recordSighting = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingR
 }
 
 const open = async (tx: Tx, sweep: Sweep, { one, plan, by }: Admitted['begin'][number]): Promise<void> => {
-  const { clusterId, release, application, objects, mode: _mode, waitsFor: _waitsFor, needsPerson: _needsPerson, ...bound } = one.unit
+  const {
+    clusterId,
+    release,
+    application,
+    objects,
+    mode: _mode,
+    waitsFor: _waitsFor,
+    needsPerson: _needsPerson,
+    stoppedBy: _stoppedBy,
+    ...bound
+  } = one.unit
   const removal: PruneRemoval = {
     id: `rm_${uuidv7Hex(tx.now)}`,
     clusterId,

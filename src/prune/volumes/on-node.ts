@@ -40,9 +40,10 @@ export interface NodePort {
   pause(ms: number): Promise<void>
   /**
    * Called just before each deletion.
+   * @returns why the volume must stay after all; null if it may be deleted
    * @throws if deleting is no longer allowed
    */
-  check(): void
+  check(volume: string): Promise<string | null>
 }
 
 type Labelled = { Labels?: Record<string, string> | null }
@@ -70,6 +71,7 @@ const readOnNode = async (port: NodePort, { uid, stack, names }: NodeRequest): P
       driver: one.Driver,
       uid: one.Labels?.[uid[0]] ?? null,
       stack: one.Labels?.[stack[0]] ?? null,
+      labels: one.Labels ?? {},
       mounting: users(one.Name).map((user) => user.Names?.[0]?.slice(1) ?? user.Id),
       unused: unused.some((each) => each.Name === one.Name),
     })),
@@ -92,7 +94,8 @@ const deleteOnNode = async (port: NodePort, request: NodeRequest, { name, create
   const isLabelled = adopted ? now.uid === null && now.stack === request.stack[1] : now.uid === request.uid[1]
   if (!isLabelled || now.createdAt !== createdAt) return { kind: 'changed', why: 'the volume was replaced after it was evaluated' }
   if (now.mounting.length > 0 || !now.unused) return { kind: 'changed', why: 'a container is now using the volume' }
-  port.check()
+  const why = await port.check(name)
+  if (why !== null) return { kind: 'changed', why }
   try {
     await port.call('DELETE', `/volumes/${encodeURIComponent(name)}`)
     return { kind: 'accepted', requestId: null }
@@ -169,8 +172,9 @@ const jobMain = async ([socket = '', text = '', signature = '', publicKey = '']:
   const port: NodePort = {
     call: overSocket(socket),
     pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
-    check() {
+    async check() {
       if (!(Date.now() <= order.notAfter)) throw new Error("the request expired: the job started late, or the node's clock is ahead")
+      return null
     },
   }
   const key = { key: Buffer.from(publicKey, 'base64'), format: 'der', type: 'spki' } as const

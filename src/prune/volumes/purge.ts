@@ -2,6 +2,7 @@
  * Deletes the volumes of one release whose stack is gone, on every reachable node. Every sweep calls it until it is complete. A failing
  * node delays no other.
  */
+import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { coverageOf, type CoverageRow, isComplete, openRows, targetNodes } from '../../model/prune/sweep/coverage.ts'
 import { coverageLines, type CoverageLine } from '../../model/prune/sweep/coverage-text.ts'
 import { known, nodeText } from '../../model/prune/sweep/facts.ts'
@@ -9,7 +10,7 @@ import { nextRetryAt, isRetry } from '../../model/prune/sweep/node-volumes.ts'
 import type { StageInput } from '../../model/prune/sweep/removal-stage.ts'
 import { coverageOfRemoval, lockCoverage, placesOn, saveCoverage } from '../../store/prune/volumes.ts'
 import { nodesOn } from './nodes.ts'
-import { type Purge, requireSameSwarm, visitNodes } from './visit.ts'
+import { type Purge, requireSameSwarm, visitNodes, whyStillWanted } from './visit.ts'
 
 export interface Purged {
   stage: Exclude<StageInput['volumes'], 'not-begun'>
@@ -52,14 +53,17 @@ export const purgeVolumes = async (purge: Purge): Promise<Purged> => {
   const resting = due ? [] : stored.nodes.filter((row) => isRetry(row) && current.some((one) => one.id === row.nodeId))
   const rests = (id: string): CoverageRow | undefined => resting.find((row) => row.nodeId === id)
   const wanted = openRows(coverageOf(targets.nodes, new Map(), stored?.nodes ?? [])).filter((row) => !rests(row.nodeId))
-  const { answers, reported } = await visitNodes(purge, reach.open(context, current), wanted)
+  const ask = reach.open(context, current, (volume) => whyStillWanted(purge, volume))
+  const { answers, reported } = await visitNodes(purge, ask, wanted)
 
   const linesOf = (rows: readonly CoverageRow[]): CoverageLine[] => coverageLines(owner.release, rows, known(current.map((one) => one.id)))
   return purge.journal.write(async (tx) => {
     // Read again: an operator may have acknowledged a node meanwhile.
     const before = await lockCoverage(tx, removalId)
     const rows = coverageOf(targets.nodes, answers, before?.nodes ?? []).map((row) => {
-      const recorded = places.filter((one) => one.nodeId === row.nodeId && !row.deleted.includes(one.volume)).map((one) => one.volume)
+      const recorded = places
+        .filter((one) => one.nodeId === row.nodeId && !row.deleted.some((name) => mayExpandTo(one.volume, name)))
+        .map((one) => one.volume)
       const unseen = row.why !== null && row.left.length === 0
       return rests(row.nodeId) ?? (unseen ? { ...row, left: recorded } : row)
     })

@@ -17,25 +17,32 @@ export interface Reach extends Pick<Jobs, 'clear'> {
   /**
    * For one purge, in which each node keeps the route that first reached it.
    * @param all the Swarm's current nodes
+   * @param recheck runs before each deletion, except in a job, which cannot reach a manager
    */
-  open(context: RecordsContext, all: readonly SwarmNode[]): Ask
+  open(context: RecordsContext, all: readonly SwarmNode[], recheck: NodePort['check']): Ask
 }
 
 export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, engines }: ReachOptions): Reach => {
   const jobs = createJobs(loop)
 
-  const portOf = (context: RecordsContext, engine: EngineCalls): NodePort => ({
+  const portOf = (context: RecordsContext, engine: EngineCalls, recheck: NodePort['check']): NodePort => ({
     call: async (method, path, query = {}) => (await engine.call({ method, path, query, signal: context.signal })).body,
     pause: (ms) => loop.time.pause(ms, context.signal),
-    check() {
+    async check(volume) {
+      const why = await recheck(volume)
       if (!context.ownsLease()) throw new Error('the controller lost its lease, or the release is declared again')
+      return why
     },
   })
 
-  const identify = async (context: RecordsContext, named: ReachOptions['engines']): Promise<Map<string, NodePort>> => {
+  const identify = async (
+    context: RecordsContext,
+    named: ReachOptions['engines'],
+    recheck: NodePort['check'],
+  ): Promise<Map<string, NodePort>> => {
     const ports = new Map<string, NodePort>()
     const one = async ([name, engine]: [string, EngineCalls]): Promise<void> => {
-      const port = portOf(context, engine)
+      const port = portOf(context, engine, recheck)
       try {
         ports.set(await nodeIdAt(port), port)
       } catch (error) {
@@ -48,7 +55,7 @@ export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, en
 
   return {
     clear: (context, services) => jobs.clear(context, services),
-    open(context, all) {
+    open(context, all, recheck) {
       const direct = new Map<string, NodePort>()
       return async (nodes, request) => {
         const replies = new Map<string, NodeReply>()
@@ -74,12 +81,12 @@ export const createReach = (loop: Pick<LoopContext, 'time' | 'log'>, { image, en
         }
         if (nodes.length === 0) return replies
         const isListing = request.doomed === null
-        const first = isListing ? await identify(context, new Map([['manager', context.swarm.engine]])) : direct
+        const first = isListing ? await identify(context, new Map([['manager', context.swarm.engine]]), recheck) : direct
         await Promise.all([...nodes.map((id) => through(id, first.get(id))), byJob()])
         const silent = nodes.filter((id) => !('report' in (replies.get(id) ?? {})))
         // A delete is never retried over another route, because its verdict would be stale by then.
         if (isListing && silent.length > 0) {
-          const configured = await identify(context, engines)
+          const configured = await identify(context, engines, recheck)
           await Promise.all(silent.map((id) => through(id, configured.get(id))))
         }
         context.signal.throwIfAborted()

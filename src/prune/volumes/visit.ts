@@ -3,18 +3,14 @@
  * verify.
  */
 import type { RemovalId } from '../../model/ids.ts'
+import type { LiveObject } from '../../model/prune/diff/observed.ts'
 import { namespaceLabel, uidLabel } from '../../model/prune/swarm/stamp.ts'
 import type { CoverageRow, NodeAnswer } from '../../model/prune/sweep/coverage.ts'
 import { nodeText } from '../../model/prune/sweep/facts.ts'
-import {
-  decideVolume,
-  type NodeVolume,
-  servicesMounting,
-  type VolumeDecision,
-  type VolumeOwner,
-} from '../../model/prune/sweep/node-volumes.ts'
+import { decideVolume, type NodeVolume, type VolumeDecision, type VolumeOwner } from '../../model/prune/sweep/node-volumes.ts'
 import type { RemoveOutcome } from '../../providers/swarm/index.ts'
 import type { Store, Tx } from '../../store/store.ts'
+import { liveService } from '../apply/observe.ts'
 import { confirmSwarm, type RecordsContext } from '../records/write.ts'
 import type { VolumeTarget, NodeReply, NodeRequest } from './on-node.ts'
 import type { Ask, Reach } from './reach.ts'
@@ -48,8 +44,10 @@ export interface Purge {
   journal: VolumeJournal
   removalId: RemovalId
   owner: VolumeOwner
-  /** Releases that git declares with this volume, deployed or not. */
-  declaring(volume: string): readonly string[]
+  /** The live services among these, and the declarations in git, that want the volume. */
+  wantedBy(volume: string, services: readonly LiveObject[]): readonly string[]
+  /** @throws if others have used the volume since the removal opened */
+  requireNeverWanted(volume: string): void
 }
 
 /** Records the outcomes of open intents from the nodes' reports, including those of a dead controller or of a job whose reply was lost. */
@@ -71,6 +69,16 @@ const answerIntents = async ({ journal }: Purge, replies: ReadonlyMap<string, No
 export const requireSameSwarm = async (context: RecordsContext): Promise<void> => {
   const same = await confirmSwarm(context)
   if (same.kind !== 'done') throw new Error(same.kind === 'lost' ? same.why : same.error)
+}
+
+/** Why the volume must stay, by a new listing of the services; null if nothing wants it. */
+export const whyStillWanted = async (purge: Purge, volume: string): Promise<string | null> => {
+  const { context } = purge
+  const services = await context.swarm.services.list({}, { signal: context.signal })
+  if (services.kind !== 'complete') return `the services that might mount it could not be listed: ${services.why}`
+  await requireSameSwarm(context)
+  const users = purge.wantedBy(volume, services.objects.map(liveService))
+  return users.length === 0 ? null : `the volume is now used by ${users.join(', ')}`
 }
 
 const volumesIn = (reply: NodeReply): NodeVolume[] => ('report' in reply ? reply.report.volumes : [])
@@ -97,14 +105,18 @@ export const visitNodes = async (
   await requireSameSwarm(context)
   const decide = (volume: NodeVolume): VolumeDecision =>
     services.kind === 'complete'
-      ? decideVolume(owner, volume, [...servicesMounting(services.objects, volume.name), ...purge.declaring(volume.name)])
+      ? decideVolume(owner, volume, purge.wantedBy(volume.name, services.objects.map(liveService)))
       : { kind: 'kept', why: `the services that might mount it could not be listed: ${services.why}` }
   const doomed: VolumeTarget[] = []
-  for (const [nodeId, reply] of seen)
-    for (const volume of volumesIn(reply).filter((one) => decide(one).kind === 'delete')) {
-      await journal.intend(nodeId, volume)
-      doomed.push({ nodeId, name: volume.name, createdAt: volume.createdAt, ...(volume.uid === null && { adopted: true }) })
-    }
+  const deletable = [...seen].flatMap(([nodeId, reply]) =>
+    volumesIn(reply).flatMap((volume) => (decide(volume).kind === 'delete' ? [{ nodeId, volume }] : [])),
+  )
+  // Before the first intent, so that none is left without an outcome.
+  for (const { volume } of deletable) purge.requireNeverWanted(volume.name)
+  for (const { nodeId, volume } of deletable) {
+    await journal.intend(nodeId, volume)
+    doomed.push({ nodeId, name: volume.name, createdAt: volume.createdAt, ...(volume.uid === null && { adopted: true }) })
+  }
   const after = await ask([...new Set(doomed.map((one) => one.nodeId))], { ...listRequest, doomed })
   await answerIntents(purge, after)
 

@@ -41,6 +41,9 @@ export const openPruneRemovals = async (session: Session, place: PrunePlace): Pr
 export const recentPruneRemovals = async (session: Session, place: PrunePlace): Promise<PruneRemoval[]> =>
   (await at(session, place).selectAll().orderBy('opened_at', 'desc').limit(200).execute()).map(removalOf)
 
+export const withdrawnPruneRemovals = async (session: Session, place: PrunePlace, releases: readonly string[]): Promise<PruneRemoval[]> =>
+  (await at(session, place).selectAll().where('release_name', 'in', releases).where('state', '=', 'withdrawn').execute()).map(removalOf)
+
 /** @param since ms */
 export const pruneRemovalsBegun = async (session: Session, place: PrunePlace, since: number): Promise<number> => {
   const query = at(session, place).where('opened_at', '>', since)

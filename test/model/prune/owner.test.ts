@@ -11,7 +11,6 @@ import {
   ownerId,
   ownerProblem,
   parseStamp,
-  stampDiffers,
   stampOf,
 } from '../../../src/model/prune/owner.ts'
 
@@ -128,13 +127,6 @@ describe('a stamp', () => {
         if (owner !== null) expect(text).toBe(`cd/prod/${owner}:release/web`)
       }),
     )
-  })
-
-  it('of another owner, or an unreadable one, must be rewritten, but a missing one need not be', () => {
-    const wanted = 'cd/prod/edge:release/web'
-    expect(stampDiffers(wanted, wanted)).toBe(false)
-    expect(stampDiffers(undefined, wanted)).toBe(false)
-    for (const now of ['cd/prod/old:release/web', 'apply/x:release/web', 'garbage', '']) expect(stampDiffers(now, wanted)).toBe(true)
   })
 
   it('that is missing while nothing else differs is reported, not written', () => {

@@ -161,7 +161,7 @@ describe('the plan of a release', () => {
       [
         'release app: 1 create, 1 update, 2 unchanged',
         '+ create    secret app_token',
-        '~ update    service app_web',
+        '~ update    service app_web (restarts)',
         '              Labels.com.docker.stack.image: web:1 -> web:2',
         '              Image: web:1 -> web:2',
         '',

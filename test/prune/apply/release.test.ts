@@ -281,6 +281,6 @@ configs: {c: {external: true, name: given}}
     const { fake, context } = await world()
     await applyTest(context, shop)
     const theirs = await testContext(fake.engine, { controllerId: 'theirs' })
-    await refused(fake, { ...theirs, trustedKeys: [...theirs.trustedKeys, ...context.trustedKeys] }, shop, /controller prod: .*prune adopt/)
+    await refused(fake, { ...theirs, trustedKeys: [...theirs.trustedKeys, ...context.trustedKeys] }, shop, /controller prod: .*swarm adopt/)
   })
 })

@@ -2,7 +2,6 @@ import { cpSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { modeExitCode } from '../../../src/model/prune/controller.ts'
 import { recordLabels } from '../../../src/model/prune/record-names.ts'
 import { adoptFromController } from '../../../src/prune/controller/adopt.ts'
 import { reclaimController } from '../../../src/prune/controller/reclaim.ts'
@@ -43,7 +42,6 @@ eachStore('a controller on a Swarm', (open) => {
     expect(await one.session.tick()).toMatchObject({ mode: 'act' })
     const waiting = await two.session.tick()
     expect(waiting).toMatchObject({ mode: 'report', code: 'standing-by' })
-    expect(modeExitCode(waiting)).toBe(0)
     await advance(store, 91_000)
     expect(await two.session.tick()).toMatchObject({ mode: 'act', epoch: 2 })
     expect(await one.session.tick()).toMatchObject({ mode: 'report', code: 'standing-by' })
@@ -64,7 +62,6 @@ eachStore('a controller on a Swarm', (open) => {
       code: 'another-controller',
       rival: { controllerId: 'default', instance: first.word.identity.instanceUid, appSet: 'https://git.example/apps main' },
     })
-    expect(modeExitCode(standing)).toBe(3)
     expect(second.session.ownsLease()).toBe(false)
     expect(await deployTest(await second.records(), { release: 'other', configs: ['x'] })).toMatchObject({ kind: 'lost' })
     expect(JSON.stringify([fake.objects('config'), fake.objects('service')])).toBe(before)

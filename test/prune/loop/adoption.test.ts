@@ -36,7 +36,7 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     const w = await world()
     await w.extra()
     const { text, hash } = await w.plan()
-    expect(text).toMatch(/adopt +service shop_app\n(?: .*\n)*? +Image: app:0 -> app:1/)
+    expect(text).toMatch(/adopt +service shop_app \(restarts\)\n(?: .*\n)*? +Image: app:0 -> app:1/)
     expect(text).toMatch(/adopt +secret shop_key: its content was not compared/)
     expect(text).toMatch(/unmanaged service shop_extra/)
     expect(await w.apply(hash)).toMatchObject({ outcome: 'applied' })

@@ -276,7 +276,9 @@ onSwarm('prune on a real Swarm', () => {
       await w.pass()
       expect((await w.sweep())?.items[0]?.why).toContain('tenant_app (previous spec)')
       await docker('service rm tenant_app')
-      await w.pass()
+      await w.reaches('waiting')
+      await w.approve()
+      await w.reaches('residual')
       expect([await w.volumes(), await w.rows()]).toEqual([
         ['', 'share_data', ''],
         ['done', 'refused', 'done'],

@@ -117,9 +117,11 @@ describe('a removal', slow, () => {
     expect((await w.sweep()).items[0]?.why).toEqual(mentions('network shop_default', 'service shop_debug'))
     w.fake.take('service', 'shop_debug')
     await w.restart()
+    expect(await w.stages()).toEqual(['shop quarantine'])
+    await w.pass(2)
     expect([w.names(), (await w.sweep()).pruned]).toEqual([['shop_key'], ['shop']])
     await w.pass()
-    expect((await w.prune().service.explain('shop')).map((one) => one.stage)).toEqual(['gone', 'spared'])
+    expect((await w.prune().service.explain('shop')).map((one) => one.stage)).toEqual(['gone', 'withdrawn', 'spared'])
   })
 
   it('keeps and reports a network that another application declares as external, even before that is deployed', async () => {
@@ -131,7 +133,7 @@ describe('a removal', slow, () => {
     await w.prune().service.apply('guest', { actor: root })
     await w.pass()
     w.declare()
-    await w.pass(4)
+    await w.pass(6)
     expect((await w.prune().service.explain('guest'))[0]?.notes).toEqual([
       expect.stringMatching(/^network shop_default is kept: .*external/),
     ])

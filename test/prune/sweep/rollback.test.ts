@@ -46,7 +46,7 @@ describe('a service’s previous spec', { timeout: 120_000 }, () => {
     await w.pass(4)
     expect([w.names(), await w.stages()]).toEqual([objects('v1'), ['shop residual']])
     w.fake.take('service', 'guest')
-    await w.pass(2)
+    await w.pass(3)
     expect(w.names()).toEqual([])
   })
 

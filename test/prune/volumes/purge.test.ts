@@ -58,25 +58,31 @@ describe('which volumes are deleted', () => {
     expect((await w.coverage())?.reported.join()).toMatch(/by-hand is kept on host-node1.*already existed.*created by another release/)
   })
 
-  it.each(['db_data', 'db_{{.Service.Name}}'])('none while a service without tasks mounts %s', async (Source) => {
-    const w = await volumeWorld()
-    const TaskTemplate = { ContainerSpec: { Mounts: [{ Type: 'volume', Source }] } }
-    // As late as possible: while the nodes are being listed.
-    w.b.before = () => w.service('other') ?? w.byHand('service', { Name: 'other', Mode: { Replicated: { Replicas: 0 } }, TaskTemplate })
-    await w.depart()
-    expect([w.left(), await w.stages()]).toEqual([everywhere, ['db residual']])
-    w.b.before = () => null
-    w.fake.take('service', 'other')
-    await w.pass()
-    expect([w.left(), w.records()]).toEqual([['', '', ''], []])
-  })
+  it.each(['db_data', 'db_{{.Node.Hostname}}'])(
+    'none while a service without tasks mounts %s, and then only with an approval',
+    async (Source) => {
+      const w = await volumeWorld()
+      const TaskTemplate = { ContainerSpec: { Mounts: [{ Type: 'volume', Source }] } }
+      // As late as possible: while the nodes are being listed.
+      w.b.before = () => w.service('other') ?? w.byHand('service', { Name: 'other', Mode: { Replicated: { Replicas: 0 } }, TaskTemplate })
+      await w.depart()
+      expect([w.left(), await w.stages()]).toEqual([everywhere, ['db residual']])
+      w.b.before = () => null
+      w.fake.take('service', 'other')
+      await w.pass(3)
+      expect(w.left()).toEqual(everywhere)
+      await w.approve()
+      await w.pass(2)
+      expect([w.left(), w.records()]).toEqual([['', '', ''], []])
+    },
+  )
 
   it('none that an undeployed application declares', async () => {
     const services = { app: { image: 'app:1', volumes: ['data:/data'] } }
     const heir = compose('', { services, volumes: { data: { external: true, name: 'db_data' } } })
     const w = await volumeWorld({ files: { 'heir.releases.yaml': releaseFile({ heir: {} }), 'heir.yml': heir } })
     await w.depart({ name: 'heir', automated: false, more: { allow: { volumes: ['db_data'] } } })
-    expect([w.left(), (await w.coverage())?.nodes[0]?.why]).toEqual([everywhere, expect.stringContaining('the release heir')])
+    expect([w.left(), (await w.coverage())?.nodes[0]?.why]).toEqual([everywhere, expect.stringContaining('application heir')])
   })
 
   it('none while the services cannot be listed', async () => {

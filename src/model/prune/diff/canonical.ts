@@ -15,6 +15,7 @@ export const canonicalService = (spec: JsonMap, networkName: (id: string) => str
   const container = mapOf(task['ContainerSpec'])
   const endpoint = mapOf(spec['EndpointSpec'])
   const restart = mapOf(task['RestartPolicy'])
+  const placement = mapOf(task['Placement'])
   return tidy({
     Labels: spec['Labels'] ?? {},
     TaskTemplate: {
@@ -32,6 +33,7 @@ export const canonicalService = (spec: JsonMap, networkName: (id: string) => str
         CapabilityDrop: sorted(container['CapabilityDrop']),
       },
       RestartPolicy: { Delay: 5 * second, ...restart, Condition: keyword(restart['Condition'], 'any') },
+      Placement: { ...placement, Constraints: sorted(placement['Constraints']) },
       Networks: keyed(task['Networks'], (one) => networkName(textOf(one['Target'])), ['Target']),
     },
     Mode: modeOf(mapOf(spec['Mode'])),

@@ -1,6 +1,6 @@
 /** Compares a declared object with the live one: what differs, and whether an update can change it. */
 import { compareDigests } from '../digest.ts'
-import { isMap, type Json, type JsonMap } from '../document.ts'
+import { isMap, valueAt, type Json, type JsonMap } from '../document.ts'
 import { encryptedNames } from '../swarm/encrypted.ts'
 import { contentLabel, createdLabel } from '../swarm/stamp.ts'
 import type { FileObjectSpec, NetworkSpec } from '../swarm/types.ts'
@@ -56,6 +56,7 @@ export const compareNetwork = (want: NetworkSpec, live: JsonMap): Compared => {
     Attachable: of['Attachable'] ?? false,
     Labels: of['Labels'] ?? {},
     Options: Object.fromEntries(opts),
+    IPAMDriver: valueAt(of, ['IPAM', 'Driver']) || 'default',
     // The Engine chooses a subnet if none is declared.
     ...((want.IPAM?.Config ?? []).length > 0 && { Subnets: subnetsOf(of['IPAM']) }),
   })

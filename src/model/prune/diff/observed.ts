@@ -1,5 +1,6 @@
 /** The Swarm objects that an Engine reports, as far as a plan needs them. Unknown fields are kept, because they may be a difference. */
 import { isMap, valueAt, type JsonMap } from '../document.ts'
+import type { PortConfig } from '../swarm/types.ts'
 
 /** '' if the spec has no name. */
 export const nameIn = (spec: JsonMap): string => (typeof spec['Name'] === 'string' ? spec['Name'] : '')
@@ -23,6 +24,8 @@ export interface LiveObject {
   UpdateStatus?: { State: string; Message: string }
   /** The spec that a rollback of the service restores. */
   PreviousSpec?: JsonMap
+  /** The ports that Swarm has allocated to a service, including those that it chose. */
+  Ports?: readonly Partial<PortConfig>[]
 }
 
 export interface LiveNetwork extends JsonMap {

@@ -22,7 +22,7 @@ const pruneHint = '; only prune with syncPolicy.pruneResources deletes it'
 export const planText = (plan: ReleasePlan): string => {
   const count = (action: PlanAction): number => plan.entries.filter((one) => one.action === action).length
   const shown = plan.entries
-    .filter((one) => one.action !== 'unchanged')
+    .filter((one) => one.action !== 'unchanged' || one.restarts)
     .toSorted((a, b) => order.indexOf(a.action) - order.indexOf(b.action))
     .flatMap(entryLines)
   const missing = plan.missing.map((one) => `! missing   ${one.kind} ${one.name}: declared external but not found on the Swarm`)
@@ -32,7 +32,7 @@ export const planText = (plan: ReleasePlan): string => {
 }
 
 const entryLines = (one: PlanEntry): string[] => [
-  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint : ''}`,
+  `${signs[one.action].padEnd(11)} ${one.kind} ${one.name}${one.restarts ? ' (restarts)' : ''}${one.why === null ? '' : `: ${one.why}`}${one.action === 'delete' ? pruneHint : ''}`,
   ...one.changes
     .filter(({ field }) => field !== `Labels.${encryptedLabel}`)
     .map(({ field, from, to }) => `              ${field}: ${from ?? '(absent)'} -> ${to ?? '(absent)'}`),

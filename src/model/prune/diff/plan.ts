@@ -11,6 +11,7 @@ import type { JsonMap } from '../document.ts'
 import type { Change } from './changes.ts'
 import { type Compared, compareConfig, compareNetwork, compareSecret, rolledBackText, serviceChanges, wasRolledBack } from './compare.ts'
 import { labelsIn, nameIn, type Observed, type Listing, type LiveNetwork, type LiveObject } from './observed.ts'
+import { restartsTasks, whyRejected } from './service-write.ts'
 
 export type PlannedKind = SwarmKind
 /** The kinds that a manager can list. Volumes are local to each node. */
@@ -18,7 +19,7 @@ export type ListedKind = Exclude<SwarmKind, 'volume'>
 
 /**
  * - `adopt`: an object of a manually deployed stack joins the release and keeps its id.
- * - `blocked`: the live object cannot be updated to the declared state, as `why` explains. Nothing is written.
+ * - `blocked`: Swarm would reject or ignore the declared state, as `why` explains. Nothing is written.
  * - `taken`: an object outside this release has the name. It is never modified.
  * - `unmanaged`: it has the release's stack label, but no record shows that this controller created it. It is never modified.
  * - `rolled-back`: the Swarm rolled the service back from exactly the declared spec, which is not applied again.
@@ -48,7 +49,12 @@ export interface PlanEntry {
   version: number | null
   changes: Change[]
   why: string | null
+  /** An apply may replace the running tasks of this service. */
+  restarts?: true
 }
+
+/** Whether an apply would write the entry. Volumes are created by the nodes. */
+export const isWriting = ({ kind, action }: PlanEntry): boolean => kind !== 'volume' && ['create', 'update', 'adopt'].includes(action)
 
 export interface ReleasePlan {
   release: string
@@ -88,6 +94,14 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
   }
   const networks = asObjects(observed.networks)
   const versionable = new Set(wanted.versionable?.flatMap(({ kind, name }) => (kind === 'secret' ? [name] : [])))
+  const checked = (entry: PlanEntry): PlanEntry => {
+    const want = isWriting(entry) ? wanted.services.find(({ Name }) => Name === entry.name) : undefined
+    if (want === undefined) return entry
+    const live = observed.services.ok ? observed.services.list.find(({ ID }) => ID === entry.id) : undefined
+    const why = whyRejected(want, live, observed)
+    if (why !== null) return { ...entry, action: 'blocked', why }
+    return live !== undefined && restartsTasks(live, want as unknown as JsonMap, observed, nameOf) ? { ...entry, restarts: true } : entry
+  }
   const entries = [
     ...entriesOf('network', wanted.networks, networks, about, (want, { Spec }) => compareNetwork(want, Spec)),
     ...entriesOf('config', wanted.configs, observed.configs, about, (want, { Spec }) => compareConfig(want, Spec)),
@@ -98,7 +112,7 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
       const changes = serviceChanges(seen.Spec, want as unknown as JsonMap, nameOf)
       const back = wasRolledBack(seen) && record?.wasPushed(want.Name, seen) === true
       return back ? { changes, why: rolledBackText(seen), refusal: 'rolled-back' } : { changes, why: null }
-    }),
+    }).map(checked),
   ]
   const adopting = entries.some(({ action }) => action === 'adopt')
   if (record !== undefined) entries.push(...volumeEntries(wanted, record.volumes, adopting))

@@ -1,6 +1,7 @@
 /** Checks what a release uses outside itself against its application's `allow` lists. By default, nothing is allowed. */
 import type { Allow } from '../app-set.ts'
 import type { Compose, Problem, VolumeDef } from '../compose/types.ts'
+import { mayExpandTo } from './templates.ts'
 import type { ReleaseObjects } from './types.ts'
 
 const sections = ['networks', 'volumes', 'configs', 'secrets'] as const
@@ -37,8 +38,8 @@ export const reachProblems = (release: string, compose: Compose, allow: Allow): 
 }
 
 export interface VolumeOwners {
-  /** Whether the stack's records claim the volume, or one of its services mounts the volume as the stack's own. */
-  hasDeployed(stack: string, volume: string): boolean
+  /** The volumes that a stack's records claim, or that one of its services mounts as the stack's own. */
+  deployed(): readonly { stack: string; volume: string }[]
   /** The releases that are declared for the Swarm, deployed or not. */
   declared: readonly ReleaseObjects[]
 }
@@ -50,12 +51,14 @@ export interface VolumeOwners {
  */
 export const volumeRefusals = ({ release, volumes }: ReleaseObjects, allow: Allow, owners: VolumeOwners): string[] =>
   volumes.flatMap(({ Name: name }) => {
-    const isOwner = (stack: string): boolean =>
-      owners.hasDeployed(stack, name) ||
-      owners.declared.some((one) => one.release === stack && one.volumes.some(({ Name }) => Name === name))
-    const prefixes = [...name.matchAll(/_/g)].map(({ index }) => name.slice(0, index))
-    const other = prefixes.find((stack) => stack !== release && isOwner(stack))
-    if (other === undefined || allow.volumes.includes(name) || owners.hasDeployed(release, name)) return []
+    const deployed = owners.deployed()
+    if (allow.volumes.includes(name) || deployed.some(({ stack, volume }) => stack === release && volume === name)) return []
+    const declared = owners.declared.flatMap((one) => one.volumes.map(({ Name }) => ({ stack: one.release, volume: Name })))
+    const other = [...deployed, ...declared].find(
+      ({ stack, volume }) =>
+        stack !== release && volume.startsWith(`${stack}_`) && (mayExpandTo(name, volume) || mayExpandTo(volume, name)),
+    )?.stack
+    if (other === undefined) return []
     return [
       `volume ${name} belongs to stack ${other}: use another name, or share it by adding "${name}" to the application's allow.volumes`,
     ]

@@ -53,6 +53,12 @@ const ownOf = <T>(record: Record<string, T>, key: string): T | undefined => (Obj
 
 const localDrivers: ReadonlySet<string> = new Set(['bridge', 'host', 'ipvlan', 'macvlan', 'nat', 'null'])
 
+const isSubnet = (text: string): boolean => {
+  const [, address = '', bits] = /^([\da-f:.]+)\/(\d+)$/i.exec(text) ?? []
+  if (address.includes(':')) return Number(bits) <= 128 && URL.canParse(`http://[${address}]`)
+  return Number(bits) <= 32 && /^\d+(?:\.\d+){3}$/.test(address) && address.split('.').every((part) => Number(part) <= 255)
+}
+
 /** Only networks that a service uses are created. A service without networks uses `default`. */
 const networksOf = ({ release, compose, stamp }: ConvertInput, external: External, blame: Blame): NetworkSpec[] => {
   const used = new Set(
@@ -73,7 +79,10 @@ const networksOf = ({ release, compose, stamp }: ConvertInput, external: Externa
         `the ${def.driver} driver creates a network on one node, which services cannot use`,
         'Use overlay, or create the network with --scope swarm and declare it as external',
       )
+    if (name === 'default') blame(['networks', key, 'name'], 'the network name "default" is reserved by Docker', 'Choose another name')
     const ipam = def.ipam
+    for (const subnet of (ipam?.subnets ?? []).filter((one) => !isSubnet(one)))
+      blame(['networks', key, 'ipam'], `"${subnet}" is not a valid subnet`, 'Use CIDR notation, such as 10.1.0.0/24')
     return compact<NetworkSpec>({
       Name: name,
       Driver: def.driver || 'overlay',
@@ -103,6 +112,7 @@ const fileObjects = (input: ConvertInput, kind: 'config' | 'secret', external: E
         external[section].push(name)
         return []
       }
+      if (def.driver === '') blame([section, key, 'driver'], `the driver of ${key} is empty`, 'Name a driver, or set file instead')
       const data = dataOf(input, def)
       if (data === undefined) return []
       if (def.driver === undefined && (data.byteLength === 0 || data.byteLength > mostBytes[kind])) {

@@ -12,7 +12,7 @@ export interface ContinuationInput {
   declaredBy: string | null
   blockedBy: string | null
   /** This sweep's classification of the release. */
-  now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'objects'>>
+  now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'stoppedBy' | 'objects'>>
   /** All open removals on its Swarm. */
   others: readonly PruneRemoval[]
 }
@@ -35,6 +35,7 @@ export const decideContinuation = ({ removal, declaredBy, blockedBy, now, others
   const unit = now.value
   const whole = body.rule !== 'undeclared'
   if (unit.mode === 'report' && whole === (unit.rule !== 'undeclared')) return stop('prune was disabled')
+  if (unit.stoppedBy) return stop(unit.stoppedBy)
   const unbound = whole && unit.objects.some(({ id }) => !body.members.some((one) => one.id === id))
   if (unbound || unit.application !== removal.application || unit.rule !== body.rule)
     return { kind: 'withdraw', why: 'the resources changed since they were planned' }

@@ -21,6 +21,8 @@ export interface RunningObject {
   uid: string | null
   /** The label `leasehold.created`, which marks objects that this controller created. */
   created: boolean
+  /** Why an explicit keep label protects it; null if it has none. */
+  kept: string | null
 }
 
 /** A node of the Swarm, as a manager lists it. */

@@ -5,7 +5,7 @@
  * Every reconciliation evaluates the gate again and stores nothing. After a restart, every application without a valid plan blocks it. The
  * caller reports the blockers, and sweeps only with the result of the gate.
  */
-import { planChange, type DeclaredFrom } from '../holds.ts'
+import { planChange, startingText, type DeclaredFrom } from '../holds.ts'
 import { placeKey, type DeclaredRelease, type Desired } from '../places.ts'
 import type { Read } from './facts.ts'
 
@@ -23,6 +23,8 @@ export interface GateApplication {
   specHash: string
   /** The commit that this reconciliation resolved its revision to; null if that failed. */
   commit: string | null
+  /** This process has not reconciled it yet. */
+  starting?: boolean
   plan: LastPlan | null
 }
 
@@ -99,7 +101,7 @@ const whyUnplanned = ({ plan, ...now }: GateApplication): string => {
     case 'changed':
       return 'it has not been planned since its app set entry changed'
     case 'unresolved':
-      return 'its revision could not be resolved to a commit'
+      return now.starting ? startingText : 'its revision could not be resolved to a commit'
     case 'new-commit':
     case null:
       return `it has not been planned at its commit ${now.commit?.slice(0, 12)}`

@@ -1,9 +1,12 @@
 /** Decides what happens to each volume on a node, from the specs' mounts and the node's report. */
 import { fieldsOf } from '../records.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
+import { mayExpandTo } from '../swarm/templates.ts'
+import type { Labels } from '../swarm/types.ts'
 import type { CoverageRow } from './coverage.ts'
 import { known } from './facts.ts'
 import { type VolumeFacts, volumeVerdict } from './volumes.ts'
+import { keptByLabel } from './wanted.ts'
 
 /** A volume as its node reports it. */
 export interface NodeVolume {
@@ -13,6 +16,7 @@ export interface NodeVolume {
   /** The ownership and stack labels; null if missing. */
   uid: string | null
   stack: string | null
+  labels: Labels
   /** Containers that mount it, running or not. */
   mounting: string[]
   /** By the Engine's reference count, which can be wrong. */
@@ -20,8 +24,9 @@ export interface NodeVolume {
 }
 
 export const isNodeVolume = (value: unknown): value is NodeVolume => {
-  const { name, createdAt, driver, uid, stack, mounting, unused } = fieldsOf(value)
-  const texts = [name, createdAt, driver, ...[uid, stack].filter((one) => one !== null)]
+  const { name, createdAt, driver, uid, stack, labels, mounting, unused } = fieldsOf(value)
+  if (typeof labels !== 'object' || labels === null) return false
+  const texts = [name, createdAt, driver, ...Object.values(fieldsOf(labels)), ...[uid, stack].filter((one) => one !== null)]
   return Array.isArray(mounting) && typeof unused === 'boolean' && texts.concat(mounting).every((one) => typeof one === 'string')
 }
 
@@ -47,18 +52,6 @@ export const placesIn = (tasks: readonly { nodeId: string; spec: unknown }[]): V
     mountsOf(spec).flatMap(({ volume, uid }) => (nodeId !== '' && typeof uid === 'string' ? [{ uid, nodeId, volume }] : [])),
   )
 
-/** A source such as `data-{{.Task.Slot}}` is filled in on the node, so it counts for every name that it could become. */
-const mayName = (source: string, name: string): boolean =>
-  source.includes('{{')
-    ? name.startsWith(source.slice(0, source.indexOf('{{')).trim()) && name.endsWith(source.slice(source.lastIndexOf('}}') + 2).trim())
-    : source === name
-
-/** The services that mount the volume at any number of replicas, or would after a rollback. */
-export const servicesMounting = (services: readonly { name: string; spec: unknown; previous: unknown }[], volume: string): string[] => {
-  const mounts = (spec: unknown): boolean => mountsOf(fieldsOf(spec)['TaskTemplate']).some((one) => mayName(one.volume, volume))
-  return services.flatMap(({ name, spec, previous }) => (mounts(spec) ? [name] : mounts(previous) ? [`${name} (previous spec)`] : []))
-}
-
 export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'policy' | 'undeclaredForMs'> {
   /** The volumes that its verified records claim. */
   names: readonly string[]
@@ -66,20 +59,26 @@ export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'poli
   external: readonly string[]
   /** Those that existed before the stack was adopted, and whose deletion an operator approved. */
   adopted: readonly string[]
+  /** By volume name, why a keep label in a recorded revision protects it. */
+  labelled: ReadonlyMap<string, string>
 }
 
-/** `kept`: the release owns it, so its node stays open. `reported`: it is external or its ownership is not verified, so it is reported and blocks nothing. */
+/** `kept`: the release owns it, so its node stays open. `reported`: it is external, has a keep label, or its ownership is not verified, so it is reported and blocks nothing. */
 export type VolumeDecision = { kind: 'delete' } | { kind: 'kept' | 'reported'; why: string }
 
+/** @param services the services and releases that want the volume */
 export const decideVolume = (owner: VolumeOwner, volume: NodeVolume, services: readonly string[]): VolumeDecision => {
   const { name, stack, mounting, unused, driver } = volume
-  if (owner.external.includes(name)) return { kind: 'reported', why: 'the release used it as an external volume, so it may be shared' }
+  const isIt = (source: string): boolean => mayExpandTo(source, name)
+  const labelled = keptByLabel('volume', { Name: name, Labels: volume.labels }) ?? [...owner.labelled].find(([source]) => isIt(source))?.[1]
+  if (labelled !== undefined) return { kind: 'reported', why: labelled }
+  if (owner.external.some(isIt)) return { kind: 'reported', why: 'the release used it as an external volume, so it may be shared' }
   // Volume labels are immutable, so an adopted volume has only the stack label. The approval stands in for the ownership label.
-  const uid = volume.uid ?? (stack === owner.release && owner.adopted.includes(name) ? owner.uid : null)
+  const uid = volume.uid ?? (stack === owner.release && owner.adopted.some(isIt) ? owner.uid : null)
   const verdict = volumeVerdict({
     ...owner,
     name,
-    recorded: known(owner.names.includes(name)),
+    recorded: known(owner.names.some(isIt)),
     labels: known({ uid, stack }),
     services: known(services),
     containers: known({ mounting, counted: unused ? 0 : Math.max(1, mounting.length) }),

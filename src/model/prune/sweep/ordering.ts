@@ -1,4 +1,6 @@
 /** Decides whether the apply or the prune runs first, and when a prune needs approval regardless of the limits. */
+import type { SyncPolicy } from '../app-set.ts'
+import type { ServiceHealth } from '../health.ts'
 import { objectText, type PruneRule, type Unit } from './unit.ts'
 
 /**
@@ -16,6 +18,10 @@ export interface OrderingInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
   emptySet: boolean
   /** The controller was pointed at another app set than the one it registered with. */
   appSetChanged: boolean
+  /** The volumes that its application would lose, if that declares no release any more. */
+  emptiedOf?: readonly string[]
+  /** Its volumes that others used while an earlier removal was waiting to delete them. */
+  takenOver?: readonly string[]
 }
 
 const whyApproval = ({ rule, application, emptySet, appSetChanged, volumeNames }: OrderingInput): string | null => {
@@ -30,11 +36,33 @@ const whyApproval = ({ rule, application, emptySet, appSetChanged, volumeNames }
 const whyAdopted = ({ adopted = [] }: OrderingInput): string | null =>
   adopted.length === 0 ? null : `this deletes data from before the stack was adopted: ${adopted.map(objectText).join(', ')}`
 
+const whyVolumes = ({ application, emptiedOf = [], takenOver = [] }: OrderingInput): string[] => [
+  ...(emptiedOf.length === 0
+    ? []
+    : [`${application?.name} declares no releases any more and would lose the data in ${emptiedOf.join(', ')}`]),
+  ...(takenOver.length === 0 ? [] : [`another release or service used ${takenOver.join(', ')} after its owner was dropped`]),
+]
+
+/**
+ * A degraded application may still need what it dropped, such as the predecessor of a service that fails to start. With `pruneFirst`, old
+ * objects are deleted whatever becomes of the new ones.
+ * @param health of the services that the application declares
+ */
+export const whyDegraded = (
+  application: string,
+  { pruneFirst }: Pick<SyncPolicy, 'pruneFirst'>,
+  health: readonly ServiceHealth[],
+): string | null => {
+  const failing = health.filter((one) => one.health === 'degraded').map((one) => one.service)
+  if (pruneFirst || failing.length === 0) return null
+  return `${application} is degraded (service ${failing.join(', ')}); pruning resumes when that is fixed or reverted`
+}
+
 export const orderingOf = (input: OrderingInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {
   const declaring = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
   return {
     waitsFor: declaring?.progress === 'pending' ? `${declaring.name} has not been applied successfully at its current commit` : null,
-    needsPerson: [whyApproval(input), whyAdopted(input)].filter((why) => why !== null).join('; ') || null,
+    needsPerson: [whyApproval(input), whyAdopted(input), ...whyVolumes(input)].filter((why) => why !== null).join('; ') || null,
     first: declaring?.progress === 'prune-first',
   }
 }

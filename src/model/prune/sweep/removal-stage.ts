@@ -69,15 +69,3 @@ export const nextStage = ({ left, drain, kept, held, volumes }: StageInput): Sta
   const records = of('record')
   return records.length > 0 ? { kind: 'delete', what: 'record', members: records } : { kind: 'gone' }
 }
-
-/**
- * Decides the result after failed deletes, from a new listing of all four kinds. If nothing remains, the step succeeded despite the errors.
- * If the listing failed, all errors are reported.
- */
-export const afterFailures = (
-  errors: readonly string[],
-  left: Read<readonly Member[]>,
-): { kind: 'gone' } | { kind: 'failed'; errors: readonly string[] } => {
-  if (!left.read) return { kind: 'failed', errors: [...errors, `the remaining objects could not be read: ${left.why}`] }
-  return left.value.some((one) => one.kind !== 'record' && one.kind !== 'volume') ? { kind: 'failed', errors } : { kind: 'gone' }
-}

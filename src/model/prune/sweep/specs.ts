@@ -1,44 +1,12 @@
 /** What prune reads from the spec of a service, and the one change that it makes to it. */
-import { labelOf, labelsIn, nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
+import { labelOf, labelsIn, nameIn, type LiveObject } from '../diff/observed.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
 import { nowhere, removingLabel, type ScaleChange, type ScaledService, type ServiceMode } from './scale-first.ts'
-import type { UnitObject } from './unit.ts'
-import type { Reference } from './verdict.ts'
 
 const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 const listOf = (value: Json | undefined): readonly Json[] => (Array.isArray(value) ? value : [])
 const templateOf = (spec: JsonMap): JsonMap => mapOf(spec['TaskTemplate'])
 const placementOf = (spec: JsonMap): JsonMap => mapOf(templateOf(spec)['Placement'])
-
-const uses = (template: JsonMap, { kind, id, name }: UnitObject): boolean => {
-  const has = (list: Json | undefined, key: string): boolean =>
-    listOf(list).some((one) => mapOf(one)[key] === id || mapOf(one)[key] === name)
-  const container = mapOf(template['ContainerSpec'])
-  if (kind === 'service') return false
-  if (kind === 'network') return has(template['Networks'], 'Target')
-  return kind === 'secret' ? has(container['Secrets'], 'SecretID') : has(container['Configs'], 'ConfigID')
-}
-
-/** Old clients write a service's networks beside its task template. */
-export const specUses = (spec: JsonMap | undefined, object: UnitObject): boolean =>
-  spec !== undefined && (uses(templateOf(spec), object) || uses(spec, object))
-
-const ended: ReadonlySet<string> = new Set(['complete', 'shutdown', 'failed', 'rejected', 'orphaned', 'remove'])
-
-/**
- * The users of an object: services at any scale, services that a rollback would point at it, and tasks that still run an older spec.
- * `id` is always the service's. Swarm does not protect objects that only a previous spec names.
- */
-export const referencesTo = (object: UnitObject, services: readonly LiveObject[], tasks: readonly LiveTask[]): Reference[] => {
-  const using = services.filter(({ Spec }) => specUses(Spec, object))
-  const formerly = services.filter((one) => specUses(one.PreviousSpec, object) && !using.includes(one))
-  const running = tasks.filter((one) => !ended.has(one.state) && uses(one.spec, object) && !using.some(({ ID }) => ID === one.serviceId))
-  return [
-    ...using.map(({ ID, Spec }): Reference => ({ by: 'service', id: ID, name: nameIn(Spec) })),
-    ...formerly.map(({ ID, Spec }): Reference => ({ by: 'previous spec of service', id: ID, name: nameIn(Spec) })),
-    ...running.map((one): Reference => ({ by: 'task', id: one.serviceId, name: one.id })),
-  ]
-}
 
 /** The containers' stop grace period in ms. Docker's default is 10 s. */
 export const stopGraceMs = (spec: JsonMap): number => {

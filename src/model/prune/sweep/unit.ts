@@ -32,6 +32,14 @@ export interface UnitObject {
 
 export const objectText = ({ kind, name }: { kind: string; name: string }): string => `${kind} ${name}`
 
+export interface Wanted {
+  kind: UnitObject['kind'] | 'volume'
+  name: string
+}
+
+/** The note for an object that is not deleted. */
+export const keptNote = (object: Wanted, why: string): string => `${objectText(object)} is kept: ${why}`
+
 export interface Unit extends Place {
   uid: string
   application: string
@@ -53,6 +61,10 @@ export interface Unit extends Place {
   volumeNames: readonly string[]
   /** The secrets and volumes to delete that existed before the release was adopted. Missing in data from earlier versions. */
   adopted?: readonly { kind: 'secret' | 'volume'; name: string }[]
+  /** The members and volumes that a declared release uses now. */
+  wanted: readonly Wanted[]
+  /** A sign of a mistake, with the way on. It restarts the quarantine and cancels a removal that has not deleted anything. */
+  stoppedBy: string | null
   /** What must happen before it may be deleted; null if nothing. */
   waitsFor: string | null
   /** Why it needs an approval even within the limits; null: it does not. */
@@ -80,6 +92,8 @@ export interface PruneRemovalBody extends Pick<
 > {
   /** Bound by id before the first change; only the release's records are added later. */
   members: BoundObject[]
+  /** Everything that was seen in use by others since it opened. Only a new removal may delete these. Missing in data from earlier versions. */
+  wanted?: readonly Wanted[]
   finding: string
   firstSeenAt: number
   timesSeen: number

@@ -28,6 +28,8 @@ export interface Inspected {
   name: string
   uid: string | null
   created: boolean
+  /** Why an explicit keep label protects it. */
+  kept?: string | null
 }
 
 /** A user of an object. */
@@ -92,6 +94,7 @@ export type VerdictSparedCode =
   /** Something that is not being deleted uses it. */
   | 'shared'
   | 'external'
+  | 'keep-label'
 
 export type ObjectVerdict =
   | { kind: 'deletable'; proof: Proof }
@@ -114,7 +117,7 @@ const sparing = ({ name, by }: Reference): string => `the ${by} ${name}`
 export const reasonToSpare = (facts: PlanFacts, inspected: Inspected | null): Spared | null => {
   const { target, claim, external, freshPlan, lastPlans, references, leaving } = facts
   const declaring = [...new Set([freshPlan, lastPlans].flatMap((one) => (one.read ? one.value : [])))]
-  if (declaring.length > 0) return spare('declared', `${declaring.join(' and ')} declare it`)
+  if (declaring.length > 0) return spare('declared', `it is declared by application ${declaring.join(' and application ')}`)
   if (external.read && external.value) return spare('external', 'this release used it as an external resource, so it may be shared')
   if (inspected !== null) {
     if (inspected.id !== target.id || inspected.name !== target.name)
@@ -128,6 +131,7 @@ export const reasonToSpare = (facts: PlanFacts, inspected: Inspected | null): Sp
       return spare('adopted', `it existed before this release used it; to delete it, run "docker ${target.kind} rm ${target.id}"`)
   }
   if (claim.read && claim.value === null) return spare('stranger', 'no record of this release claims it')
+  if (inspected?.kept) return spare('keep-label', inspected.kept)
   const staying = references.read ? references.value.filter((one) => !leaving.has(one.id)) : []
   return staying.length > 0 ? spare('shared', `it is in use by ${staying.map(sparing).join(', ')}`) : null
 }

@@ -11,7 +11,7 @@ import {
   type Member,
   type RemovalInput,
 } from '../../../../src/model/prune/sweep/removal-order.ts'
-import { afterFailures, nextStage, type StageInput } from '../../../../src/model/prune/sweep/removal-stage.ts'
+import { nextStage, type StageInput } from '../../../../src/model/prune/sweep/removal-stage.ts'
 
 const uid = 'a00000000001'
 const config = (name: string, labels: Record<string, string> = {}) => ({ id: `id-${name}`, name, labels })
@@ -231,11 +231,5 @@ describe('the next stage of a removal', () => {
       { numRuns: 4000, seed: 3 },
     )
     expect(taken).toBeGreaterThan(3)
-  })
-
-  it('succeeds despite errors if nothing is left, and keeps all errors if the listing failed', () => {
-    expect(afterFailures(['a'], known(of('record', 'volume')))).toEqual({ kind: 'gone' })
-    expect(afterFailures(['a'], known(of('network')))).toEqual({ kind: 'failed', errors: ['a'] })
-    expect(afterFailures(['a'], unread('x'))).toMatchObject({ kind: 'failed', errors: ['a', expect.stringContaining('x')] })
   })
 })
