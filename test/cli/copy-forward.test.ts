@@ -144,12 +144,12 @@ for (const tool of ['perl', 'bash', 'busybox'])
       const box = boxWith(tool)
       let received = 0
       const port = await listening((socket) => socket.on('data', ({ length }) => (received += length)).end('hello'))
-      let forwarding
-      const local = await listening((socket) => (forwarding = forward(box, tool, port, socket)))
+      const forwarding = []
+      const local = await listening((socket) => forwarding.push(forward(box, tool, port, socket)))
       const client = connect({ port: local, host: '127.0.0.1', allowHalfOpen: true })
       await once(client.resume(), 'end')
       client.end(Buffer.alloc(1000))
-      await forwarding
+      await Promise.all(forwarding)
       await expect.poll(() => received).toBe(1000)
     },
   )
