@@ -23,7 +23,7 @@ describe.runIf(hasSshd)('on an SSH box', () => {
   })
   afterAll(async () => {
     await world.close()
-    rmSync(root, { recursive: true })
+    for (const folder of [root, `/tmp/.leasehold-${box.id}`]) rmSync(folder, { recursive: true, force: true })
   })
 
   worksInParallel(() => box)
