@@ -54,8 +54,9 @@ const healthOfService = (service: LiveObject, tasks: readonly LiveTask[]): Healt
       health: 'degraded',
       why: `${state === 'paused' ? 'update' : 'rollback'} paused: ${service.UpdateStatus?.Message ?? ''}`,
     }
-  // Tasks of an earlier template keep running during an update and do not count.
-  const current = tasks.filter((one) => sameTask(one.spec, template))
+  // Tasks of an earlier template keep running during an update and do not count. If only the placement changed, Swarm keeps them for good.
+  const placed = { Placement: template['Placement'] ?? null }
+  const current = tasks.filter((one) => sameTask(one.state === 'running' ? { ...one.spec, ...placed } : one.spec, template))
   if (isMap(mode['ReplicatedJob']) || isMap(mode['GlobalJob'])) return healthOfJob(mode, current)
   const repeats = mapOf(template['RestartPolicy'])['Condition']
   const once = repeats === 'none' || repeats === 'on-failure'
