@@ -67,6 +67,10 @@ export const define = (command: Command, cli: Cli): void => {
     'after',
     "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the connection was lost, or a download failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
+  command.exitOverride((error) => {
+    if (error.code === 'commander.unknownOption') cli.say('put options for the command or job after "--", or see "leasehold run --help"')
+    throw error
+  })
   act(command, async (flags, ...words) => {
     const defaulted = await applyRepoFile(cli, 'run', flags, words).catch(ownFailure)
     cli.exitCode = await run(cli, defaulted, 'run')
@@ -273,8 +277,9 @@ const copyCommand = ({ cli, box, options, flags }: Run, { lease, subfolder }: Ru
 const notReleasedText = (context: Run, lease: RenewedLease, result: RunResult, isReachable: boolean): string => {
   const { session, options, flags } = context
   const name = named(flags, lease)
-  const end =
-    unguardedText(session, lease, name) ?? `It expires after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or at its TTL`
+  const canIdleOut = lease.idleTimeoutSeconds < lease.ttlSeconds
+  const idle = canIdleOut ? `after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or ` : ''
+  const end = unguardedText(session, lease, name) ?? `It expires ${idle}at its TTL`
   if (!isReachable) return `lease ${lease.id} was not released. ${end}. Delete it with "leasehold stop ${name}"`
   const missing = result.downloaded.state === 'failed' ? result.downloaded.missing : []
   const present = options.downloads.filter((path) => !missing.includes(path))

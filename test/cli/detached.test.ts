@@ -22,9 +22,7 @@ afterAll(() => operator.dispose())
 
 const detach = (script) => cli('run', '--id', 'box', '--detach', '--', 'sh', '-c', script)
 const runEvents = async (id) =>
-  (await cli('events', '--target', id, '--json')).out
-    .match(/^ *"message": "Command .*"|"message":"Command [^"]*"/gm)
-    .map((one) => one.split('"')[3])
+  (await cli('events', '--target', id, '--json')).out.match(/"message": ?"(Command|Job) [^"]*"/g).map((one) => one.split('"')[3])
 
 it('lives until its TTL, refuses a second command meanwhile, and records each run once without its arguments', async () => {
   const script = 'echo one; echo two; until [ -e go ]; do sleep 0.05; done; exit 4 # canary'
@@ -54,7 +52,7 @@ it("says how to fetch a detached job's downloads, and records its status when th
   onTestFinished(() => rmSync(file))
   expect((await cli('run', '--id', 'box', '--trust', '--job', 'soak', '--detach')).err).toMatch(/warning: .*"leasehold cp box:out /)
   await until(async () => (await detach('true')).status === 0, 'the job has ended')
-  expect(await runEvents(operator.claims()[0].leaseID)).toContainEqual(expect.stringContaining('exited with status 6'))
+  expect(await runEvents(operator.claims()[0].leaseID)).toContainEqual(expect.stringContaining('Job soak (sh) exited with status 6'))
   await cli('logs', 'box', '--follow')
 })
 
@@ -64,6 +62,22 @@ it('releases a new lease whose command is not found, and says when a lease has n
   expect(await cli('logs', slug)).toMatchObject({ status: 4, err: expect.stringContaining('--detach') })
   await cli('stop', slug)
   expect(operator.claims().map((one) => one.slug)).toEqual(['box'])
+})
+
+it('keeps the running command if its replacement is not found', async () => {
+  await detach('exec sleep 600')
+  const replaced = await cli('run', '--id', 'box', '--detach', '--replace', '--', 'no-such-program')
+  expect(replaced).toMatchObject({ status: 127, err: expect.stringContaining('no-such-program: not found') })
+  expect(await operator.json('kill', 'box')).toMatchObject({ killed: true })
+})
+
+it('names an idle timeout only if it can end the lease before its TTL', async () => {
+  const { slug } = await operator.warmup('idle')
+  const failDownload = async () => (await cli('run', '--id', slug, '--download', 'missing', '--', 'true')).err
+  expect(await failDownload()).toContain('It expires after 30m without use, or at its TTL')
+  await cli('run', '--id', slug, '--detach', '--', 'true')
+  expect(await failDownload()).toContain('It expires at its TTL')
+  await cli('stop', slug)
 })
 
 it.each([

@@ -101,6 +101,12 @@ it('passes arguments to a job that ends in a comment', async () => {
   expect(started[0].words).toEqual(['sh', '-ec', 'make "$@"', 'test', '-j'])
 })
 
+it("says where a job's own options go", async () => {
+  write('jobs: {test: make}')
+  expect(await box.run(['run', '--job', 'test', '--bail'])).toMatchObject({ status: 2, err: expect.stringContaining('after "--"') })
+  expect((await box.run(['run', '--job', 'test', '--timeout', 'x'])).err).not.toContain('after "--"')
+})
+
 it('names the jobs if the command is missing, or fails and is named like one', async () => {
   write('jobs: {test: make, lint: make}')
   expect([(await run('run')).err, (await box.run(['run', 'test'])).err]).toEqual([

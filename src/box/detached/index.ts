@@ -1,6 +1,7 @@
 /** Starts, reads and kills a command that runs in a box without a client. A lease has one at a time. */
 import { messageOf } from '../../client/errors.ts'
 import { hex } from '../../lib/ids.ts'
+import { lookUpCommand } from '../../lib/shell-lookup.ts'
 import { graceMs, runCommand } from '../command.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
@@ -28,6 +29,10 @@ const placesOf = ({ access, lease }: Connection): string[] => {
   return [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${lease.id}`)
 }
 
+const throwIfNoProgram = (status: number, why: string): void => {
+  if (status === 126 || status === 127) throw new BoxError(status === 126 ? 'command_not_executable' : 'command_not_found', why)
+}
+
 /**
  * Returns once the command runs. It gets the same environment and folder as that of `run`. The caller keeps the lease alive.
  * @throws BoxError detached_running, command_not_found, command_not_executable, start_failed; connection_lost if it may be running
@@ -43,7 +48,7 @@ export const startDetached = async (connection: Connection, command: DetachedCom
   signal.throwIfAborted()
   if (status === 0) return
   const why = firstLines(`${stderr}${problem ?? ''}`) || `exit status ${status}`
-  if (status === 126 || status === 127) throw new BoxError(status === 126 ? 'command_not_executable' : 'command_not_found', why)
+  throwIfNoProgram(status, why)
   if (status === busyStatus)
     throw new BoxError(
       'detached_running',
@@ -148,6 +153,15 @@ export const killDetached = async (connection: Connection, signal: AbortSignal):
   }
 }
 
+/** @throws BoxError command_not_found, command_not_executable. Any other problem is left for the start to report. */
+const requireProgram = async (connection: Connection, command: DetachedCommand): Promise<void> => {
+  const { variables = {}, subfolder = '', signal } = command
+  const words = ['/bin/sh', '-c', lookUpCommand, 'leasehold', ...command.words.slice(0, 1)]
+  const { status, stderr } = await runCommand(connection, { words, variables, subfolder, input: '', signal })
+  signal.throwIfAborted()
+  throwIfNoProgram(status, firstLines(stderr) || `exit status ${status}`)
+}
+
 const mostReplacements = 5
 
 /** `startDetached`, after recording how the lease's previous command ended, because the start deletes its status. */
@@ -158,6 +172,8 @@ export const replaceDetached = async (
 ): Promise<void> => {
   const { signal, ifRunning, isNew } = command
   if (isNew) return startDetached(connection, command)
+  // A mistyped program must not stop the running command.
+  if (ifRunning === 'replace') await requireProgram(connection, command)
   for (let tries = 1; ; tries += 1) {
     if (ifRunning === 'replace' && (await killDetached(connection, signal))) context.reporter.info('stopped the previous detached command')
     // The start reports a box that cannot be read.
