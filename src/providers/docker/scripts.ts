@@ -67,13 +67,13 @@ echo $((\${up%.*} + $1)) > ${privateFolder}/deadline.new && mv ${privateFolder}/
 `
 
 /**
- * The wrapper of every command in a box. `$1` names the command so that a signal can find it, since it leads its own session. Variables
- * come from a file, never from arguments.
+ * The wrapper of every command in a box. `$1` names the command so that a signal can find it, since it leads its own session. Its pid
+ * is in the name of an empty file, because the folder has room for only 256 files with content. Variables come from a file, never from arguments.
  */
 export const enterScript = `
 _lh_name=$1
 shift
-echo $$ > "${privateFolder}/command-$_lh_name" || exit 125
+true > "${privateFolder}/command-$_lh_name.$$" || exit 125
 ${readProfile}
 # shellcheck disable=SC1091
 . ${privateFolder}/env || exit 125
@@ -92,12 +92,12 @@ exec "$@"
  */
 export const signalScript = `
 tries=0
-until read -r pid < "${privateFolder}/command-$1"; do
+until for file in "${privateFolder}/command-$1".*; do [ -e "$file" ]; done; do
   tries=$((tries + 1))
   [ "$tries" -le 100 ] || exit 2
   sleep 0.05 || sleep 1
 done
-kill "-$2" "-$pid"
+kill "-$2" "-\${file##*.}"
 `
 
 /** Empties the given folders without deleting them. */

@@ -55,6 +55,12 @@ withDocker('a command in a box on an Engine', () => {
     expect(out).toMatch(/^\/work\nof-the-box\nnone\n[a-z][a-z0-9]{11}\n$/)
   })
 
+  it("takes no space in the box's small private folder, so a box can run any number", async () => {
+    const freeBlocks = async () => (await run(['stat', '-f', '-c', '%f', '/.leasehold'])).out
+    const before = await freeBlocks()
+    expect([before, await freeBlocks()]).toEqual([expect.stringMatching(/^\d+\n$/), before])
+  })
+
   it('of a fleet box has the lease that holds it now', async () => {
     const { out } = await run(['sh', '-c', 'echo "$LEASEHOLD_LEASE_ID $LEASEHOLD_LEASE_TOKEN"'], {
       lease: 'lh_0123456789ab',
