@@ -27,6 +27,8 @@ export interface DockerConfig {
   memoryMb: number | null
   /** Per box. Null: no limit. */
   cpus: number | null
+  /** An OCI runtime that the Engine knows, such as gVisor's `runsc`. Default: the Engine's. */
+  runtime?: string
 }
 
 const defaults = { image: 'debian:stable-slim', folder: '/work', network: 'own', root: 'writable', graceSeconds: 5 } as const
@@ -46,6 +48,7 @@ const keys = [
   'graceSeconds',
   'memoryMb',
   'cpus',
+  'runtime',
 ] as const satisfies (keyof DockerConfig)[]
 
 type Given = Partial<Record<keyof DockerConfig, unknown>>
@@ -113,6 +116,7 @@ export const parseDockerConfig = (config: unknown): DockerConfig => {
     // Stored only when given, so that an older version can still read the backend.
     ...(given.allowedImages == null ? {} : { allowedImages: imagesOf(given.allowedImages) }),
     ...(given.pull == null ? {} : { pull: oneOf(given, 'pull', ['missing', 'never']) }),
+    ...(given.runtime == null ? {} : { runtime: textOr(given, 'runtime', '') }),
     folder: folderOf(given),
     network: oneOf(given, 'network', ['own', 'internal']),
     root: oneOf(given, 'root', ['writable', 'readonly']),

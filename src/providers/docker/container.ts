@@ -70,6 +70,7 @@ export const containerBody = ({ request, config, user, image, network }: Contain
       ReadonlyRootfs: config.root === 'readonly',
       RestartPolicy: { Name: 'no' },
       AutoRemove: false,
+      ...(config.runtime === undefined ? {} : { Runtime: config.runtime }),
       ...(config.memoryMb === null ? {} : { Memory: config.memoryMb * bytes, MemorySwap: config.memoryMb * bytes }),
       ...(config.cpus === null ? {} : { NanoCpus: Math.round(config.cpus * 1e9) }),
     },

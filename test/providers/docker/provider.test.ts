@@ -277,6 +277,12 @@ withDocker('a box on an Engine', () => {
     })
   })
 
+  it("is refused with the Engine's reason if its backend names an unknown runtime, and leaves nothing", async () => {
+    const request = createRequest(boxes.provider, { ...boxes.config, runtime: 'no-such-runtime' })
+    expect(await create(request)).toMatchObject({ kind: 'rejected', message: expect.stringContaining('no-such-runtime') })
+    expect(await boxes.ofRef(request.ref)).toEqual(none)
+  })
+
   it('is deleted with the volumes that its image declares', async () => {
     const one = await boxes.stranger()
     const { Id: image } = await boxes.call<{ Id: string }>(
