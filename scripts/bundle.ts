@@ -33,7 +33,7 @@ const name = (id: string, context: ChunkingContext): string | null => {
 
 await build({
   // In one bundle, a provider package shares its classes and its registry with the program.
-  input: { main: join(dist, 'main.js'), provider: join(dist, 'plugin/index.js') },
+  input: { main: join(dist, 'main.js'), box: join(dist, 'library/index.js'), provider: join(dist, 'plugin/index.js') },
   platform: 'node',
   external: (id) => !/^(?:[./]|node:)/.test(id) && !inlined.includes(id.split('/')[0] ?? ''),
   plugins: [

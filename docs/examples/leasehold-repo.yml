@@ -13,7 +13,11 @@ sync: true
 #   CI: 'true'
 #   NPM_TOKEN: # Without a value, your own is forwarded once you approve it.
 
+# install: # Runs after a sync, if the command or one of the files has changed.
+#   run: npm ci
+#   files: [package-lock.json]
+
 # jobs:
 #   test: # leasehold run --job test
-#     run: npm ci && npm test
+#     run: npm test
 #     download: [coverage]

@@ -42,6 +42,13 @@ const killedStatus = 137
 /** The longest delay of a timer. */
 const mostMs = 2 ** 31 - 1
 
+/** A box that dies ends its command with a signal, or with a lost connection. */
+export const statusesOfDeadBox = [129, 137, 143, failedStatus]
+
+/** A pod's volume belongs to root, and git refuses a repository in another user's folder. */
+export const gitVariables = ({ access }: Connection, hasGit: boolean): Record<string, string> =>
+  hasGit && access.kind === 'exec' ? { GIT_CONFIG_COUNT: '1', GIT_CONFIG_KEY_0: 'safe.directory', GIT_CONFIG_VALUE_0: '*' } : {}
+
 const ignoring = (signals: readonly NodeJS.Signals[], words: string[]): string[] => {
   const trap = `trap '' ${signals.map((signal) => signal.slice(3)).join(' ')}`
   return signals.length === 0 ? words : ['/bin/sh', '-c', `${trap}\n${lookUpCommand}exec "$@"`, 'leasehold', ...words]

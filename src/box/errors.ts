@@ -19,6 +19,12 @@ export type BoxErrorCode =
   | 'connection_lost'
   | 'script_failed'
   | 'sync_failed'
+  | 'transfer_failed'
+  | 'file_not_found'
+  | 'install_failed'
+  | 'approval_needed'
+  /** The caller has released the box, or detached from it. */
+  | 'box_closed'
   | 'start_failed'
   | 'command_not_found'
   | 'command_not_executable'

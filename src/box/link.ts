@@ -1,6 +1,6 @@
 /** One login to a box, with the same operations for every transport. */
 import type { ChildProcess } from 'node:child_process'
-import { posix } from 'node:path'
+import { posix, resolve } from 'node:path'
 import { messageOf } from '../client/errors.ts'
 import type { CommandSpec, Commands, Dialer, LoginProblem, Open, StartedCommand } from '../lib/remote/transport.ts'
 import type { Access } from '../model/wire/index.ts'
@@ -9,7 +9,7 @@ import type { Shell } from './script.ts'
 import { type EnterOptions, isProcessBox, type Transport } from './transport.ts'
 
 export interface StartOptions extends Omit<CommandSpec, 'folder'> {
-  /** Below the working folder. */
+  /** Below the working folder. In a process box it may be absolute. */
   subfolder: string
   /** In a process box, the command otherwise stays in the caller's process group, under its terminal's job control. */
   ownGroup: boolean
@@ -52,7 +52,8 @@ export const createLink = (transport: Transport, access: Access, options: EnterO
     entering(() => {
       const place = access.kind === 'exec' ? { ...access, folder: folderOf(subfolder) } : access
       if (!transport.spawnInBox) throw new Error('its provider cannot start commands')
-      return transport.spawnInBox(place, words, { ...options, ...more })
+      const cwd = isProcessBox(access) && subfolder !== '' && { cwd: resolve(options.cwd ?? '', subfolder) }
+      return transport.spawnInBox(place, words, { ...options, ...cwd, ...more })
     })
   const remoteCommands = (): Commands | undefined => {
     commands ??= entering(() => transport.commands?.(access, options))

@@ -1,13 +1,14 @@
 /** One command in a lease's box: connect, sync, run, download. The lease is renewed throughout, and never released here. */
 import { messageOf } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
-import { failedStatus } from '../lib/remote/transport.ts'
+import type { Install } from '../model/repo-defaults.ts'
 import type { LeaseView } from '../model/wire/index.ts'
-import { type Command, type CommandOptions, type CommandResult, startCommand } from './command.ts'
+import { type Command, type CommandOptions, type CommandResult, gitVariables, startCommand, statusesOfDeadBox } from './command.ts'
 import { type Connection, connectUnchecked } from './connection.ts'
 import type { BoxContext } from './context.ts'
 import { replaceDetached } from './detached/index.ts'
 import { BoxError, hasCode } from './errors.ts'
+import { installIfChanged } from './install.ts'
 import { explainEnd } from './lease/explain-end.ts'
 import { checkAccess, isGone } from './lease/get.ts'
 import { programName, recordRun } from './lease/record-run.ts'
@@ -25,6 +26,8 @@ export interface PrepareOptions extends ConnectOptions {
   /** The command's name in `.leasehold.yml`, for the event feed. */
   job?: string | undefined
   sync?: SyncOptions | null
+  /** Runs after the sync. */
+  install?: Install | undefined
 }
 
 export interface DownloadOptions {
@@ -57,12 +60,6 @@ export interface RunResult extends CommandResult {
   lease: LeaseView
 }
 
-/** A pod's volume belongs to root, and git refuses a repository in another user's folder. */
-const trustEveryOwner = { GIT_CONFIG_COUNT: '1', GIT_CONFIG_KEY_0: 'safe.directory', GIT_CONFIG_VALUE_0: '*' }
-
-/** A box that dies ends its command with a signal, or with a lost connection. */
-const statusesOfDeadBox = [129, 137, 143, failedStatus]
-
 /** Renews the lease, and reports at most once that it has ended. Before the command starts, that aborts `signal` instead. */
 const watchLease = (context: BoxContext, lease: LeaseView, given: AbortSignal) => {
   if (lease.accessWarning !== null) context.reporter.warn(lease.accessWarning)
@@ -90,12 +87,15 @@ const watchLease = (context: BoxContext, lease: LeaseView, given: AbortSignal) =
 }
 
 /** The command's session opens meanwhile. @returns the place and the variables for the command */
-const syncOrCheck = async (context: BoxContext, connection: Connection, { sync, variables, signal }: PrepareOptions) => {
+const syncOrCheck = async (context: BoxContext, connection: Connection, options: PrepareOptions) => {
+  const { sync, install, signal } = options
   const step = sync ? context.reporter.during('sync', syncWorkTree(context, connection, sync, signal)) : connection.check(signal)
   // The sync's own session and git go first.
   const preparing = setTimeout(() => connection.prepareCommand(), sync ? 30 : 0)
   const subfolder = (await step.finally(() => clearTimeout(preparing))) ?? ''
-  return { subfolder, variables: { ...(sync?.git && connection.access.kind === 'exec' && trustEveryOwner), ...variables } }
+  const variables = { ...gitVariables(connection, sync?.git === true), ...options.variables }
+  if (sync && install) await installIfChanged(context, connection, install, { variables, signal })
+  return { subfolder, variables }
 }
 
 const downloadResults = async (

@@ -3,6 +3,7 @@ import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:
 import { basename, dirname, join, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { repositoryRoot } from '../lib/git-root.ts'
+import { withStarter } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { examples, withJson } from './support/options.ts'
@@ -12,7 +13,10 @@ export const define = (command: Command, cli: Cli): void => {
   command
     .description('Write a commented configuration file, and beside it a JSON Schema for editors. An existing file is never overwritten.')
     .argument('[file]', 'the configuration file (default: leasehold.yml); with --skill, a folder of skills')
-    .option('--repo', "write .leasehold.yml, with defaults and jobs for run, at the repository's root")
+    .option(
+      '--repo',
+      "write .leasehold.yml, with defaults and jobs for run, at the repository's root; a lockfile there adds an install command and a test job",
+    )
     .addOption(
       new Option('--skill', "install a skill for coding agents in the repository's .agents/skills and .claude/skills").conflicts([
         'repo',
@@ -26,12 +30,14 @@ export const define = (command: Command, cli: Cli): void => {
 
 const exists = (file: string): boolean => lstatSync(file, { throwIfNoEntry: false }) !== undefined
 
+const packaged = (path: string): string => readFileSync(packageFile(path), 'utf8')
+
 /** Replaces a link instead of writing through it, because the folder may be someone else's repository. */
-const install = (source: string, file: string): void => {
+const install = (content: string, file: string): void => {
   try {
     mkdirSync(dirname(file), { recursive: true })
     rmSync(file, { force: true })
-    writeFileSync(file, readFileSync(packageFile(source)), { flag: 'wx' })
+    writeFileSync(file, content, { flag: 'wx' })
   } catch (error) {
     throw new CliError(`could not write to ${dirname(file)}: ${messageOf(error)}. Choose a writable folder`)
   }
@@ -49,10 +55,14 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
       `${existing} already exists and was not changed: ${isRepo ? 'edit it' : 'name another file'}, or refresh its schema with --schema-only`,
     )
   const template = isRepo ? 'leasehold-repo' : 'leasehold'
-  install(`docs/reference/${template}.schema.json`, schema)
-  if (config !== null) install(`docs/examples/${template}.yml`, config)
+  install(packaged(`docs/reference/${template}.schema.json`), schema)
+  const example = packaged(`docs/examples/${template}.yml`)
+  const starter = isRepo ? withStarter(example, dirname(file)) : null
+  if (config !== null) install(starter ?? example, config)
   if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) (await import('./settings/load.ts')).approveNewFile(config, cli.io)
-  const next = isRepo ? 'leasehold run -- COMMAND' : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
+  const next = isRepo
+    ? `leasehold run ${starter === null ? '-- COMMAND' : '--job test'}`
+    : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
   cli.show(flags, { config, schema }, () =>
     config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. Edit it, then run "${next}".\n`,
   )
@@ -66,6 +76,6 @@ const installSkill = (cli: Cli, flags: Flags, folder: string | undefined): void 
   const edited = skills.find((file) => exists(file) && !readFileSync(file).equals(readFileSync(packageFile(source))))
   if (edited !== undefined)
     throw usageError(`${edited} differs from this version's skill and was not changed: delete it to install this one`)
-  for (const file of skills) install(source, file)
+  for (const file of skills) install(packaged(source), file)
   cli.show(flags, { skills }, () => skills.map((file) => `Wrote ${file}.\n`).join(''))
 }

@@ -51,6 +51,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--no-wait', 'do not wait for the deletion of the box')
     .option('-q, --quiet', 'print only warnings and errors')
   withJson(withConnection(withRepoOptions(withLeaseOptions(withTransferOptions(withConnectTimeout(command))))))
+  command.option('--no-install', "skip the file's install command")
   examples(
     command,
     'run -- make test',
@@ -65,7 +66,7 @@ export const define = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the connection was lost, or a download failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the connection was lost, or an install or download failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   command.exitOverride((error) => {
     if (error.code === 'commander.unknownOption') cli.say('put options for the command or job after "--", or see "leasehold run --help"')
@@ -150,13 +151,16 @@ const runInLease = async (context: Run, mayReplace: boolean): Promise<number | '
       await releaseAfterRun({ ...context, lease, wait: false, quiet: true, deletes: true })
       return 'replace'
     }
-    const stays = reused || (options.keep && !isDead)
+    const isFailedInstall = hasCode(error, 'install_failed')
+    const stays = reused || (options.keep && !isDead) || (options.keepOnFailure && isFailedInstall)
     // The labels of a dead box cannot always be written, and the error already says why.
     if (stays && isInUse) await markReady(dead ? { warn: () => {} } : cli, session, lease)
     if (stays && !reused) cli.warn(`kept lease ${lease.id}; release it with "leasehold stop ${lease.id}"`)
     const wait = session.direct !== undefined && isCloud(lease.provider)
     if (!stays) await releaseAfterRun({ ...context, lease, wait, quiet: true, deletes: isDead })
-    throw error
+    if (!isFailedInstall) throw error
+    for (const line of error.message.split(/\r?\n/)) cli.say(line.replaceAll('\t', '  '))
+    throw new CliError('the command was not run, because the install failed; --no-install skips it')
   }
   if (options.detach && result.status === 0) return leaveRunning(context, lease, result)
   await releaseOrKeep(context, lease, result)
@@ -171,6 +175,7 @@ const prepareOptions = ({ options }: Run): Omit<PrepareOptions, 'signal'> => ({
   variables: options.variables,
   job: options.job,
   sync: options.sync,
+  install: options.install,
   isNew: options.id === undefined,
   connectTimeoutMs: options.connectTimeout,
   failedSetup: options.purpose === 'inspect' ? 'warn' : 'fail',

@@ -1,5 +1,12 @@
 /** Decides which entries of a repository's `.leasehold.yml` apply, and which of them need the user's approval. */
 
+export interface Install {
+  /** A shell script, or a program and its arguments. */
+  run: string | string[]
+  /** Paths or patterns below the repository's root. A change to one of these files makes the command run again. */
+  files: string[]
+}
+
 /** Named like the flags that they are defaults for. */
 export interface RepoOptions {
   backend?: string
@@ -18,6 +25,7 @@ export interface RepoOptions {
   /** Null forwards the local value. */
   env?: Record<string, string | null>
   download?: string[]
+  install?: Install | false
   /** Only in a job: a shell script, or a program and its arguments. */
   run?: string | string[]
   description?: string
@@ -27,7 +35,7 @@ const placeKeys = ['backend', 'provider', 'fleet'] as const
 const machineKeys = ['type', 'image', 'region', 'disk', 'spot'] as const
 export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle'] as const
 /** The top-level keys of the file. */
-export const repoKeys: readonly string[] = [...leaseKeys, 'sync', 'syncLimit', 'exclude', 'env', 'download', 'jobs']
+export const repoKeys: readonly string[] = [...leaseKeys, 'sync', 'syncLimit', 'exclude', 'env', 'download', 'install', 'jobs']
 
 export const without = <T extends object>(options: T, keys: readonly string[]): T =>
   Object.fromEntries(Object.entries(options).filter(([key]) => !keys.includes(key))) as T
@@ -61,15 +69,17 @@ export type RunsIn = 'box' | 'local' | 'moved-here'
  * @returns also the entries whose change needs a new approval: those that decide which code gets the variables
  */
 export const toApprove = (applied: RepoOptions, runsIn: RunsIn): { actions: string[]; entries: unknown[] } => {
-  const { env = {}, run, backend, provider, fleet, image } = applied
+  const { env = {}, run, install, backend, provider, fleet, image } = applied
   const forwarded = forwardedBy(applied)
   const set = Object.entries(without(env, forwarded)).map((entry) => entry.join('='))
   const isLocal = runsIn !== 'box'
   const actions = [
     ...(forwarded.length > 0 ? [`forwards your ${forwarded.join(', ')} to the box`] : []),
     ...(runsIn === 'moved-here' ? ['chooses a process backend, which runs commands on this machine'] : []),
+    ...(isLocal && install ? [`installs dependencies with ${JSON.stringify(install.run)} on this machine, without a sandbox`] : []),
     ...(isLocal && run !== undefined ? [`runs ${JSON.stringify(run)} on this machine, without a sandbox`] : []),
     ...(isLocal && set.length > 0 ? [`sets ${set.join(', ')} for a command on this machine`] : []),
   ]
-  return { actions, entries: [isLocal, forwarded.toSorted(), set.toSorted(), run, backend, provider, fleet, image] }
+  const entries = [isLocal, forwarded.toSorted(), set.toSorted(), run, backend, provider, fleet, image]
+  return { actions, entries: install ? [...entries, install.run] : entries }
 }

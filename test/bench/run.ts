@@ -8,6 +8,7 @@ import { awsExpiry, awsSweep } from './aws.ts'
 import { azureSweep } from './azure.ts'
 import { commands } from './commands.ts'
 import { drain } from './drain.ts'
+import { exec } from './exec.ts'
 import { gcpSweep } from './gcp.ts'
 import { heartbeats, heartbeatsApart } from './heartbeats.ts'
 import { hetznerExpiry } from './hetzner.ts'
@@ -31,6 +32,7 @@ const benches: Record<string, Bench> = {
   commands,
   sync,
   tunnel,
+  exec,
   heartbeats,
   'heartbeats-apart': heartbeatsApart,
   drain,

@@ -180,6 +180,22 @@ it('excludes tracked and untracked paths, also in a nested repository', async ()
   expect([...files.keys()].toSorted()).toEqual(['keep', 'lib/d', 'sub/big/y'])
 })
 
+it('init --repo adds an install command and a test job for the lockfile', async () => {
+  write('', 'pnpm-lock.yaml')
+  expect((await run('init --repo')).out).toContain('leasehold run --job test')
+  const written = parse(readFileSync(join(root, '.leasehold.yml'), 'utf8'))
+  const install = { run: 'pnpm install --frozen-lockfile', files: ['pnpm-lock.yaml'] }
+  expect([written, (await run('warmup')).status]).toEqual([{ sync: true, install, jobs: { test: { run: 'pnpm test' } } }, 0])
+})
+
+it.each(['npm ci', '{ run: npm ci }', '{ run: a, files: [../b] }', '{ run: a, files: b, file: c }'])(
+  'refuses install: %s',
+  async (value) => {
+    write(`install: ${value}\n`)
+    expect(await run('run -- true')).toMatchObject({ status: 2, err: expect.stringContaining('.leasehold.yml:1: install: ') })
+  },
+)
+
 it("init --repo writes a file whose examples, like the guide's, pass the schema and the CLI", async () => {
   write('precious', 'other')
   symlinkSync('other', join(root, '.leasehold.schema.json'))

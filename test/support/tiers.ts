@@ -18,6 +18,7 @@ const notQuick = [
   'test/cli/{aws,azure}.test.ts',
   'test/cli/boxes/parallel.test.ts',
   'test/house/{run,team,tour}.test.ts',
+  'test/library/boxes.test.ts',
   'test/providers/{gcp/guard,process/crash}.test.ts',
   'test/prune/{apply/pairs,loop/adoption,sweep/gate,sweep/removal,sweep/wanted,volumes/purge}.test.ts',
   'test/simulation/removals/workers.test.ts',
@@ -37,6 +38,7 @@ const releaseOnly = [
 const partlyRelease = [
   'test/system/{install,kubernetes}.test.ts',
   'test/deploy/files.test.ts',
+  'test/library/boxes.test.ts',
   'test/prune/apply/pairs.test.ts',
   'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',
   'test/simulation/engine/worlds.test.ts',

@@ -9,6 +9,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import manifest from '../../package.json' with { type: 'json' }
 import { running, uniqueSleep } from '../providers/process/support.ts'
 import { cleanEnvironment, freePort, request } from '../support/coordinator.ts'
+import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
+import { makeImage } from '../support/services/docker.ts'
 import { tier } from '../support/tiers.ts'
 import { patience, until } from '../support/until.ts'
 
@@ -131,6 +133,53 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     const settings = { NODE: process.execPath, LEASEHOLD_URL: url, LEASEHOLD_TOKEN: token }
     expect(await sh(project(), '"$NODE" program.mjs', settings)).toBe('active true not_found\n')
   })
+
+  const tsc = `"$NODE" "${root}/node_modules/.bin/tsc" --strict --target es2022 --module nodenext --typeRoots "${root}/node_modules/@types"`
+  /** The complete programs in the guide of `leasehold/box`. */
+  const writeExamples = (folder: string, image = 'node:24'): void => {
+    const guide = readFileSync(project('node_modules/leasehold/docs/guide/library.md'), 'utf8')
+    const examples = [...guide.matchAll(/^```(ts|js)\n(import .*?)^```/gms)]
+    expect(examples.map(([, language]) => language)).toEqual(['ts', 'js', 'ts'])
+    mkdirSync(folder)
+    for (const [at, [, language, text]] of examples.entries())
+      writeFileSync(join(folder, `${at}.m${language}`), text.replace('node:24', image))
+  }
+
+  it('has a box library whose examples type-check, and that works with a coordinator', async () => {
+    const folder = project('typed')
+    writeExamples(folder)
+    writeFileSync(join(folder, 'wrong.mts'), readFileSync(join(folder, '0.mts'), 'utf8').replace("['npm', 'test']", "'npm test'"))
+    await expect(sh(folder, `${tsc} --noEmit *.mts`, { NODE: process.execPath })).rejects.toMatchObject({
+      stdout: expect.stringMatching(/^wrong\.mts.*TS2345.*\n$/),
+    })
+    const program = `const box = await (await import('leasehold/box')).openBox({ provider: 'process' })
+      console.log((await box.exec(['echo', 'hi'])).stdout, await box.release())`
+    const { settings } = await serve('box-data')
+    const script = '"$NODE" --input-type=module -e "$PROGRAM" 2>&1'
+    expect(await sh(folder, script, { ...settings, NODE: process.execPath, PROGRAM: program })).toBe('hi\n { deleted: true }\n')
+  })
+
+  if (tier === 'release')
+    withDocker("the box library's guide", () => {
+      it('has examples that run', { timeout: 300_000 * patience }, async () => {
+        const [{ host }, folder, image] = [await dockerEngine(), project('examples'), 'leasehold-test-node:1']
+        writeExamples(folder, image)
+        // The image has this machine's Node.js, and its npm runs the test script with `node --run`.
+        const files = project('image')
+        mkdirSync(join(files, 'usr/bin'), { recursive: true })
+        mkdirSync(join(files, 'tmp'))
+        writeFileSync(join(files, 'usr/bin/npm'), '#!/bin/sh\nexec node --run "$1"\n', { mode: 0o755 })
+        await makeImage(files, host, ['node'], { name: image, path: '/bin:/usr/bin' })
+        onTestFinished(async () => void (await sh(folder, `docker --host ${host} rmi ${image}`)))
+        writeFileSync(join(folder, 'package.json'), '{ "scripts": { "test": "mkdir coverage && echo 100 > coverage/lines && echo ok" } }')
+        for (const name of ['a', 'b', 'c']) writeFileSync(join(folder, `${name}.test.mjs`), `console.log('ran-${name}')`)
+        const settings = { NODE: process.execPath, LEASEHOLD_DATA: project('examples-data'), LEASEHOLD_DOCKER_HOST: host }
+        await sh(folder, `git init -q; ${tsc} *.mts`, settings)
+        expect(await sh(folder, '"$NODE" 0.mjs 2>&1; cat out/coverage/lines; "$NODE" 1.mjs 2>&1', settings)).toBe('0 ok\n\n100\n1 0\n')
+        expect((await sh(folder, '"$NODE" 2.mjs', settings)).match(/ran-./g)).toEqual(['ran-a', 'ran-b', 'ran-c'])
+        expect(await sh(folder, `docker --host ${host} ps -aq --filter ancestor=${image}`)).toBe('')
+      })
+    })
 
   it('has a client that loads where no dependency is installed', async () => {
     const alone = join(here, `${source}-alone`)

@@ -1,7 +1,7 @@
 /** Every test that needs Kubernetes, in one file so that one cluster serves them all. */
 import { afterAll, beforeAll, describe } from 'vitest'
 import { installsChart } from '../deploy/chart.ts'
-import { runsCommands } from '../providers/kubernetes/commands.ts'
+import { runsCommands, worksInPodFromCode } from '../providers/kubernetes/commands.ts'
 import { meetsCompanyRules } from '../providers/kubernetes/company.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
@@ -25,6 +25,7 @@ kubernetesSuite('on a real cluster', () => {
   })
   describe.runIf(tier === 'release')('commands', () => {
     runsCommands(() => cluster)
+    worksInPodFromCode(() => cluster)
   })
   describe.runIf(tier === 'release')('Helm chart', () => {
     installsChart(() => cluster)

@@ -6,7 +6,12 @@ import { printable } from '../output/text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Session } from '../support/session.ts'
 
-const stepNames: Record<Step, string> = { connect: 'Connecting to the box', sync: 'Syncing files', download: 'Downloading' }
+const stepNames: Record<Step, string> = {
+  connect: 'Connecting to the box',
+  sync: 'Syncing files',
+  install: 'Installing dependencies',
+  download: 'Downloading',
+}
 
 export const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
   info: (text) => (flags['quiet'] ? undefined : cli.say(text)),

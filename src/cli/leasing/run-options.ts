@@ -49,12 +49,12 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
 }
 
 export const readRunOptions = ({ flags, ...defaulted }: Defaulted, purpose: RunOptions['purpose'], io: Io): RunOptions => {
-  const { words, jobs = [] } = defaulted
+  const { words, install, jobs = [] } = defaulted
   const known = jobs.length === 0 ? '' : `. The jobs are ${jobs.join(', ')}`
   if (words.length === 0) throw usageError(`no command: leasehold run [options] -- COMMAND, or leasehold run --job NAME${known}`)
   if (words[0] === '') throw usageError('the command name is empty: leasehold run [options] -- COMMAND')
   if (words.some((word) => Buffer.byteLength(word) > mostVariableBytes))
     throw usageError(`the command has a script or an argument above ${mostVariableBytes / 1000} kB; put it in a file`)
   refuseContradictions(flags)
-  return { ...(flags as RunFlags), ...defaulted, ...readTransfer(flags, io), idleSeconds: idleSeconds(flags), purpose }
+  return { ...(flags as RunFlags), ...defaulted, install, ...readTransfer(flags, io), idleSeconds: idleSeconds(flags), purpose }
 }

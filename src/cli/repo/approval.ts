@@ -1,10 +1,10 @@
 /** Asks before `.leasehold.yml` forwards variables or runs code on this machine. Approvals are stored outside the repository. */
-import { namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo-defaults.ts'
+import { type Install, namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo-defaults.ts'
 import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import { openClaims } from '../../store/claims.ts'
 import { getLease } from '../../box/lease/get.ts'
-import { askApproval, isApproved } from '../support/approvals.ts'
+import { type Approval, askApproval, isApproved, recordApproval } from '../support/approvals.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Session } from '../support/session.ts'
 
@@ -26,6 +26,9 @@ const expectedProvider = async ({ client, settings, direct }: Session, flags: Fl
   return backend?.provider ?? (direct && name === undefined ? 'process' : undefined)
 }
 
+/** The approval of the install command alone, in a process box. `leasehold/box` cannot ask, so it relies on this one. */
+export const installApproval = (file: string, { run }: Install): Approval => ({ file, entries: ['install', run] })
+
 /** @param applied the file's entries that are in effect */
 export const approverOf = (cli: Cli, flags: Flags, file: string, applied: RepoOptions): Approve => {
   // The create reports a failure better.
@@ -36,9 +39,11 @@ export const approverOf = (cli: Cli, flags: Flags, file: string, applied: RepoOp
   }
   return async (session, provider) => {
     if (flags['trust'] || (!namesPlace(applied) && toApprove(applied, 'local').actions.length === 0)) return
-    const { actions, entries } = toApprove(applied, await runsIn(session, provider))
+    const place = await runsIn(session, provider)
+    const { actions, entries } = toApprove(applied, place)
     if (actions.length === 0 || isApproved(cli.io, { file, entries })) return
     const request = `${file} ${actions.join(', and ')}`
     await askApproval(cli, { file, entries }, { request, trustFlag: '--trust', ignoreFlag: '--no-defaults' })
+    if (applied.install && place !== 'box') recordApproval(cli.io, installApproval(file, applied.install))
   }
 }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { withArguments } from '../../model/job-command.ts'
-import { forwardedBy, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo-defaults.ts'
+import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo-defaults.ts'
 import { findYamlFile } from '../config-file.ts'
 import { idleSeconds } from '../leasing/request.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -29,13 +29,15 @@ export interface Defaulted {
   downloadsAreOptional?: boolean
   /** A job's downloads, which `--detach` cannot fetch. */
   skippedDownloads?: string[] | undefined
+  install?: Install | undefined
   /** The names of the file's jobs. */
   jobs?: string[]
 }
 
 const givenIn = (flags: Flags): RepoOptions => {
   const sync = flags['syncGit'] ? 'git' : flags['sync']
-  const all = { ...flags, idle: idleSeconds(flags), sync, env: variablesOf((flags['env'] as string[] | undefined) ?? []) }
+  const install = flags['install'] === false ? false : undefined
+  const all = { ...flags, install, idle: idleSeconds(flags), sync, env: variablesOf((flags['env'] as string[] | undefined) ?? []) }
   return Object.fromEntries(Object.entries(all).filter(([key, value]) => key in defaultKeys && value !== undefined))
 }
 
@@ -61,7 +63,7 @@ const unusedKeys = (flags: Flags, command: 'run' | 'warmup', syncs: boolean): st
   return [
     ...(flags['id'] === undefined ? [] : leaseKeys),
     ...(flags['detach'] ? ['idle', 'download'] : []),
-    ...(syncs ? [] : ['exclude', 'syncLimit']),
+    ...(syncs ? [] : ['exclude', 'syncLimit', 'install']),
   ]
 }
 
@@ -80,7 +82,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   const applied = without(remaining(wanted, given), unusedKeys(flags, command, Boolean(given.sync ?? wanted.sync)))
   const unset = forwardedBy(applied).find((one) => cli.io.environment[one] === undefined)
   if (unset !== undefined) throw usageError(`${file} forwards ${unset}, which is not set here: export it, or pass --env ${unset}=VALUE`)
-  const { env = {}, sync, run, exclude, description: _, ...merged } = layered(applied, given)
+  const { env = {}, sync, run, exclude, install, description: _, ...merged } = layered(applied, given)
   return {
     flags: {
       ...flags,
@@ -92,6 +94,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     },
     downloadsAreOptional: applied.download !== undefined && job.download === undefined,
     skippedDownloads: flags['detach'] ? job.download : undefined,
+    install: install || undefined,
     jobs: [...content.jobs.keys()],
     ...(name === undefined ? {} : { startFolder: root }),
     words: run === undefined ? words : commandOf(run, name ?? '', words),

@@ -3,7 +3,7 @@ import { relativePath } from '../../box/transfer/paths.ts'
 import { isMapping } from '../../lib/mapping.ts'
 import { unsettable } from '../../lib/shell-variables.ts'
 import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
-import type { RepoOptions } from '../../model/repo-defaults.ts'
+import type { Install, RepoOptions } from '../../model/repo-defaults.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
 import { gigabytes } from '../leasing/request.ts'
 import { wholeSeconds } from '../support/options.ts'
@@ -57,12 +57,27 @@ const command = (value: unknown): RepoOptions['run'] => {
   return Array.isArray(value) ? words : words[0]
 }
 
+const installFile = (path: string): string =>
+  (path.includes('\n') ? null : relativePath(path)) ??
+  refuse(`${JSON.stringify(path)} must be below the repository's root, without ".." or a leading "/"`)
+
+const install = (value: unknown): Install | false => {
+  const expected = 'expected false, or a mapping such as { run: npm ci, files: [package-lock.json] }'
+  if (!isMapping(value)) return typeof value === 'string' && switchOf(value) === false ? false : refuse(expected)
+  const { run, files, ...rest } = value as Record<string, unknown>
+  const [unknown] = Object.keys(rest)
+  if (unknown !== undefined) refuse(`unknown key "${unknown}"; the keys are run, files`)
+  if (run == null || files == null) refuse(expected)
+  return { run: command(run) ?? '', files: list(files).map(installFile) }
+}
+
 const key = (read: Key['read'], description: string, shape: object = { type: 'string' }): Key => ({
   read,
   schema: { ...shape, description },
 })
 const strings = { type: ['array', 'string'], items: { type: 'string' } }
 const scalars = ['string', 'number', 'boolean']
+const commandShape = { type: ['array', ...scalars], items: { type: scalars } }
 
 export const defaultKeys = {
   backend: key(word, "The backend. Default: the project's default backend."),
@@ -88,13 +103,16 @@ export const defaultKeys = {
     additionalProperties: { type: [...scalars, 'null'] },
   }),
   download: key((value) => list(value).map(downloadPath), 'Paths or patterns to copy out of the box afterwards.', strings),
+  install: key(install, 'After a sync, runs the command unless the box has already run it for the same content of these files.', {
+    anyOf: [
+      { const: false },
+      { type: 'object', required: ['run', 'files'], additionalProperties: false, properties: { run: commandShape, files: strings } },
+    ],
+  }),
 } satisfies Partial<Record<keyof RepoOptions, Key>>
 
 export const jobKeys: Record<keyof RepoOptions, Key> = {
-  run: key(command, "A shell script, or a list of a program and its arguments. It starts at the repository's root.", {
-    type: ['array', ...scalars],
-    items: { type: scalars },
-  }),
+  run: key(command, "A shell script, or a list of a program and its arguments. It starts at the repository's root.", commandShape),
   description: key(scalar, 'What the job does.'),
   ...defaultKeys,
 }

@@ -20,9 +20,9 @@ export interface SettingFlags extends Partial<Record<SettingName, string | undef
 
 /**
  * What a command does with a file in the working directory that has no approval.
- * `use` and `approve` are for commands that a user starts on purpose with that file.
+ * `use` and `approve` are for commands that a user starts on purpose with that file. `skip` does not read even an approved one.
  */
-export type Unapproved = 'ask' | 'ignore' | 'use' | 'approve'
+export type Unapproved = 'ask' | 'ignore' | 'use' | 'approve' | 'skip'
 
 /** Resolves links in the part of the path that exists. */
 const realPath = (path: string): string =>
@@ -105,6 +105,7 @@ const chooseSettings = async (cli: Prompter, { config, direct, ...flags }: Setti
   const ownFolder = join(io.home, '.config', 'leasehold')
   const findOwn = (): string | null => findYamlFile(ownFolder, 'leasehold', cli.warnOnce)
   const readOwn = async (path = findOwn()): Promise<Settings> => resolveWith(path === null ? null : await readConfigFile(path), flags, io)
+  if (unapproved === 'skip') return readOwn()
   const path = findYamlFile(io.folder, 'leasehold', cli.warnOnce)
   if (path === null || realPath(io.folder) === realPath(ownFolder)) return readOwn()
 

@@ -20,12 +20,13 @@ export interface Transfer {
 export const mostVariableBytes = 131_000
 const mostTotalBytes = 450_000
 
+export const ownVariable = /^(LEASEHOLD_(LEASE_ID|LEASE_TOKEN|REF|INSTALLATION|ATTEMPT)$|_lh_)/
+
 /** Values are never shown, because they may be secrets. */
 const variableOf = (entry: string, environment: Io['environment']): [string, string] => {
   const [name = '', ...rest] = entry.split('=')
   if (unsettable({ [name]: '' }) !== null) throw usageError('--env needs NAME or NAME=VALUE, with a name of letters, digits and _')
-  if (/^(LEASEHOLD_(LEASE_ID|LEASE_TOKEN|REF|INSTALLATION|ATTEMPT)$|_lh_)/.test(name))
-    throw usageError(`--env ${name}: Leasehold sets this variable itself; use another name`)
+  if (ownVariable.test(name)) throw usageError(`--env ${name}: Leasehold sets this variable itself; use another name`)
   const value = rest.length > 0 ? rest.join('=') : environment[name]
   if (value === undefined) throw usageError(`--env ${name}: the variable is not set here; export it, or use --env ${name}=VALUE`)
   const size = Buffer.byteLength(name + value)

@@ -28,7 +28,7 @@ export interface Relay extends Omit<CommandSpec, 'stdio'> {
   onReaderLeft(listener: (output: Output) => void): void
   /** For a service that keeps reading a command's output after its client has left, so that the command never sees a broken pipe. */
   signalBrokenPipe(): void
-  report(problem: string): void
+  report(problem: string, kind?: 'output-lost'): void
 }
 
 /** Node's raw mode still translates line ends, which the terminal in the box has already done. */
@@ -104,6 +104,7 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
   let state: CommandState = 'not-started'
   let problem: string | null = null
   let wasKilled = false
+  let outputLost = false
 
   let passing: Promise<unknown> = Promise.resolve()
   const signal: StartedCommand['signal'] = (name) => {
@@ -126,7 +127,10 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     passSignals: sender.resolve,
     write: (output, data, from) => writer.write(output, data, from),
     onReaderLeft: (listener) => void writer.listeners.push(listener),
-    report: (text) => void (problem = text),
+    report(text, kind) {
+      problem = text
+      outputLost ||= kind === 'output-lost'
+    },
     sendInput(to, onEnd) {
       const { stdin } = stdio
       if (stdin === null || stdin.readableEnded) return onEnd()
@@ -158,7 +162,12 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     }
     const unwritten = await writer.flush()
     if (wasKilled) return { state: 'ended', status: brokenPipeStatus, problem: unwritten }
-    return { state, status: unwritten !== null && status === 0 ? 1 : status, problem: problem ?? unwritten }
+    return {
+      state,
+      status: unwritten !== null && status === 0 ? 1 : status,
+      problem: problem ?? unwritten,
+      ...(outputLost && { outputLost }),
+    }
   }
   const left = new Promise<CommandEnd>((resolve) => {
     abandoned.signal.addEventListener('abort', () => resolve({ state: 'unknown', status: failedStatus, problem: null }))

@@ -68,6 +68,8 @@ export interface CommandEnd {
   status: number
   /** What went wrong outside the command, such as a lost connection. */
   problem: string | null
+  /** The connection was lost before the command ended, so its output is incomplete. */
+  outputLost?: true
 }
 
 export interface StartedCommand {

@@ -94,7 +94,7 @@ const run = async (client: EngineClient, access: Container, relay: Relay): Promi
   if (status === 137 && (await ranOutOfMemory(client, access.container).catch(() => false)))
     relay.report("the command was killed because its box ran out of memory; raise the backend's memoryMb")
   if (isComplete) return status
-  relay.report(`${outputLost}; the command exited with ${status}`)
+  relay.report(`${outputLost}; the command exited with ${status}`, 'output-lost')
   return status === 0 ? failedStatus : status
 }
 

@@ -9,6 +9,7 @@ import { supportsDailyUse } from '../../cli/boxes/daily.ts'
 import { endsCommands } from '../../cli/boxes/parallel.ts'
 import { passesVariablesAndDownloads, syncs } from '../../cli/boxes/transfer.ts'
 import { behavesAsWithoutRun } from '../../cli/boxes/transparency.ts'
+import { worksFromCode } from '../../library/suite.ts'
 import { crashSize, createUnderCrashes } from '../../support/cloud-kill.ts'
 import { executable, freePort, killCoordinators, startCoordinator } from '../../support/coordinator.ts'
 import { addBackend, deletionIsVerified } from '../../support/guest/cloud.ts'
@@ -32,6 +33,15 @@ const open = async (cluster, mode, settings = {}, onEnd = onTestFinished) => {
   await ok(...addBackend('kubernetes', w.settings), '--default')
   return { ...w, box, ok }
 }
+
+export const worksInPodFromCode = (cluster) =>
+  describe('leasehold/box in a pod', () => {
+    worksFromCode('brokered', async () => {
+      let close
+      const { settings, kubeconfig, proxy } = await kubernetesWorld(cluster(), {}, (end) => (close = end))
+      return { provider: 'kubernetes', settings, env: { KUBECONFIG: kubeconfig, KUBERNETES_SERVICE_HOST: '' }, cut: proxy.cut, close }
+    })
+  })
 
 export const runsCommands = (cluster) => {
   describe('run in a pod', () => {

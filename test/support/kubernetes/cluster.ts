@@ -128,6 +128,7 @@ export const startCluster = async (archives: string[] = []) => {
         writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'Config', ...config }))
         return file
       },
+      cut: () => sockets.forEach((socket) => socket.destroy()),
       close: () => new Promise((resolve) => (server.close(resolve), sockets.forEach((socket) => socket.destroy()))),
     }
   }

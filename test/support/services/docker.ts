@@ -121,7 +121,12 @@ const programs = [
 ]
 
 /** Programs of this machine, with the libraries that they name. */
-export const makeImage = async (folder: string, host: string, more: readonly string[] = []): Promise<void> => {
+export const makeImage = async (
+  folder: string,
+  host: string,
+  more: readonly string[] = [],
+  { name = imageName, path: programPath = '/bin' } = {},
+): Promise<void> => {
   mkdirSync(join(folder, 'bin'), { recursive: true })
   mkdirSync(join(folder, 'etc'))
   writeFileSync(join(folder, 'etc', 'passwd'), 'root:x:0:0:root:/:/bin/sh\nguest:x:1234:1234:guest:/:/bin/sh\n')
@@ -141,7 +146,7 @@ export const makeImage = async (folder: string, host: string, more: readonly str
     for (const [library] of stdout.matchAll(/\/\S+\.so\S*/g)) copy(library)
   }
   symlinkSync('bin', join(folder, 'sbin'))
-  await run('sh', ['-c', `tar -C "$1" -c . | docker --host "$2" import --change 'ENV PATH=/bin' - ${imageName}`, 'sh', folder, host])
+  await run('sh', ['-c', `tar -C "$1" -c . | docker --host "$2" import --change 'ENV PATH=${programPath}' - ${name}`, 'sh', folder, host])
 }
 
 const ended = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null

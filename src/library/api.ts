@@ -1,0 +1,115 @@
+/// <reference types="node" preserve="true" />
+/** The declarations of `leasehold/box`. They are apart from `index.ts`, so that the package needs none for the code behind them. */
+import type { Readable, Writable } from 'node:stream'
+import type { LeaseRequest } from '../client/create.ts'
+
+export { BoxError, type BoxErrorCode } from '../box/errors.ts'
+export { ApiError, ClientError, NoAnswer } from '../client/errors.ts'
+
+/** Leases a box and connects to it. If that fails or is aborted, the box is released. */
+export declare function openBox(options?: OpenOptions): Promise<Box>
+
+/** Connects to the box of an active lease, by its id or slug. */
+export declare function attachBox(id: string, options?: AttachOptions): Promise<Box>
+
+export interface Abortable {
+  signal?: AbortSignal | undefined
+}
+
+export interface AttachOptions extends Abortable {
+  /** A `process` box is no sandbox, so it is refused unless this is `process`. */
+  provider?: string
+  /** The coordinator, or `none` for direct mode. Default: as for the command line. */
+  url?: string | undefined
+  token?: string | undefined
+  /** Supplies the `LEASEHOLD_*` settings. Default: `process.env`. */
+  environment?: Readonly<Record<string, string | undefined>>
+  /** Receives problems that fail no call, such as a missed heartbeat. Default: they are dropped. */
+  onWarning?: (message: string) => void
+}
+
+export interface OpenOptions extends AttachOptions, Omit<LeaseRequest, 'keep' | 'sshPublicKey' | 'withholdToken'> {}
+
+export interface SpawnOptions extends Abortable {
+  /** Absolute, or relative to the working folder. */
+  cwd?: string
+  /** They appear in no argument list, so pass secrets here. */
+  env?: Readonly<Record<string, string>>
+  /** Terminates the command's process group after this time. */
+  timeoutMs?: number
+}
+
+export interface ExecOptions extends SpawnOptions {
+  input?: string | Uint8Array
+  /** How much of the end of each output is kept. Default: 10 MB. */
+  maxOutputBytes?: number
+}
+
+export interface Exit {
+  /** 124 after a timeout, 128 + n after signal n. */
+  exitCode: number
+  timedOut: boolean
+}
+
+export interface ExecResult extends Exit {
+  stdout: string
+  stderr: string
+  /** The start of an output was dropped. */
+  truncated: boolean
+}
+
+export interface BoxProcess {
+  stdin: Writable
+  /** Read or `resume()` both outputs, or the command blocks once their buffers are full. */
+  stdout: Readable
+  stderr: Readable
+  /** The outputs also end when the connection is lost; only this promise reports that. */
+  exited: Promise<Exit>
+  /** Terminates the process group, and resolves like `exited`. */
+  kill(options?: Abortable): Promise<Exit>
+}
+
+export interface SyncOptions extends Abortable {
+  /** Patterns as in .gitignore, in addition to those of `.leasehold.yml`. */
+  exclude?: readonly string[]
+  /** Also builds a `.git` in the box. */
+  git?: boolean
+  /** False skips the `install` command of `.leasehold.yml`. */
+  install?: boolean
+  /** Variables for that command. */
+  env?: Readonly<Record<string, string>>
+  /** Runs that command in a `process` box without a stored approval. */
+  trust?: boolean
+}
+
+export interface BoxTunnel extends AsyncDisposable {
+  /** On 127.0.0.1. */
+  localPort: number
+  close(): void
+}
+
+/** `await using` releases a box from `openBox`, and detaches from one from `attachBox`. */
+export interface Box extends AsyncDisposable {
+  /** The lease's id. */
+  readonly id: string
+  /** Runs a program with its arguments, without a shell. A non-zero status is a result. */
+  exec(command: readonly string[], options?: ExecOptions): Promise<ExecResult>
+  /** Like `exec`, with streams. */
+  spawn(command: readonly string[], options?: SpawnOptions): Promise<BoxProcess>
+  /** `maxBytes` defaults to 100 MB. A larger file is an error. */
+  readFile(path: string, options?: Abortable & { maxBytes?: number }): Promise<Buffer>
+  /** Replaces the file atomically, and creates its folders. */
+  writeFile(path: string, content: string | Uint8Array, options?: Abortable): Promise<void>
+  /** Sends the git work tree that contains `folder`, and installs its dependencies. The folder's copy becomes the working folder. */
+  sync(folder?: string, options?: SyncOptions): Promise<void>
+  /** Copies a local file or folder into a folder of the box. */
+  upload(source: string, folder?: string, options?: Abortable): Promise<void>
+  /** Copies a file, a folder or the matches of a pattern into a local folder. */
+  download(source: string, folder?: string, options?: Abortable): Promise<void>
+  /** Forwards a local port, by default a free one, to the box's loopback interface. `signal` closes the tunnel. */
+  tunnel(port: number, options?: Abortable & { localPort?: number }): Promise<BoxTunnel>
+  /** Terminates running commands and deletes the box. `signal` only ends the wait for `deleted`, which means verified. */
+  release(options?: Abortable): Promise<{ deleted: boolean }>
+  /** Terminates running commands and stops the heartbeats. The lease stays active until it expires. */
+  detach(options?: Abortable): Promise<void>
+}

@@ -1,0 +1,123 @@
+/** `exec` and `spawn`. */
+import { PassThrough, Readable, Writable } from 'node:stream'
+import { type CommandOptions, type CommandResult, startCommand, statusesOfDeadBox } from '../box/command.ts'
+import { BoxError } from '../box/errors.ts'
+import { getLease, isGone } from '../box/lease/get.ts'
+import { keepTail } from '../box/tail.ts'
+import { exitCodes } from '../cli/support/errors.ts'
+import { failedStatus, type Stdio } from '../lib/remote/transport.ts'
+import { lookUpCommand } from '../lib/shell-lookup.ts'
+import type { BoxProcess, ExecOptions, ExecResult, Exit, SpawnOptions } from './api.ts'
+import { checkBytes, checkKeys, checkNumber, checkPath, checkVariables, checkWords } from './checks.ts'
+import { unlessAborted, type Use } from './use.ts'
+
+const spawnKeys = ['cwd', 'env', 'timeoutMs', 'signal']
+
+/** How long a result waits for the coordinator to say whether the lease has ended. */
+const askMs = 5000
+
+const enterScript = `cd -- "$1" || exit ${failedStatus}\nshift\n${lookUpCommand}exec "$@"`
+
+type Checked = Pick<CommandOptions, 'words' | 'variables' | 'timeoutMs'>
+
+const checked = (command: readonly string[], { cwd, env, timeoutMs }: SpawnOptions): Checked => ({
+  words: [...(cwd === undefined ? [] : ['/bin/sh', '-c', enterScript, 'leasehold', checkPath('cwd', cwd)]), ...checkWords(command)],
+  variables: checkVariables(env),
+  timeoutMs: timeoutMs === undefined ? undefined : checkNumber('timeoutMs', timeoutMs, 1),
+})
+
+/** @throws unless the status is the command's own */
+const exitOf = async ({ context, connection: { lease } }: Use, end: CommandResult): Promise<Exit> => {
+  const { state, status, problem, endedBy } = end
+  if (endedBy !== null && state === 'unknown') throw new BoxError('kill_failed', `${problem}; it may still be running`)
+  if (endedBy === null && statusesOfDeadBox.includes(status)) {
+    const latest = await getLease(context.client, lease.id, undefined, AbortSignal.timeout(askMs)).catch(() => lease)
+    if (isGone(latest)) throw new BoxError('lease_ended', `lease ${lease.id} has ended, so the command has no result`)
+  }
+  if (state === 'unknown' || (end.outputLost && endedBy === null))
+    throw new BoxError('connection_lost', problem ?? 'the connection was lost; the command may still be running, and was not retried')
+  if (state === 'not-started' && problem !== null) throw new BoxError('box_unreachable', problem)
+  if (problem !== null) context.reporter.warn(problem)
+  return { exitCode: endedBy === 'timeout' ? exitCodes.timedOut : status, timedOut: endedBy === 'timeout' }
+}
+
+/** @param kill terminates the command like `signal`, but leaves it a result */
+const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal, kill?: AbortSignal): Promise<Exit> => {
+  const either = kill ? AbortSignal.any([signal, kill]) : signal
+  const variables = { ...use.variables, ...command.variables }
+  const { result } = startCommand(use.connection, { ...command, variables, subfolder: use.subfolder, stdio, signal: either })
+  use.connection.prepareCommand()
+  const end = await result
+  const exit = await exitOf(use, end)
+  if (end.endedBy === 'abort') signal.throwIfAborted()
+  return exit
+}
+
+export const exec = async (use: Use, words: readonly string[], options: ExecOptions = {}): Promise<ExecResult> => {
+  checkKeys(options, [...spawnKeys, 'input', 'maxOutputBytes'])
+  const command = checked(words, options)
+  // A string cannot be much longer than the upper limit.
+  const limit = checkNumber('maxOutputBytes', options.maxOutputBytes ?? 10e6, 0, 500e6)
+  const stdin = options.input === undefined ? null : Readable.from([checkBytes('input', options.input)])
+  const [out, err] = [keepTail(limit), keepTail(limit)]
+  const stdio = { stdin, stdout: out.stream, stderr: err.stream }
+  const exit = await use.call(options.signal, 'start_failed', (signal) => run(use, command, stdio, signal))
+  return { ...exit, stdout: out.text(), stderr: err.text(), truncated: out.isCut() || err.isCut() }
+}
+
+/** Like a `PassThrough`, except that its writer is not blocked after its reader has left or `drop` was called. */
+const openOutput = (): { writer: Writable; reader: Readable; drop: () => void } => {
+  let waiting: (() => void) | null = null
+  let isDropping = false
+  const resume = (): void => {
+    const done = waiting
+    waiting = null
+    done?.()
+  }
+  const drop = (): void => {
+    isDropping = true
+    resume()
+  }
+  const reader = new Readable({ read: resume }).on('close', drop)
+  const writer = new Writable({
+    write(chunk: Buffer, _encoding, done) {
+      if (isDropping || chunk.length === 0 || reader.push(chunk)) done()
+      else waiting = done
+    },
+    final(done) {
+      reader.push(null)
+      done()
+    },
+  })
+  return { writer, reader, drop }
+}
+
+export const spawn = async (use: Use, words: readonly string[], options: SpawnOptions = {}): Promise<BoxProcess> => {
+  checkKeys(options, spawnKeys)
+  const command = checked(words, options)
+  const [stdin, out, err] = [new PassThrough(), openOutput(), openOutput()]
+  const killing = new AbortController()
+  const started = Promise.withResolvers<void>()
+  const running = use.call(options.signal, 'start_failed', (signal) => {
+    started.resolve()
+    signal.addEventListener('abort', () => [out, err].forEach(({ drop }) => drop()))
+    return run(use, command, { stdin, stdout: out.writer, stderr: err.writer }, signal, killing.signal)
+  })
+  const exited = running.finally(() => {
+    // Input that arrives later is discarded, so that its writer finishes.
+    stdin.unpipe().resume()
+    out.writer.end()
+    err.writer.end()
+  })
+  await Promise.race([started.promise, exited])
+  return {
+    stdin,
+    stdout: out.reader,
+    stderr: err.reader,
+    exited,
+    kill({ signal } = {}) {
+      killing.abort()
+      return unlessAborted(exited, signal)
+    },
+  }
+}

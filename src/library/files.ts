@@ -1,0 +1,91 @@
+/** Single files, copies and the sync. */
+import { existsSync, statSync } from 'node:fs'
+import { mkdtemp, rm, writeFile as writeLocalFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { isAbsolute, join, posix, resolve } from 'node:path'
+import { gitVariables } from '../box/command.ts'
+import { BoxError, invalidInput } from '../box/errors.ts'
+import { installIfChanged } from '../box/install.ts'
+import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts'
+import { readBoxFile } from '../box/transfer/read-file.ts'
+import { syncWorkTree } from '../box/transfer/sync.ts'
+import { isProcessBox } from '../box/transport.ts'
+import { findYamlFile } from '../cli/config-file.ts'
+import { installApproval } from '../cli/repo/approval.ts'
+import { readRepoFile } from '../cli/repo/file.ts'
+import { isApproved } from '../cli/support/approvals.ts'
+import type { Cli } from '../cli/support/cli.ts'
+import { repositoryRoot } from '../lib/git-root.ts'
+import type { Abortable, Box, SyncOptions } from './api.ts'
+import { checkBytes, checkKeys, checkNumber, checkPath, checkVariables } from './checks.ts'
+import type { Use } from './use.ts'
+
+const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<Copied>): Promise<void> => {
+  checkKeys(options, ['signal'])
+  const { connection } = use
+  const { warnings } = await use.call(options.signal, 'transfer_failed', (signal) =>
+    work({ box: connection.shell(signal, use.subfolder), sharesFiles: isProcessBox(connection.access), intoFolder: true }),
+  )
+  for (const warning of warnings) use.context.reporter.warn(warning)
+}
+
+const sync = async (use: Use, cli: Cli, given: string, options: SyncOptions): Promise<void> => {
+  checkKeys(options, ['exclude', 'git', 'install', 'env', 'trust', 'signal'])
+  const { connection } = use
+  const folder = resolve(checkPath('the folder', given))
+  if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) throw invalidInput(`${folder} is not a folder on this machine`)
+  const variables = checkVariables(options.env)
+  const context = { ...use.context, folder }
+  const isLocal = isProcessBox(connection.access)
+  await use.call(options.signal, 'sync_failed', async (signal) => {
+    const file = findYamlFile(repositoryRoot(folder), '.leasehold', cli.warn)
+    const defaults = file === null ? {} : (await readRepoFile(file)).defaults
+    const install = options.install !== false && defaults.install
+    if (file !== null && install && isLocal && !options.trust && !isApproved(cli.io, installApproval(file, install)))
+      throw new BoxError(
+        'approval_needed',
+        `${file} runs ${JSON.stringify(install.run)} on this machine, without a sandbox. Approve it by running ` +
+          '"leasehold run --provider process --sync -- true" there in a terminal, or pass trust: true or install: false',
+      )
+    const excludes = (defaults.exclude ?? []).concat(options.exclude ?? [])
+    const git = options.git ?? defaults.sync === 'git'
+    const prefix = await syncWorkTree(context, connection, { git, excludes, limitBytes: defaults.syncLimit }, signal)
+    use.subfolder = isLocal ? folder : prefix
+    use.variables = gitVariables(connection, git)
+    if (install) await installIfChanged(context, connection, install, { variables: { ...use.variables, ...variables }, signal })
+  })
+}
+
+export const filesOf = (use: Use, cli: Cli): Pick<Box, 'readFile' | 'writeFile' | 'sync' | 'upload' | 'download'> => ({
+  sync: (folder = '.', options = {}) => sync(use, cli, folder, options),
+  async readFile(path, options = {}) {
+    checkKeys(options, ['maxBytes', 'signal'])
+    checkPath('the path', path)
+    const limit = checkNumber('maxBytes', options.maxBytes ?? 100e6, 0)
+    return await use.call(options.signal, 'transfer_failed', (signal) =>
+      readBoxFile(use.connection.shell(signal, use.subfolder), path, limit),
+    )
+  },
+  async writeFile(path, content, options = {}) {
+    if (/(^|\/)\.{0,2}$|^~$/.test(checkPath('the path', path))) throw invalidInput(`${path} is a folder; name a file in it`)
+    const bytes = checkBytes('the content', content)
+    await copy(use, options, async (how) => {
+      const stage = await mkdtemp(join(tmpdir(), 'leasehold-'))
+      try {
+        const source = join(stage, posix.basename(path))
+        await writeLocalFile(source, bytes)
+        return await copyIn(how, source, posix.dirname(path))
+      } finally {
+        await rm(stage, { recursive: true, force: true })
+      }
+    })
+  },
+  async upload(source, folder = '.', options = {}) {
+    // Not normalized, because a final `/.` stands for a folder's contents.
+    const local = isAbsolute(checkPath('the source', source)) ? source : `${process.cwd()}/${source}`
+    if (!existsSync(local)) throw new BoxError('file_not_found', `${source}: no such file or folder on this machine`)
+    await copy(use, options, (how) => copyIn(how, local, checkPath('the folder', folder)))
+  },
+  download: (source, folder = '.', options = {}) =>
+    copy(use, options, (how) => copyOut(how, checkPath('the source', source), resolve(checkPath('the folder', folder)))),
+})

@@ -1,0 +1,73 @@
+/** Places to open boxes in, each with a data folder of its own. */
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { boxAt } from '../cli/boxes/box.ts'
+import { startSshBox } from '../cli/boxes/sshd.ts'
+import { freePort, startCoordinator } from '../support/coordinator.ts'
+
+/** @param prepare returns the `provider`, and optionally its `settings`, `env`, `cut` and `close` */
+export const openWorld = async (mode, prepare) => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-library-')))
+  const { provider, settings = {}, env = {}, cut, close } = await prepare(root)
+  const environment = { PATH: process.env.PATH, HOME: root, XDG_STATE_HOME: root, LEASEHOLD_DATA: root, ...env }
+  const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
+  const user = boxAt(root, '', environment)
+  const json = async (...words) => {
+    const { status, out, err } = await user.cli([...words, '--json'])
+    if (status !== 0) throw new Error(`${words.join(' ')}: ${err}`)
+    return JSON.parse(out)
+  }
+  const set = Object.entries(settings).flatMap(([key, value]) => ['--set', `${key}=${String(value)}`])
+  if (provider !== 'process') await json('backend', 'add', 'boxes', '--provider', provider, '--default', ...set)
+  return {
+    ...user,
+    json,
+    cut,
+    options: { provider, environment },
+    async close() {
+      await coordinator?.stop()
+      await close?.()
+      rmSync(root, { recursive: true, force: true })
+    },
+  }
+}
+
+export const onProcess = () => ({ provider: 'process' })
+
+export const onSshd = (shape?) => async (root) => {
+  const { access, cut, close } = await startSshBox(root, '', shape)
+  writeFileSync(join(root, 'address.json'), JSON.stringify(access))
+  return { provider: 'sshd', env: { LEASEHOLD_PROVIDER_PACKAGES: join(import.meta.dirname, 'sshd-provider.ts') }, cut, close }
+}
+
+/** Passes connections on, until `cut` drops the open ones. */
+export const startRelay = async (address, target) => {
+  const sockets = new Set()
+  const server = createServer({ allowHalfOpen: true }, (client) => {
+    const upstream = connect({ ...target, allowHalfOpen: true })
+    for (const socket of [client, upstream]) sockets.add(socket.on('error', () => {}).on('close', () => sockets.delete(socket)))
+    client.pipe(upstream).pipe(client)
+  })
+  await once(server.listen(address), 'listening')
+  const cut = () => sockets.forEach((socket) => socket.destroy())
+  return { address: server.address(), cut, close: () => (cut(), void server.close()) }
+}
+
+/** BusyBox alone, as in Alpine. */
+export const makeBusybox = (root, host, image) => {
+  const script = `mkdir -p image/bin && cp /bin/busybox image/bin && image/bin/busybox --install image/bin
+    tar -C image -c . | docker import --change 'ENV PATH=/bin' - ${image}`
+  execFileSync('sh', ['-ec', script], { cwd: root, env: { ...process.env, DOCKER_HOST: host } })
+}
+
+export const onDocker = (engine) => async (root) => {
+  const [{ host }, path, image] = [await engine(), join(root, 'docker.sock'), `leasehold-test-library:${process.pid}`]
+  makeBusybox(root, host, image)
+  const relay = await startRelay({ path }, { path: host.replace('unix://', '') })
+  const close = () => (relay.close(), execFileSync('docker', ['--host', host, 'rmi', '--force', image]))
+  return { provider: 'docker', settings: { host: `unix://${path}`, image, pull: 'never', runtime: 'runc' }, cut: relay.cut, close }
+}
