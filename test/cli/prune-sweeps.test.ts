@@ -34,7 +34,7 @@ it('shows a plan, takes a hold and an approval, and explains what became of each
   await w.pass()
   expect(await kinds('prune plan --json')).toEqual(['plan', 'prune'])
   expect(await kinds('prune plan keep --json')).toEqual(['plan'])
-  expect(await out('prune explain shop_key')).toContain('release shop of application shop (departed): quarantine')
+  expect(await out('prune explain shop_key')).toContain('release shop of application shop (departed): in quarantine until')
   expect(await out(`prune explain swarm/${w.fake.clusterId}/keep`)).toContain('keep declares the release')
   expect(await out(`explain ${(await w.sweep()).items[0]?.finding}`)).toContain('left the app set')
   expect((await run('prune explain nothing')).err).toContain('no record of "nothing"')

@@ -6,7 +6,12 @@ import { printable, relative } from '../output/text.ts'
 const lines = (all: readonly string[]): string => all.map((line) => `${printable(line)}\n`).join('')
 
 /** Replaces the name of a stage. Empty where the reason already says it. */
-const stagePrefixes: Readonly<Partial<Record<PruneItemView['stage'], string>>> = { spared: 'not pruned: ', reported: '', scaled: '' }
+const stagePrefixes: Readonly<Partial<Record<PruneItemView['stage'], string>>> = {
+  spared: 'not pruned: ',
+  reported: '',
+  quarantine: '',
+  scaled: '',
+}
 
 const itemLines = ({ release, application, rule, stage, why, objects, volumes, notes }: PruneItemView): string[] => [
   `release ${release}${application === null ? '' : ` of application ${application}`}${rule === null ? '' : ` (${rule})`}: ${stagePrefixes[stage] ?? `${stage}: `}${why}`,
@@ -29,7 +34,7 @@ export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => 
   const { swarm, clusterId, mode, sweptAt, why, items, plan, pruned, residual } = sweep
   const idle = sweep.gate === 'open' && items.length === 0
   return lines([
-    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, last swept ${relative(sweptAt, nowMs)} with --prune ${mode === 'delete' ? 'on' : 'off'}: ${idle && why === 'open' ? 'nothing to delete' : why.replace(/^open\b/, 'not blocked')}`,
+    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, last swept ${relative(sweptAt, nowMs)}${mode === 'delete' ? ' with --prune on' : ''}: ${idle && why === 'open' ? 'nothing to delete' : why.replace(/^open\b/, 'not blocked')}`,
     ...items.flatMap(itemLines).map((line) => `  ${line}`),
     ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
     ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),

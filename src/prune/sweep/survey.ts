@@ -122,8 +122,11 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     const spared = reasonToSpare(facts, one)
     if (spared === null && one.kind === 'service') leaving.add(one.id)
     if (spared === null) return true
-    if (spared.code === 'keep-label' && one.kind === 'service' && rule !== 'undeclared') labelled.push(one)
-    else notes.push(keptNote(one, spared.why))
+    if (spared.code === 'keep-label' && one.kind === 'service' && rule !== 'undeclared') {
+      labelled.push(one)
+      // The removal waits for this service, so the objects that it uses need no note of their own.
+      leaving.add(one.id)
+    } else notes.push(keptNote(one, spared.why))
     // An owned object that is only kept because others need it stays a member, and keeps the release's records until it can be deleted.
     return rule !== 'undeclared' && reasonToSpare({ ...facts, freshPlan: known([]), references: known([]) }, one) === null
   })
@@ -150,7 +153,8 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
   })
   const isDropped = rule === 'orphaned' || (rule === 'undeclared' && objects.length + (found.bound?.length ?? 0) > 0)
   const degraded = isDropped && declaration !== undefined ? degradedIn(observation, declaration) : null
-  const stoppedBy = labelled.map((one) => keptNote(one, one.kept ?? '')).join('; ') || degraded
+  const effect = rule === 'undeclared' ? 'is kept' : 'protects the whole release'
+  const stoppedBy = labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || degraded
   const wanted = wantedIn(sweep, release, objects, volumeNames)
   const newest = newestOf(records.revisions)
   const proof = [

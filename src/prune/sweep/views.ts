@@ -71,7 +71,7 @@ export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, n
   const reason = unit.needsPerson === null ? '' : `${unit.needsPerson}, so `
   if (waiting?.entries.includes(one))
     return item(`${reason}its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)}`)
-  if (isEligible(quarantine, graceMs, now)) return item('waiting for the first removals of this kind to finish')
+  if (isEligible(quarantine, graceMs, now)) return item('the first removals of this kind have not finished yet')
   const nextAt = eligibleAt(quarantine, graceMs)
   return { ...item(`in quarantine until ${iso(nextAt)}`), stage: 'quarantine', nextAt }
 }

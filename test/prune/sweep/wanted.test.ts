@@ -1,7 +1,9 @@
 /** An object that something still wants, or that shows a sign of a mistake, is not pruned. */
 import { describe, expect, it } from 'vitest'
+import { pruneSweepText } from '../../../src/cli/prune/sweep-text.ts'
 import { addHold } from '../../../src/engine/admin/blocks/holds.ts'
 import { silentLog } from '../../../src/engine/context.ts'
+import { wire } from '../../../src/prune/wire.ts'
 import { root } from '../../support/engine.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import { volumeWorld } from '../../support/prune-volumes.ts'
@@ -170,6 +172,19 @@ describe('a service with a keep label', { timeout: 120_000 }, () => {
     w.fake.change('service', 'shop_app', (spec) => delete spec.Labels['DoNotDelete'])
     await w.pass(3)
     expect(w.names()).toEqual([])
+  })
+
+  it('is reported as protecting its whole release, with nothing listed as both deleted and kept', async () => {
+    const apps = [{ name: 'shop', policy: { prune: true } }]
+    const w = await pruneWorld({ apps, files: { 'shop.yml': stack({ app, kept }) }, pruning: { prune: false } })
+    w.repo.commit({ 'shop.releases.yaml': releaseFile({}) })
+    await w.pass(3)
+    const text = pruneSweepText(wire(await w.sweep()), 0)
+    expect(text).toContain('service shop_kept protects the whole release: it has the keep label DoNotDelete; to let prune delete it, run')
+    expect(text).not.toContain('shop_default is kept')
+    // syncPolicy.prune deletes without that flag, so the heading must not suggest that pruning is off.
+    expect(text).not.toContain('--prune off')
+    expect(w.names()).toEqual(['shop_app', 'shop_default', 'shop_kept'])
   })
 
   it.each([

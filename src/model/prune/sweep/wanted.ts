@@ -86,7 +86,7 @@ export const keptByLabel = (kind: SwarmKind, spec: JsonMap): string | null => {
   const own = keepLabelIn(labelsIn(spec))
   const key = own ?? keepLabelIn(valueAt(spec, ['TaskTemplate', 'ContainerSpec', 'Labels']))
   if (key === null) return null
+  if (kind !== 'service') return `it has the keep label ${key}; to delete it, run "docker ${kind} rm ${nameIn(spec)}"`
   const flag = own === null ? '--container-label-rm' : '--label-rm'
-  const command = kind === 'service' ? `docker service update ${flag} ${key} ${nameIn(spec)}` : `docker ${kind} rm ${nameIn(spec)}`
-  return `it has the keep label ${key}; to delete it, run "${command}"`
+  return `it has the keep label ${key}; to let prune delete it, run "docker service update ${flag} ${key} ${nameIn(spec)}"`
 }
