@@ -1,6 +1,5 @@
 /** Single files, copies and the sync. */
-import { existsSync, statSync } from 'node:fs'
-import { mkdtemp, rm, writeFile as writeLocalFile } from 'node:fs/promises'
+import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { isAbsolute, join, posix, resolve } from 'node:path'
 import { gitVariables } from '../box/command.ts'
@@ -70,13 +69,13 @@ export const filesOf = (use: Use, cli: Cli): Pick<Box, 'readFile' | 'writeFile' 
     if (/(^|\/)\.{0,2}$|^~$/.test(checkPath('the path', path))) throw invalidInput(`${path} is a folder; name a file in it`)
     const bytes = checkBytes('the content', content)
     await copy(use, options, async (how) => {
-      const stage = await mkdtemp(join(tmpdir(), 'leasehold-'))
+      const stage = mkdtempSync(join(tmpdir(), 'leasehold-'))
       try {
         const source = join(stage, posix.basename(path))
-        await writeLocalFile(source, bytes)
+        writeFileSync(source, bytes)
         return await copyIn(how, source, posix.dirname(path))
       } finally {
-        await rm(stage, { recursive: true, force: true })
+        rmSync(stage, { recursive: true, force: true })
       }
     })
   },

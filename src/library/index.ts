@@ -8,14 +8,13 @@ import { patiently } from '../client/index.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type * as api from './api.ts'
 import { boxOf } from './box.ts'
-import { checkKeys } from './checks.ts'
+import { checkKeys, checkRequest, requestTypes } from './checks.ts'
 import { publicError } from './errors.ts'
 import { deleteBox, type Holder, openHolder } from './holder.ts'
 
 export * from './api.ts'
 
 const attachKeys = ['provider', 'url', 'token', 'environment', 'onWarning', 'signal'] satisfies (keyof api.AttachOptions)[]
-const requestKeys = ['provider', 'backend', 'fleet', 'project', 'slug', 'ttlSeconds', 'idleTimeoutSeconds', 'labels', 'machine']
 
 const refuseUnnamedProcess = (lease: LeaseView, { provider }: api.AttachOptions): void => {
   if (lease.provider !== 'process' || provider === 'process') return
@@ -43,12 +42,12 @@ const withHolder = async (
 }
 
 export const openBox: typeof api.openBox = async (options = {}) => {
-  checkKeys(options, [...requestKeys, ...attachKeys])
+  checkKeys(options, [...Object.keys(requestTypes), ...attachKeys])
+  const given = checkRequest(options)
   return await withHolder(options, async (holder, signal) => {
     const { cli, session, keeper, context } = holder
     const project = session.settings.project.value
-    const given = Object.entries(options).filter(([key, value]) => requestKeys.includes(key) && value !== undefined)
-    const request = { ...(project && { project }), ...Object.fromEntries(given), withholdToken: true }
+    const request = { ...(project && { project }), ...given, withholdToken: true }
     const { lease } = await createLease({ quiet: true }, { cli, ...session, keeper, request, fixedID: null, signal })
     try {
       refuseUnnamedProcess(lease, options)

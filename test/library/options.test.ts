@@ -34,7 +34,7 @@ const cli = async (line, answer?) => {
   })
   return { status, ...said }
 }
-const refusal = (code, text) => ({ code, message: expect.stringContaining(text) })
+const refusal = (code, text) => ({ code, message: text instanceof RegExp ? expect.stringMatching(text) : expect.stringContaining(text) })
 
 it('refuses a process box that was not named, and leaves no box', async () => {
   const { environment } = world.options
@@ -62,6 +62,10 @@ it.each([
   [() => box.writeFile('folder/', ''), 'is a folder'],
   [() => box.sync(join(world.root, 'missing')), 'is not a folder'],
   [() => box.tunnel(0), 'from 1 to 65535'],
+  [() => box.sync(world.root), /^sync needs a git work tree/],
+  [() => openBox({ ...world.options, ttlSeconds: '10m' }), 'ttlSeconds must be of type number'],
+  [() => openBox({ ...world.options, machine: { imag: 'node' } }), 'did you mean image?'],
+  [() => openBox({ ...world.options, labels: { a: 1 } }), 'labels.a must be'],
   [() => openBox({ ...world.options, image: 'node' }), 'unknown option "image"'],
 ])('refuses bad input: %#', (call, text) => expect(call()).rejects.toMatchObject(refusal('invalid_input', text)))
 

@@ -145,7 +145,7 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
       writeFileSync(join(folder, `${at}.m${language}`), text.replace('node:24', image))
   }
 
-  it('has a box library whose examples type-check, and that works with a coordinator', async () => {
+  it('has a box library whose examples type-check, and that uses a coordinator without loading the engine', async () => {
     const folder = project('typed')
     writeExamples(folder)
     writeFileSync(join(folder, 'wrong.mts'), readFileSync(join(folder, '0.mts'), 'utf8').replace("['npm', 'test']", "'npm test'"))
@@ -157,6 +157,12 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     const { settings } = await serve('box-data')
     const script = '"$NODE" --input-type=module -e "$PROGRAM" 2>&1'
     expect(await sh(folder, script, { ...settings, NODE: process.execPath, PROGRAM: program })).toBe('hi\n { deleted: true }\n')
+    const loaded = await sh(folder, `NODE_DEBUG=esm ${script} | grep -o 'bundle/[a-z]*'`, {
+      ...settings,
+      NODE: process.execPath,
+      PROGRAM: program,
+    })
+    expect([loaded.includes('bundle/box'), loaded.includes('bundle/engine')]).toEqual([true, false])
   })
 
   if (tier === 'release')
