@@ -20,19 +20,30 @@ const timed = async (work): Promise<number> => {
   return performance.now() - start
 }
 
-/** In a process of its own, so that the peak is this stream's. */
+/**
+ * In a process of its own, so that the peak is this stream's. V8 frees a stream's used buffers only when they reach 64 MB, so the first pass
+ * collects them every 8 MB, and `heldMb` is what remains.
+ */
 const streamProgram = (options): string => `
   const box = await (await import(${JSON.stringify(join(import.meta.dirname, '../../src/library/index.ts'))})).openBox(${JSON.stringify(options)})
-  const [before, start] = [process.memoryUsage.rss(), performance.now()]
-  const { stdout, exited } = await box.spawn(['head', '-c', '1000000000', '/dev/zero'])
-  let [bytes, peak] = [0, before]
-  const timer = setInterval(() => (peak = Math.max(peak, process.memoryUsage.rss())), 10)
-  for await (const chunk of stdout) bytes += chunk.length
-  clearInterval(timer)
-  const ms = Math.round(performance.now() - start)
-  if (bytes !== 1e9 || (await exited).exitCode !== 0) process.exitCode = 1
+  const stream = async (onProgress) => {
+    const { stdout, exited } = await box.spawn(['head', '-c', '1000000000', '/dev/zero'])
+    let [bytes, next, peak] = [0, 0, idle]
+    for await (const chunk of stdout) {
+      bytes += chunk.length
+      if (bytes < next) continue
+      next += 8e6
+      peak = Math.max(peak, process.memoryUsage.rss())
+      onProgress()
+    }
+    if (bytes !== 1e9 || (await exited).exitCode !== 0) process.exitCode = 1
+    return Math.round((peak - idle) / 1e6)
+  }
+  const idle = process.memoryUsage.rss()
+  const heldMb = await stream(() => gc({ type: 'minor' }))
+  const addedMb = await stream(() => {})
   await box.release()
-  console.log(JSON.stringify({ addedMb: Math.round((peak - before) / 1e6), ms }))`
+  console.log(JSON.stringify({ addedMb, heldMb }))`
 
 const measure = async (name: string, prepare, rivalOf, { streams = true } = {}): Promise<Row[]> => {
   const world = await openWorld('direct', prepare)
@@ -51,7 +62,7 @@ const measure = async (name: string, prepare, rivalOf, { streams = true } = {}):
     }
     const rows = [row('one command', '1', { ms: Math.round(median(ms)), rivalMs: Math.round(median(rivalMs)), ratio: ratio(ms, rivalMs) })]
     if (!streams) return rows
-    const { stdout } = await run(process.execPath, ['--input-type=module', '-e', streamProgram(world.options)])
+    const { stdout } = await run(process.execPath, ['--expose-gc', '--input-type=module', '-e', streamProgram(world.options)])
     return [...rows, row('stream 1 GB', '50 MB', JSON.parse(stdout))]
   } finally {
     await world.close()

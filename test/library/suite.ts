@@ -22,7 +22,8 @@ const survivors = async (box, name) => {
   return stdout.split('\n').length - 1
 }
 
-export const worksFromCode = (mode, prepare, { hasConnection = true } = {}) => {
+/** @param options `deleted`: what a release returns */
+export const worksFromCode = (mode, prepare, { hasConnection = true, deleted = true } = {}) => {
   let world
   beforeAll(async () => void (world = await openWorld(mode, prepare)))
   afterAll(() => world?.close())
@@ -33,7 +34,7 @@ export const worksFromCode = (mode, prepare, { hasConnection = true } = {}) => {
       box = await openBox(world.options)
       await box.sync(world.folder)
     })
-    afterAll(async () => expect(await box?.release()).toEqual({ deleted: true }))
+    afterAll(async () => expect(await box?.release()).toEqual({ deleted }))
 
     it('returns statuses as results, and passes arguments and variables as they are, without a token', async () => {
       const script = 'printf "%s|" "$1" "$SECRET" "$LEASEHOLD_LEASE_TOKEN$LEASEHOLD_TOKEN" "$PWD"; cat >&2; exit 255'
@@ -142,7 +143,8 @@ export const worksFromCode = (mode, prepare, { hasConnection = true } = {}) => {
       await box.tunnel(8080)
       const handlers = process.eventNames().filter((name) => String(name).startsWith('SIG'))
       console.log(JSON.stringify([handlers, await box.release()]))`)
-    expect(await ended).toEqual({ status: 0, out: '[[],{"deleted":true}]\n', err: '' })
+    const { status, out, err } = await ended
+    expect([status, err, JSON.parse(out)]).toEqual([0, '', [[], { deleted }]])
   })
 
   it('deletes the box of a killed caller when it expires, and not before', async () => {
