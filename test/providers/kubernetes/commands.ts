@@ -1,7 +1,7 @@
 /** The real executable against the cluster. */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { loadCredentials } from '../../../src/providers/kubernetes/credentials.ts'
 import { execIn } from '../../../src/providers/kubernetes/exec.ts'
 import { boxAt } from '../../cli/boxes/box.ts'
@@ -40,10 +40,12 @@ export const worksInPodFromCode = (cluster) =>
       let close
       const { settings, kubeconfig, proxy } = await kubernetesWorld(cluster(), {}, (end) => (close = end))
       const env = { KUBECONFIG: kubeconfig, KUBERNETES_SERVICE_HOST: '' }
-      for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value)
+      Object.assign(process.env, env)
       return { provider: 'kubernetes', settings, env, cut: proxy.cut, close }
     }
-    afterAll(() => vi.unstubAllEnvs())
+    // Not `vi.stubEnv`, which is undone before each test.
+    const before = { ...process.env }
+    afterAll(() => void (process.env = before))
     // The coordinator may still be verifying the deletion.
     worksFromCode('brokered', prepare, { deleted: expect.any(Boolean) })
   })
