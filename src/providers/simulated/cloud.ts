@@ -3,126 +3,22 @@
  * Pending changes, such as a running deletion or a machine's deadline, are settled before each call.
  */
 import { accountClock } from './clock.ts'
+import type { Cloud, LaunchSpec, Listed, Neighbour } from './cloud-types.ts'
 import { Database } from './database.ts'
-import { type Fault, type FaultSpec, addFault, clearFaults, listFaults } from './faults.ts'
+import { addFault, clearFaults, listFaults } from './faults.ts'
 import { type Edge, type OnEnd, type Resource, type Row, hasEnded, idOf, parseId, resourceAt } from './resource.ts'
 import { settle } from './settle.ts'
 import { type Kind, tag } from './words.ts'
 
+export type * from './cloud-types.ts'
 export { effects, type Fault, faultProblem } from './faults.ts'
 export type { Resource } from './resource.ts'
 export { defaultLocations, isKind, kinds, operations } from './words.ts'
 
-export interface LaunchSpec {
-  kind: Kind
-  location: string
-  name: string
-  /** null: they will not be readable. */
-  tags: Record<string, string> | null
-  /** Immutable. A machine's token makes its launch idempotent. */
-  token?: string | null
-  /** ms from now until it exists, until a machine runs, until a listing shows it. */
-  delayMs?: number
-  startMs?: number
-  invisibleMs?: number
-  /** ms from now until the machine ends by itself; null: never. */
-  lifetimeMs?: number | null
-  atDeadline?: Row['at_deadline']
-  /** How long it is still listed after its end, ms. */
-  lingerMs?: number
-}
-
-export interface Attach {
-  member: string
-  target: string
-  onEnd: OnEnd
-}
-
-export type Ending =
-  | { kind: 'absent' }
-  /** The version differs from the requested one, so nothing was done. */
-  | { kind: 'changed'; version: number }
-  | { kind: 'blocked'; by: string }
-  /** The deletion is in progress. */
-  | { kind: 'accepted'; requestId: string }
-  | { kind: 'ended'; requestId: string }
-
-/** A resource that is attached to or from a listed one. */
-export interface Neighbour {
-  onEnd: OnEnd
-  /** `under`: the listed one is attached to it; `above`: it is attached to the listed one. */
-  side: 'under' | 'above'
-  id: string
-  kind: Kind
-  ref: string | null
-  token: string | null
-}
-
-export interface ListQuery {
-  location: string
-  kind: Kind
-  /** Only resources after this sequence number. */
-  after: number
-  size: number
-  /** Only those that came into being before now - this, ms. */
-  olderThanMs: number
-  /** `tagged`: all that may carry a ref tag; `ref`: all that may carry this one. What has unreadable tags may carry any. */
-  filter: 'tagged' | { ref: string; token?: string }
-}
-export interface Listed {
-  deadlineAt?: number | null
-  endedAt?: number | null
-  resource: Resource
-  seq: number
-  neighbours: Neighbour[]
-}
-
 export class NotFoundError extends Error {}
 
-export interface Cloud {
-  readonly path: string
-  readonly database: Database
-  account(): string
-  /** Machine and members in one call, idempotent by the machine's token. */
-  launch(
-    specs: readonly LaunchSpec[],
-    attach?: readonly { member: number; target: number; onEnd: OnEnd }[],
-  ): { resources: Resource[]; repeated: boolean }
-  /** The existing resource with this token. `used`: there was one, and it is gone. */
-  byToken(token: string): Resource | 'used' | 'coming' | null
-  get(id: string): Resource | null
-  /** With what is attached to it, and what it is attached to. */
-  look(id: string): Listed | null
-  list(query: ListQuery): { listed: Listed[]; more: boolean }
-  /** Everything, also without tags and also what listings don't show yet. */
-  all(): Resource[]
-  locations(): string[]
-  /** Creates a copy with a new id and the same tags, but without the immutable token. @throws NotFoundError */
-  copy(id: string): Resource
-  /** @param how.spot the cloud itself reclaims the resource, and reports that for an hour */
-  end(id: string, how?: { delayMs?: number; durationMs?: number; version?: string; spot?: boolean }): Ending
-  /** Why the cloud itself ended a machine; null if it did not. */
-  endReason(id: string): string | null
-  /** A request id for a deletion that is accepted and never happens. */
-  requestId(): string
-  attach(edge: Attach): void
-  setTags(id: string, tags: Record<string, string> | null): void
-  /** Writes these labels and leaves every other tag as it is, in one step. @throws NotFoundError */
-  addTags(id: string, labels: Record<string, string>): void
-  /** Moves the deadline; false when it does not run. */
-  rearm(id: string, lifetimeMs: number): boolean
-  stop(id: string): void
-  /** A holder leaves something on a machine that runs. @throws NotFoundError */
-  leave(id: string, item: string): void
-  /** What holders left on it. */
-  contents(id: string): string[]
-  /** Deletes those contents. False if the machine is not running. */
-  wipe(id: string): boolean
-  addFault(fault: FaultSpec): Fault
-  faults(): Fault[]
-  clearFaults(): number
-  close(): void
-}
+/** As on a cloud machine, whose script gives the coordinator this long after a start to move the deadline. */
+const restartGraceMs = 900_000
 
 const timesOf = (row: Row): Pick<Listed, 'deadlineAt' | 'endedAt'> => ({ deadlineAt: row.deadline_at, endedAt: row.ended_at })
 
@@ -216,6 +112,7 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
     }
     return found
   }
+  const isProtected = (seq: number): boolean => database.one('select 1 from protected where resource = ?', seq) !== undefined
   const blocker = (one: Row, at: number): string | null => {
     const targets = database.all<Row>('select r.* from attachments a join resources r on r.seq = a.target where a.member = ?', one.seq)
     const live = targets.find((target) => !hasEnded(target, at))
@@ -302,7 +199,7 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
         if (found === undefined || hasEnded(found, at)) return { kind: 'absent' }
         if (found.ending_at !== null) return { kind: 'accepted', requestId: requestId() }
         if (version !== undefined && version !== String(found.version)) return { kind: 'changed', version: found.version }
-        const by = blocker(found, at)
+        const by = !spot && isProtected(found.seq) ? 'its deletion protection' : blocker(found, at)
         if (by !== null) return { kind: 'blocked', by }
         if (spot) {
           database.run('insert into preempted (machine) values (?)', found.seq)
@@ -354,6 +251,26 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
       call((at) => {
         database.run('update resources set stopped_at = ?, version = version + 1 where seq = ?', at, existing(id, at).seq)
       }),
+    start: (id) =>
+      call((at) => {
+        const { seq, deadline_at: before } = existing(id, at)
+        const deadline = before === null ? null : Math.max(before, at + restartGraceMs)
+        const changes = 'stopped_at = null, deadline_at = ?1, due_at = ?1, version = version + 1'
+        database.run(`update resources set ${changes} where seq = ?2 and stopped_at is not null and ending_at is null`, deadline, seq)
+      }),
+    detach: (id) =>
+      call((at) => {
+        const { seq } = existing(id, at)
+        const touched = 'seq = ?1 or seq in (select target from attachments where member = ?1)'
+        database.run(`update resources set version = version + 1 where ${touched}`, seq)
+        database.run('delete from attachments where member = ?', seq)
+      }),
+    setProtection: (id, protection) =>
+      call((at) => {
+        const change = protection === 'on' ? 'insert or ignore into protected values (?)' : 'delete from protected where resource = ?'
+        database.run(change, existing(id, at).seq)
+      }),
+    isProtected: (id) => isProtected(parseId(id)?.seq ?? 0),
     leave: (id, item) =>
       call((at) => {
         database.run('insert or replace into contents (machine, item) values (?, ?)', existing(id, at).seq, item)

@@ -8,8 +8,11 @@ export interface SimulatedConfig {
   locations: string[]
   /** What a create makes: a machine alone, or with a disk, a nic and an address. */
   group: 'machine' | 'full'
-  /** What becomes of disk, nic and address at the machine's end. `delete` makes the group report-only. */
-  cascade: 'keep' | 'delete'
+  /**
+   * What becomes of disk, nic and address at the machine's end. `auto-delete` deletes them because the create asks for it, as on EC2.
+   * `delete` deletes them by an option that Leasehold did not ask for, which makes the group report-only.
+   */
+  cascade: 'keep' | 'delete' | 'auto-delete'
   /** Resources in a page of a listing. */
   pageSize: number
   /** Until a listing shows a new resource. */
@@ -76,7 +79,7 @@ export const parseSimulatedConfig = (config: unknown, dataFolder: string): Simul
     path: pathOf(given['path'], dataFolder),
     locations: locationsOf(given['locations']),
     group: oneOf('group', given['group'], ['full', 'machine']),
-    cascade: oneOf('cascade', given['cascade'], ['keep', 'delete']),
+    cascade: oneOf('cascade', given['cascade'], ['keep', 'delete', 'auto-delete']),
     pageSize: size,
     visibilitySeconds: seconds('visibilitySeconds', given['visibilitySeconds'], 0),
     createDeadlineSeconds: seconds('createDeadlineSeconds', given['createDeadlineSeconds'], 60, 1),

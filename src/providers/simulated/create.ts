@@ -68,16 +68,15 @@ export const createGroup = async (
         }
         const rest =
           config.group === 'machine' ? [] : members.map((kind): LaunchSpec => ({ ...common, kind, name: `${request.name}-${kind}` }))
-        const edges = config.group === 'machine' ? [] : topology.map(([member, target]) => ({ member, target, onEnd: config.cascade }))
+        const onEnd = config.cascade === 'keep' ? 'keep' : 'delete'
+        const edges = config.group === 'machine' ? [] : topology.map(([member, target]) => ({ member, target, onEnd }) as const)
         const { resources, repeated } = client.cloud.launch([machine, ...rest], edges)
         const [made] = resources
         if (made !== undefined) {
           const found = foundOf(made, scope)
-          return {
-            kind: 'created',
-            resource: found.resource,
-            ready: found.providerState === 'running' || (delayMs > 0 && config.startSeconds === 0),
-          }
+          const isRunning = found.providerState === 'running' || (delayMs > 0 && config.startSeconds === 0)
+          // As on EC2, only a read shows what is deleted with the machine.
+          return { kind: 'created', resource: found.resource, ready: isRunning && config.cascade !== 'auto-delete' }
         }
         const known = repeated ? client.cloud.byToken(request.attemptToken) : null
         return known === 'coming'

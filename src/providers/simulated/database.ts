@@ -90,6 +90,7 @@ export class Database {
   /** Adds the tables for machine contents and the clock's origin to an older account. */
   #addContents(): void {
     this.#handle.exec('create table if not exists preempted (machine integer primary key)')
+    this.#handle.exec('create table if not exists protected (resource integer primary key)')
     this.#handle.exec('create table if not exists clock (boot text not null, wall integer not null, steady integer not null)')
     this.#handle.exec(
       'create table if not exists contents (machine integer not null, item text not null, primary key (machine, item)) without rowid',

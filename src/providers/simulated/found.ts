@@ -3,6 +3,7 @@ import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { FoundResource, ListedResource, OwnershipTags, ResourceIdentity } from '../contract.ts'
 import type { Listed, Neighbour } from './cloud.ts'
+import type { SimulatedConfig } from './config.ts'
 import type { Resource } from './resource.ts'
 import { states, tag } from './words.ts'
 
@@ -46,32 +47,34 @@ export const foundOf = (resource: Resource, scope: ScopeId): FoundResource => ({
 const sameGroup = (resource: Resource, peer: Neighbour): boolean =>
   (resource.tags?.[tag.ref] ?? null) === peer.ref && resource.clientToken === peer.token
 
-const whyReportOnly = (resource: Resource, neighbours: readonly Neighbour[]): string | null => {
+type Settings = Pick<SimulatedConfig, 'cascade'>
+
+const whyReportOnly = (resource: Resource, neighbours: readonly Neighbour[], settings: Settings): string | null => {
   const foreign = neighbours.find((peer) => !sameGroup(resource, peer))
   if (foreign) {
     const other = `${foreign.kind} ${foreign.id}, which is outside its group`
     return foreign.side === 'under' ? `it is attached to ${other}` : `it has an attachment: ${other}`
   }
   const cascade = neighbours.find((peer) => peer.onEnd === 'delete')
-  if (cascade === undefined) return null
+  if (cascade === undefined || settings.cascade === 'auto-delete') return null
   return cascade.side === 'under'
     ? `it is deleted with ${cascade.kind} ${cascade.id} (cascade option)`
     : `deleting it deletes ${cascade.kind} ${cascade.id} (cascade option)`
 }
 
-export const listedOf = ({ resource, neighbours, deadlineAt }: Listed, scope: ScopeId): ListedResource => ({
+export const listedOf = ({ resource, neighbours, deadlineAt }: Listed, scope: ScopeId, settings: Settings): ListedResource => ({
   ...foundOf(resource, scope),
   ...(deadlineAt ? { backstopAt: deadlineAt } : {}),
   name: resource.name,
   createdAt: resource.createdAt,
   labels: resource.tags,
   attachedTo: resource.attachedTo,
-  reportOnly: whyReportOnly(resource, neighbours),
+  reportOnly: whyReportOnly(resource, neighbours, settings),
   takesAlong: neighbours.flatMap((peer) => (peer.side === 'above' && peer.onEnd === 'delete' ? [peer.id] : [])),
 })
 
 /** The result of a fresh read, including any current obstacle to deletion. */
-export const readOf = (listed: Listed, scope: ScopeId): FoundResource => {
-  const { createdAt: _createdAt, backstopAt: _backstopAt, ...found } = listedOf(listed, scope)
+export const readOf = (listed: Listed, scope: ScopeId, settings: Settings): FoundResource => {
+  const { createdAt: _createdAt, backstopAt: _backstopAt, ...found } = listedOf(listed, scope, settings)
   return found
 }

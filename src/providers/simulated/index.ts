@@ -104,8 +104,8 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
     },
     async read(resource, given, { signal }) {
       try {
-        const { client, scope } = open(given)
-        return await readResource(client, scope, resource, signal)
+        const { client, scope, config } = open(given)
+        return await readResource(client, scope, resource, config, signal)
       } catch (error) {
         return { kind: 'unknown', error: errorText(error) }
       }

@@ -95,5 +95,5 @@ export const inspectGroup = async (
     if (!(error instanceof CloudError)) throw error
     return { kind: 'incomplete', why: error.message, ...ratedBy(error) }
   }
-  return { kind: 'complete', members: [...found.values()].map((look) => readOf(look, scope)) }
+  return { kind: 'complete', members: [...found.values()].map((look) => readOf(look, scope, config)) }
 }

@@ -100,7 +100,7 @@ export async function* listResources(
       for await (const item of readCell({ location, kind }, pagesOf(client, { location, kind }, config.pageSize, 'tagged', signal))) {
         if ('coverage' in item) yield { type: 'coverage', coverage: item.coverage }
         else {
-          const listed = item.listed.map((one) => listedOf(one, scope))
+          const listed = item.listed.map((one) => listedOf(one, scope, config))
           const { page = [], unreferenced } = Object.groupBy(listed, ({ tags, labels }) =>
             labels && tags.ref === null ? 'unreferenced' : 'page',
           )

@@ -33,6 +33,7 @@ export const readResource = async (
   client: Client,
   scope: ScopeId,
   resource: ResourceIdentity,
+  config: SimulatedConfig,
   signal: AbortSignal,
 ): Promise<ReadOutcome> => {
   const target = named(resource, scope)
@@ -53,7 +54,7 @@ export const readResource = async (
           const terminated = { reason: client.cloud.endReason(target.id), ...(look.endedAt ? { at: look.endedAt } : {}) }
           return { kind: 'absent', proof: `${target.id} is ${now.state}`, contradictions: [], terminated }
         }
-        return { kind: 'present', found: readOf(look, scope), contradictions: [] }
+        return { kind: 'present', found: readOf(look, scope, config), contradictions: [] }
       },
     )
   } catch (error) {
