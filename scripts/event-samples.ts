@@ -39,6 +39,8 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     },
   ],
   'removal.held': [{ by: 'freeze' }],
+  'keeping.discarded': [{ signs: 'volume vol-0000001b has the label keep-from-leasehold=saved', reason: 'the data was copied' }],
+  'keeping.machine-gone': [{ machine: 'instance i-0000001a' }],
   'removal.gone': [{ cloudId: 'qk3v8xw2m1tz-1', proof: 'its first process and folder no longer exist' }],
   'removal.member-gone': [{ cloudId: 'i-0000001a', proof: 'i-0000001a is terminated', left: 3 }],
   'removal.continued': [{ cause: 'orphan.gave-up' }],

@@ -20,6 +20,7 @@ import type { OidcOptions } from './oidc/index.ts'
 import { describeApi } from './openapi.ts'
 import { adminLeaseRoutes } from './routes/admin-leases.ts'
 import { installationRoutes } from './routes/installation.ts'
+import { keepingRoutes } from './routes/keeping.ts'
 import { leaseRoutes } from './routes/leases.ts'
 import { backendRoutes, projectRoutes } from './routes/projects.ts'
 import { readRoutes } from './routes/reads.ts'
@@ -263,6 +264,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     holdRoutes,
     freezeRoutes,
     installationRoutes,
+    keepingRoutes,
     sweepRoutes,
     cloudRoutes,
     planRoutes,

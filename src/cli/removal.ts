@@ -1,6 +1,6 @@
 /** `leasehold admin removals show|acknowledge|close`: operator actions on a stopped removal. */
 import type { Command } from 'commander'
-import { backstopText } from '../model/backstop.ts'
+import { backstopText } from '../model/keeping/backstop.ts'
 import type { RemovalView } from '../model/wire/removals.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'

@@ -48,7 +48,7 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   const limitMs = (flags['waitTimeout'] as number | undefined) ?? defaultWaitMs
   const { lease: waited, settled } = await cli.waiting(flags, `Waiting for ${first.id}`, waitUntilSettled(session, first, limitMs))
   const lease = settled && waited.state === 'active' ? await checkAccess(session.client, waited) : waited
-  cli.show(flags, lease, () => describeLease(cli, lease))
+  cli.show(flags, lease, () => describeLease(cli, lease, session.direct && 'direct'))
   await settleAll(keeper, [lease])
   if (!settled)
     throw new CliError(

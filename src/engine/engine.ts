@@ -21,7 +21,7 @@ import { createPipeline } from './pipeline.ts'
 import { fleetPipeline } from './fleet/index.ts'
 import { recheckIdle } from '../store/fleets.ts'
 import { provisionPipeline, type Upkeep } from './provision/index.ts'
-import { createBackstopKeeper } from './remove/backstop.ts'
+import { createBackstopLoop } from './backstop/watch.ts'
 import { removePipeline } from './remove/index.ts'
 import { describeSelf, sharedSettings, type Self } from './background/replica.ts'
 import { createRetention, defaultRetain, type RetainPolicy } from './background/retention.ts'
@@ -91,7 +91,7 @@ export interface Engine {
    */
   start(mode?: 'background' | 'manual'): Promise<void>
   /**
-   * Runs one iteration of each pipeline, in order.
+   * Runs one iteration of each pipeline, in order, and then of the backstop's loop.
    * @param what `all` first runs the periodic tasks that are due by the database's clock
    * @returns false if there was nothing to do
    * @throws if a task or the processing of a row threw
@@ -153,7 +153,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
   const leaseChecks = createLeaseChecks(context, options.leaseCheckMs ?? defaultLeaseCheckSeconds * 1000)
   const retention = createRetention(context, eventsTtlMs, retain)
   const pricer = createPricer(context)
-  const backstops = createBackstopKeeper(context)
+  const backstops = createBackstopLoop(context)
   const sealer = createSealer(context)
   const signalRelay = createSignalRelay(store.news, replicaId, context.signals, log)
   const locationCheck = createLocationCheck(
@@ -164,13 +164,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     options.synchronousFailover,
   )
   context.signals.onForked(() => void locationCheck.check().catch(() => {}))
-  const tasks = [
-    liveness,
-    locationCheck,
-    ...(context.work === 'all' ? [served, enrolment, leaseChecks, pricer, backstops] : []),
-    retention,
-    sealer,
-  ]
+  const tasks = [liveness, locationCheck, ...(context.work === 'all' ? [served, enrolment, leaseChecks, pricer] : []), retention, sealer]
   let running = false
   void locationCheck.forked.then(() => (running = false))
   return {
@@ -201,6 +195,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
       let worked = false
       if (what === 'all') for (const task of tasks) if (await task.runDue(await store.now())) worked = true
       if (context.work === 'all') for (const pipeline of pipelines) if (await pipeline.runDue()) worked = true
+      if (context.work === 'all' && (await backstops.run())) worked = true
       return worked
     },
     async stop(graceMs = 10_000) {

@@ -27,6 +27,8 @@ export interface Backstop {
   /** The lock on the row that requires the update. */
   lock: RowLock
   table: QueueTable
+  /** See `RearmContext`. */
+  outranks?: true
   /** Receives the provider's reason if the call fails. */
   onError?: (why: string) => void
 }
@@ -51,7 +53,7 @@ const readStopsAndOrder = async (
   if (table === 'instances') return { stops, order: (await lockedNow(session, table, [lock])).size === 0 ? null : base + lock.fence }
   const [instance] = await instancesByIds(session, [instanceId])
   // Outrank the instance's current worker, which may still be setting the lease's backstop.
-  return { stops, order: instance ? base + instance.lock_fence + 1 : null }
+  return { stops, order: base + (instance?.lock_fence ?? 0) + 1 }
 }
 
 /** A call finished after its timeout and may have overwritten a later holder's update, so check a fleet box again. */
@@ -77,7 +79,13 @@ const tryRearm = async (context: EngineContext, backstop: Backstop, lifetimeSeco
   let answered = false
   try {
     const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) => {
-      const context = { signal, stands: () => !signal.aborted && isValid(), order, onlyIfArmed: backstop.table === 'removals' }
+      const context = {
+        signal,
+        stands: () => !signal.aborted && isValid(),
+        order,
+        onlyIfArmed: backstop.table === 'removals',
+        outranks: backstop.outranks,
+      }
       return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
     })
     if (outcome?.rate?.throttled === true) return 'failed'

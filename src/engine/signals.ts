@@ -1,5 +1,5 @@
 /** Wakes pipelines and waiting requests before their next poll. This is only an optimization: polling covers any lost signal. */
-export const pipelineNames = ['provision', 'expire', 'remove', 'sweep', 'fleet'] as const
+export const pipelineNames = ['provision', 'expire', 'remove', 'sweep', 'fleet', 'backstop'] as const
 export type PipelineName = (typeof pipelineNames)[number]
 
 /** Receives the signals sent in this process. */

@@ -108,6 +108,8 @@ export const eventCodes = {
     (p) => `The machine vanished for an unknown cause, so disk ${p.cloudId} is kept until ${p.until}. To keep it longer: ${p.command}`,
   ),
   'removal.held': entry<{ by: string }>('warning', (p) => `Removal blocked by ${p.by}`),
+  'keeping.discarded': entry<{ signs: string; reason: string }>('warning', (p) => `Approved deletion despite ${p.signs}: ${p.reason}`),
+  'keeping.machine-gone': entry<{ machine: string }>('warning', (p) => `The kept ${p.machine} is gone, and Leasehold did not delete it`),
   'removal.gone': entry<{ cloudId: string; proof: string }>('info', (p) => `Verified deletion of ${p.cloudId}: ${p.proof}`),
   'removal.member-gone': entry<{ cloudId: string; proof: string; left: number }>(
     'info',
@@ -322,6 +324,9 @@ export const eventText = <C extends EventCode>(code: C, payload: EventPayload<C>
 export const findingCodes = {
   contradiction: 'A resource has a ref of this installation, but the ownership evidence conflicts. The resource is not modified.',
   'retained-overdue': 'A box retained on release is past its reminder time.',
+  kept: 'A label, flag, protection or attachment at the provider keeps a resource that would otherwise be deleted.',
+  'kept-overdue': 'A resource has been kept from deletion for over a day, or its project does not allow retention.',
+  'backstop-due': 'A machine is being kept, but its backstop could not be postponed and will destroy it.',
   orphan: 'A resource is no longer needed, and two independent facts verify that this installation manages it.',
   undeclared: 'Signed records show that this installation manages a release or object that git no longer declares.',
   'prune-unfinished': 'A removal on a Swarm failed or left resources behind. Every sweep retries it.',
@@ -354,6 +359,8 @@ export type FindingCode = keyof typeof findingCodes
 export const needsManualReview: ReadonlySet<FindingCode> = new Set([
   'contradiction',
   'retained-overdue',
+  'kept-overdue',
+  'backstop-due',
   'untracked',
   'stuck',
   'scope-stranded',

@@ -85,11 +85,17 @@ export const withBackstop = (outlook: Outlook, at: number, now: number): Outlook
   const isEarlier = outlook.at === undefined ? /^Will be deleted (?!only)/.test(outlook.result) : outlook.at <= at
   if (isEarlier && outlook.at !== undefined && !outlook.mayFail) return outlook
   if (at <= now)
-    return { ...outlook, result: `May already be destroyed: its backstop was set for ${stamp(at)}. If not, ${continued(outlook.result)}` }
+    return {
+      ...outlook,
+      result: `May already be destroyed: its backstop (the machine's own shutdown timer) was set for ${stamp(at)}. If not, ${continued(outlook.result)}`,
+    }
   if (isEarlier)
-    return { ...outlook, result: `${outlook.result} If the machine still runs at ${stamp(at)}, its backstop destroys it with its disk.` }
+    return {
+      ...outlook,
+      result: `${outlook.result} If the machine still runs at ${stamp(at)}, its backstop (the machine's own shutdown timer) destroys it with its disk.`,
+    }
   return {
-    result: `Will be destroyed with its disk at ${stamp(at)} by its backstop, if it keeps running. Apart from that, ${continued(outlook.result)}`,
+    result: `Will be destroyed with its disk at ${stamp(at)} by its backstop (the machine's own shutdown timer). If it is stopped before then, ${continued(outlook.result)}`,
     next: [`Copy any data that you need before then: the backstop is not being postponed.`, ...outlook.next],
   }
 }
@@ -113,7 +119,7 @@ const keep = (target: string): string => step(`hold add ${target} --reason TEXT`
 const afterQuarantine = (input: ExplainInput): Outlook =>
   input.mode === 'delete'
     ? {
-        result: `Will be deleted after a quarantine of ${briefDuration(input.graceMs)}, which the next complete sweep starts.${nextSweep(input)}`,
+        result: `Will be deleted after a waiting period (quarantine) of ${briefDuration(input.graceMs)}, which the next complete sweep starts.${nextSweep(input)}`,
         next: [step('sweep', 'sweep now'), keep(input.target)],
       }
     : reportOnly(input.mode)
@@ -137,7 +143,7 @@ const orphanOutlook = (input: ExplainInput): Outlook => {
   if (plan?.kind === 'wait' && plan.id !== '') return approvalOutlook(plan.id)
   if (plan?.kind === 'wait')
     return {
-      result: `Will be deleted only with approval: ${sweep} will exceed the deletion limits, and save a plan.${nextSweep(input)}`,
+      result: `Will be deleted only with approval: ${sweep} will ${plan.limit === 'restarted' ? 'find it restarted' : 'exceed the deletion limits'}, and save a plan.${nextSweep(input)}`,
       next: [step('plans', 'find the plan after that sweep, and approve it'), keep(target)],
     }
   const next = end > now ? [keep(target)] : [step('sweep', 'sweep now'), keep(target)]
@@ -149,7 +155,7 @@ const orphanOutlook = (input: ExplainInput): Outlook => {
   const at = sweeps?.nextAt ?? null
   const then = at === null ? null : advance(quarantine, { kind: 'orphan', fingerprint: quarantine.fingerprint, at, complete: true })
   if (at !== null && then?.kind === 'again' && isEligible(then.quarantine, graceMs, at))
-    return { result: `Will be deleted by ${sweep}, if unchanged. That sweep is due at ${stamp(at)}.`, next, at }
+    return { result: `Will be deleted at ${stamp(at)} by the sweep that is due then, if it is unchanged.`, next, at }
   const every = sweeps ? ` Sweeps run about every ${briefDuration(sweeps.intervalMs)}.` : ''
   return { result: `Will be deleted by ${sweep}, if unchanged.${every}`, next, at: sweeps && Math.max(end, now) + 1.2 * sweeps.intervalMs }
 }
@@ -218,6 +224,11 @@ export const verdictOutlook = (input: ExplainInput, blocks: readonly Blocker[]):
     return {
       result: 'Will not be deleted while it has a keep label.',
       next: ['To allow deletion, remove the label at the provider or set it to false.', step('sweep', 'then evaluate the resource again')],
+    }
+  if (reason === 'protected.saved')
+    return {
+      result: 'Will not be deleted: it was saved from its machine.',
+      next: [step(`discard ${input.target} --reason TEXT`, 'delete it')],
     }
   if (reason === 'protected.expiry' && until !== null) return expiryOutlook(input, until)
   if (reason === 'protected.report-only' && input.sweeps?.problems.length)

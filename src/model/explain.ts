@@ -42,7 +42,7 @@ const quarantineNode = (quarantine: Quarantine, input: ExplainInput): Explanatio
       quarantine.lastSeenAt,
       `Unchanged in ${counted(quarantine.timesSeen, 'complete sweep', 'complete sweeps')} (latest)`,
     ),
-    node('quarantine', input.now, `Grace period is ${briefDuration(input.graceMs)}`),
+    node('quarantine', input.now, `The quarantine lasts ${briefDuration(input.graceMs)}`),
   ])
 
 /** For each verdict other than orphan, the general rule that prevents deletion. The verdict's own text gives the specifics. */
@@ -76,11 +76,12 @@ const blockersOf = (input: ExplainInput, blocks: readonly Blocker[]): readonly B
     const missing = inventoriesMissing(quarantine, input.graceMs)
     const end = eligibleAt(quarantine, input.graceMs)
     blockers.push({
-      what: `quarantine: ${counted(missing, 'more complete sweep', 'more complete sweeps')} must find the resource unchanged; the grace period ${end > input.now ? 'runs' : 'has ended'}`,
+      what: `quarantine: ${counted(missing, 'more complete sweep', 'more complete sweeps')} must find the resource unchanged; its waiting time ${end > input.now ? 'runs' : 'has ended'}`,
       until: end > input.now ? end : null,
     })
   }
-  if (plan?.kind === 'wait' && plan.id === '') blockers.push({ what: `the deletion limits: ${plan.why}`, until: null })
+  if (plan?.kind === 'wait' && plan.id === '')
+    blockers.push({ what: plan.limit === 'restarted' ? plan.why : `the deletion limits: ${plan.why}`, until: null })
   else if (plan?.kind === 'wait')
     blockers.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}; ${plan.whatToDo}`, until: null })
   if (plan?.kind === 'begin' && plan.why !== null && plan.later.length > 0)

@@ -25,7 +25,8 @@ const alike: Readonly<Record<string, string>> = {
   ρ: 'p',
   κ: 'k',
 }
-export const latin = (text: string): string => text.normalize('NFKC').replace(/\P{ASCII}/gu, (letter) => alike[letter.toLowerCase()] ?? letter)
+export const latin = (text: string): string =>
+  text.normalize('NFKC').replace(/\P{ASCII}/gu, (letter) => alike[letter.toLowerCase()] ?? letter)
 
 /** In lower case. A camel-case word is returned both split and whole, so that `KEEPforever` matches as well as `keepForever`. */
 export const wordsOf = (key: string): string[] => {

@@ -113,6 +113,8 @@ export const decideRelease = (
 ): ReleaseDecision => {
   const wanted = remove ?? !lease.keep
   if (removal === 'open') {
+    // The machine of a retained box has vanished, and its removal waits for the retention to end.
+    if (lease.releaseDeletes === false) return remove === true ? { kind: 'remove', endsNow: false } : { kind: 'unchanged' }
     if (wanted || remove === undefined) return isLive(lease.state) && wanted ? { kind: 'remove', endsNow: true } : { kind: 'unchanged' }
     return refused('cleanup_in_progress', 'its box is already being deleted and can no longer be kept')
   }

@@ -4,8 +4,8 @@ import { stopForPossibleCopy, type Stop } from './stop.ts'
 
 export interface WaitingBox {
   instanceId: string
-  /** Its key in holds; null if it is not known yet. */
-  resourceKey: string | null
+  /** The keys by which holds name its recorded members. */
+  resourceKeys: readonly string[]
   /** Null: not known yet. */
   scope: string | null
   /** When its record was created, in ms. */
@@ -26,7 +26,7 @@ export const setAsideBy = (box: WaitingBox, stops: readonly Stop[], holds: reado
   if (stop !== null) return stop
   const hold = holds.find(
     ({ targetType, targetId }) =>
-      (targetType === 'instance' && targetId === box.instanceId) || (targetType === 'resource' && targetId === box.resourceKey),
+      (targetType === 'instance' && targetId === box.instanceId) || (targetType === 'resource' && box.resourceKeys.includes(targetId)),
   )
   return hold ? `hold ${hold.id}` : null
 }

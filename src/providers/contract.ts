@@ -69,7 +69,7 @@ export interface Provider extends Timing {
   /** Every kind that `list` covers, the owner's first. */
   readonly kinds: readonly string[]
   readonly locations: readonly string[]
-  /** What the backstop does to a box that outlives its lease. If it `destroys` the box, holds and retention postpone it with `rearm`. */
+  /** What the backstop does to a box that outlives its lease. A machine whose identity has the fact `backstop: 'stops'` is only stopped. */
   readonly backstop: 'none' | 'stops' | 'destroys'
   /** Boxes are entered over SSH: `create` receives keys, and reads report an `address`. */
   readonly ssh?: true
@@ -83,6 +83,10 @@ export interface Provider extends Timing {
   readonly writesMac?: true
   /** `create` writes every label on every resource, and listings show them. */
   readonly writesLabels?: true
+  /** Labels cannot be changed after the create, so none of them shows that a person wants to keep the box. */
+  readonly hasFixedLabels?: true
+  /** Listings do not show a machine's `power`, so sweeps read each orphaned machine. */
+  readonly powerNeedsRead?: true
   /** The provider calls `context.charge` before each request. Otherwise each method call counts as one request. */
   readonly countsRequests?: true
   /**
@@ -126,6 +130,8 @@ export interface Provider extends Timing {
   find(ref: Ref, config: Config, context: CallContext, attempt?: Omit<InspectRequest, 'ref'>): Promise<FindOutcome>
   /** Reads one resource by its identity, bypassing any cache. */
   read(resource: ResourceIdentity, config: Config, context: CallContext): Promise<ReadOutcome>
+  /** Reads a machine's `protection`, if that takes a request of its own. Null if it is off. Throws if the read fails. */
+  readProtection?(resource: ResourceIdentity, config: Config, context: CallContext): Promise<string | null>
   /** Polls an `operation` that `create` or `remove` returned for this resource. */
   poll?(resource: ResourceIdentity, operation: string, config: Config, context: CallContext): Promise<OperationOutcome>
 
@@ -157,10 +163,17 @@ export interface Provider extends Timing {
   refreshAccess?(resource: ResourceIdentity, config: Config, context: CallContext, current?: Access): Promise<Change.RefreshOutcome>
   /** Authorizes the holder's SSH key on a fleet's box. Must be idempotent. Fleets on an `ssh` provider need it. */
   grant?(resource: ResourceIdentity, publicKey: string, config: Config, context: CallContext): Promise<Change.UpdateOutcome>
-  /** Moves the backstop to this long from now. Change nothing once the signal has aborted or `stands()` is false. */
+  /** Moves the backstop to this long from now, also on a stopped machine. Change nothing once the signal has aborted or `stands()` is false. */
   rearm?(resource: ResourceIdentity, lifetimeSeconds: number, config: Config, context: Change.RearmContext): Promise<Change.UpdateOutcome>
   /** Replaces the labels of a direct box in one step, after comparing its immutable id. Direct mode needs it. */
   relabel?(resource: ResourceIdentity, request: Change.RelabelRequest, config: Config, context: CallContext): Promise<Change.RelabelOutcome>
+  /** Adds labels to a disk or address, and leaves its others unchanged. Needed if the topology has `cascadeKinds`. */
+  addLabels?(
+    resource: ResourceIdentity,
+    labels: Record<string, string>,
+    config: Config,
+    context: CallContext,
+  ): Promise<Change.UpdateOutcome>
   /** Without it, a fleet's box is replaced after each lease. */
   readonly wipe?: Change.Wipe
 }

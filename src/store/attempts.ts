@@ -2,6 +2,7 @@
 import type { Placement } from '../model/machine.ts'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
+import type { Discard, KeepingRecord, RecordedCompanion, Requested } from '../model/keeping/record.ts'
 import { identityKey } from '../model/removal/identity.ts'
 import { forUpdate, rowsIn } from './bulk.ts'
 import type { Selectable, Updateable } from 'kysely'
@@ -129,22 +130,34 @@ type Identity = NonNullable<ReturnType<typeof identityOf>>
 
 export const recordedMachine = (attempt: AttemptRow | undefined): Identity | null => (attempt ? identityOf(attempt) : null)
 
-/** A companion whose id was recorded at creation. `cascade`: the provider deletes it with the box. */
-export interface RecordedMember {
-  resource: Identity
-  cascade: boolean
-}
+export type RecordedMember = RecordedCompanion<Identity>
 
 export const recordedMembers = ({ members }: Pick<AttemptRow, 'members'>): RecordedMember[] =>
   JSON.parse(members ?? '[]') as RecordedMember[]
 
 export const companionsOf = (attempt: Pick<AttemptRow, 'members'>): Identity[] => recordedMembers(attempt).map((one) => one.resource)
 
-/** Adds companions to an attempt. It needs no fence: the ids are true whoever holds the instance's lock. */
-export const recordMembers = async (tx: Tx, id: AttemptId, resources: readonly Identity[], cascade: boolean): Promise<void> => {
+/** @param fallback for an attempt that an older version made, which did not record its request */
+export const keepingRecordOf = <Fallback>(
+  attempt: Pick<AttemptRow, 'members' | 'requested' | 'power' | 'discard'>,
+  fallback: () => Fallback,
+): Pick<KeepingRecord, 'power' | 'discard'> & { requested: Requested | Fallback; companions: RecordedMember[] } => ({
+  requested: attempt.requested === null ? fallback() : (JSON.parse(attempt.requested) as Requested),
+  companions: recordedMembers(attempt),
+  power: attempt.power,
+  discard: JSON.parse(attempt.discard ?? 'null') as Discard | null,
+})
+
+/** Adds companions to an attempt, or replaces their records. It needs no fence: the ids are true whoever holds the instance's lock. */
+export const recordMembers = async (
+  tx: Tx,
+  id: AttemptId,
+  resources: readonly Identity[],
+  facts: Omit<RecordedMember, 'resource'>,
+): Promise<void> => {
   if (resources.length === 0) return
   const row = await forUpdate(tx, tx.db.selectFrom('attempts').select('members').where('id', '=', id)).executeTakeFirstOrThrow()
-  const all = [...recordedMembers(row), ...resources.map((resource) => ({ resource, cascade }))]
+  const all = [...recordedMembers(row), ...resources.map((resource) => ({ resource, ...facts }))]
   await updateAttempt(tx, id, { members: JSON.stringify([...new Map(all.map((one) => [identityKey(one.resource), one])).values()]) })
 }
 

@@ -2,10 +2,11 @@
  * Reads the records of many refs in one statement. An owner and its ledger row commit together, so no ref can appear ownerless while its
  * instance is being committed.
  */
-import { companionsOf } from './attempts.ts'
+import { companionsOf, keepingRecordOf } from './attempts.ts'
 import { CompiledQuery } from 'kysely'
 import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/sweep/evidence.ts'
 import { keepOfLease } from '../model/keep.ts'
+import type { PowerHistory } from '../model/keeping/record.ts'
 import { isOpenRemoval, isOrphanCause } from '../model/removal/state.ts'
 import { systemActor } from '../model/removal/evidence.ts'
 import { membersIn, progressIn, whyUnreadable } from '../model/removal/record.ts'
@@ -40,6 +41,10 @@ interface Joined {
   immutable_id: string | null
   mac_key: string | null
   members: string | null
+  requested: string | null
+  power: PowerHistory
+  discard: string | null
+  orphan: string | null
   lease_id: string | null
   slug: string | null
   lease_owner: string | null
@@ -65,6 +70,7 @@ interface Joined {
 const text = (among: string): string => `select l.ref, l.project, l.owner_id, l.owner_name, l.issued_at, l.owner_closed_at,
   i.id as instance_id, i.state as instance_state, i.changed_at, i.terminated_at, i.gave_up_at, i.attempt_id as bound_attempt_id,
   a.id as attempt_id, a.number, a.token, a.scope, a.location, a.outcome, a.opened_at, a.deadline_at, a.ended_at, a.kind, a.native_id, a.immutable_id, a.mac_key, a.members,
+  a.requested, a.power, a.discard, a.orphan,
   s.id as lease_id, s.slug, s.owner as lease_owner, s.state as lease_state, s.release_deletes, i.fleet, s.keep as lease_keep, s.labels as lease_labels,
   r.id as removal_id, r.state as removal_state, r.cause as removal_cause, r.held_by, r.version, r.identity, r.planned, r.progress, r.baseline,
   r.closed_at, r.closed_by, r.closed_reason
@@ -95,6 +101,8 @@ const attemptOf = (row: Joined, id: string): AttemptEvidence => ({
   immutableId: row.immutable_id,
   macKey: row.mac_key,
   ...(row.members === null ? {} : { companions: companionsOf(row) }),
+  isOrphaned: row.orphan !== null,
+  keeping: keepingRecordOf(row, () => null),
 })
 
 /** Only for orphan removals that have started. Before that, the whole group still exists and its orphan finding covers it. */

@@ -54,7 +54,7 @@ export interface LeasedMachine {
   not_found_since: number | null
 }
 
-/** One page of the machines of a backend's active leases, ordered by ref. */
+/** One page of a backend's leased and retained machines, ordered by ref. */
 export const leasedMachines = ({ db }: Session, { project, name }: BackendRow, after: string, limit: number): Promise<LeasedMachine[]> =>
   db
     .selectFrom('instances')
@@ -65,7 +65,7 @@ export const leasedMachines = ({ db }: Session, { project, name }: BackendRow, a
     .where('instances.backend', '=', name)
     .where(isBusy)
     .where('instances.ref', '>', after as never)
-    .where('leases.state', '=', 'active')
+    .where((where) => where.or([where('leases.state', '=', 'active'), where('leases.release_deletes', '=', 0)]))
     .orderBy('instances.ref')
     .limit(limit)
     .execute()

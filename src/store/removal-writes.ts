@@ -6,7 +6,7 @@ import { sql, type Insertable, type UpdateObject } from 'kysely'
 import { systemActor } from '../model/removal/evidence.ts'
 import { memberNames, type Member } from '../model/removal/identity.ts'
 import { acknowledgedOf, baselineOf, stoppedOf, type Baseline } from '../model/removal/record.ts'
-import { blockedRecheckMs, exhaustedCheckMs, pollDelayMs, removalKind } from '../model/removal/retry.ts'
+import { blockedRecheckMs, exhaustedCheckMs, keptRecheckMs, pollDelayMs, removalKind } from '../model/removal/retry.ts'
 import type { RemovalState } from '../model/removal/state.ts'
 import type { ReviewStep } from '../model/removal/steps.ts'
 import { withoutUnreached, withSeen, withUnreached, type Acknowledged, type Seen } from '../model/removal/stopped.ts'
@@ -34,7 +34,7 @@ const setAndReturn = async (tx: Tx, row: RemovalRow, values: Partial<RemovalRow>
 
 /** Updates many rows in one statement. All must have the same columns. */
 const setEach = (tx: Tx, rows: readonly ({ id: string } & Partial<RemovalRow>)[]): Promise<void> => {
-  const isNumber = (name: string): boolean => /_at$|^(lock_until|failures|version)$/.test(name)
+  const isNumber = (name: string): boolean => /_at$|^(lock_until|failures|version|kept_since)$/.test(name)
   const names = Object.keys(rows[0] ?? {}) as (keyof RemovalRow)[]
   const columns = names.map((name) => [name, isNumber(name) ? 'bigint' : 'text'] as const)
   return updateEach(
@@ -130,6 +130,7 @@ export const markRemoving = (tx: Tx, rows: readonly (readonly [RemovalRow, Membe
         identity: identity ?? JSON.stringify([member]),
         started_at: started_at ?? tx.now,
         held_by: null,
+        kept_since: null,
         version: 2,
         stopped: null,
       }
@@ -206,9 +207,16 @@ export const closeGivenUp = async (tx: Tx, attemptIds: readonly string[]): Promi
 export const unlockRemoval = (tx: Tx, id: string, dueAt: number | null, error?: string): Promise<void> =>
   set(tx, { id }, { ...unlocked(dueAt), ...(error === undefined ? {} : { error }) })
 
-/** @param endsAt when the block expires; null if it does not */
-export const markBlocked = (tx: Tx, row: RemovalRow, { why, refusal = null }: Cause, endsAt: number | null): Promise<void> =>
-  set(tx, row, { ...unlocked(Math.min(tx.now + blockedRecheckMs, endsAt ?? Infinity)), held_by: why, refusal })
+/**
+ * Checking a hold costs no provider call, but checking a sign at the provider does, so that check backs off.
+ * @param endsAt when the block expires; null if it does not
+ */
+export const markBlocked = (tx: Tx, row: RemovalRow, { why, refusal = null }: Cause, endsAt: number | null): Promise<RemovalRow> => {
+  const since = row.kept_since ?? tx.now
+  const afterMs = refusal === 'protected' ? keptRecheckMs(tx.now - since) : blockedRecheckMs
+  const values = { ...unlocked(Math.min(tx.now + afterMs, endsAt ?? Infinity)), held_by: why, kept_since: since, refusal }
+  return setAndReturn(tx, row, values)
+}
 
 export const markWaiting = (tx: Tx, row: RemovalRow, error: string | null, dueAt: number): Promise<void> =>
   set(tx, row, { ...unlocked(dueAt), error, held_by: null })

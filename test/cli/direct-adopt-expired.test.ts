@@ -68,3 +68,18 @@ it('refuses a lone clone, and adopts nothing from an incomplete listing', async 
   expect(decisions.find(({ cloudID }) => cloudID === clone.id).why).toContain('may have been copied')
   expect(world.machines()).toEqual([clone.id])
 })
+
+it('deletes the remains of a machine that is gone, but not those with a keep label', async () => {
+  const world = directWorld()
+  await world.json('backend add simulated --provider simulated --set group=full')
+  const [plain, kept] = [await world.expired(), await world.expired()]
+  const diskOf = ({ cloudID }) => world.cloud.look(cloudID).neighbours.find(({ kind }) => kind === 'disk').id
+  const [plainDisk, keptDisk] = [diskOf(plain), diskOf(kept)]
+  world.cloud.addTags(keptDisk, { DoNotDelete: 'true' })
+  for (const { id } of world.cloud.all()) world.cloud.addTags(id, { created_at: '1', expires_at: '1' })
+  for (const { cloudID } of [plain, kept]) world.cloud.end(cloudID, {})
+  forget(world)
+  expect(await world.cleanup(adopt)).toMatchObject({ status: 0 })
+  const left = world.cloud.all().map(({ id }) => id)
+  expect([left.includes(plainDisk), left.includes(keptDisk)]).toEqual([false, true])
+})

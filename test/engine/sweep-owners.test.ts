@@ -243,6 +243,19 @@ eachStore('resource ownership in a sweep', (open) => {
     expect(w.provider.count('remove')).toBe(0)
   })
 
+  it.each([
+    ['that is being created', (db) => db.updateTable('instances').set({ state: 'provisioning', due_at: null })],
+    ['of another provider', (db) => db.updateTable('attempts').set({ scope: 'docker:engine-1' })],
+  ])('a contradiction about a box %s is no finding', async (_name, change) => {
+    const w = await begin({ mode: 'report' })
+    const { ref } = await leaseOn(w.engine, long)
+    await w.engine.context.store.write(({ db }) => change(db).execute())
+    const contradiction = { nativeId: 'pid-7', location: 'here', why: 'a process outside the box carries its ref', ref }
+    w.provider.onList = () => [...everything(w.provider.boxes, 'here'), { type: 'contradiction', contradiction }]
+    expect(await w.round()).toBeDefined()
+    expect(await codes(w)).not.toContain('contradiction scripted/here/pid-7')
+  })
+
   it('a deleted project is swept until no managed resource is left; then its rows and secrets are deleted, and its ledger stays (I2)', async () => {
     const w = await begin({ mode: 'delete' })
     await createProject(w.engine.context, root, 'web')

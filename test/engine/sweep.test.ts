@@ -60,7 +60,7 @@ eachStore('a sweep', (open) => {
         async ({ db }) => (await db.selectFrom('removals').select('held_by').where('state', '<>', 'gone').executeTakeFirst())?.held_by,
       )
     await drain(w.engine)
-    expect(await held(), 'the removal is held').toBe('label keep=yes')
+    expect(await held(), 'the removal is held').toMatch(/: label keep=yes$/)
     expect(w.provider.count('remove')).toBe(removals)
     w.provider.onRead = undefined
     await advance(w.store, 61_000)

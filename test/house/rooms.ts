@@ -56,11 +56,14 @@ const isServe = (file: string): boolean => file.startsWith('src/cli/serve/')
 /** The folders of `src/engine`, lowest first. `.` stands for its top-level files, other than `engine.ts`. */
 const engineLayers = [
   ['.', 'budget'],
+  ['keeping'],
   ['remove'],
+  ['groups'],
   ['provision'],
   ['fleet'],
   ['hosts'],
   ['leases'],
+  ['backstop'],
   ['sweep'],
   ['installation'],
   ['background'],

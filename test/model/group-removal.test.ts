@@ -185,6 +185,7 @@ describe('one step of a removal of several members', () => {
           case 'changed':
           case 'failed':
           case 'lapsed':
+          case 'saved':
           case 'unexplained':
             expect(survivors.length).toBeGreaterThan(0)
         }

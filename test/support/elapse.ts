@@ -9,6 +9,9 @@ const maxSteps = 200
 const monotonic = performance.now.bind(performance)
 let elapsedMs = 0
 
+/** How far `elapse` has moved the clocks in this test, in ms. */
+export const elapsed = (): number => elapsedMs
+
 /** Use it with a manual engine: a live worker would lose its lock. The monotonic clock is restored after the test. */
 export const elapse = (store: Store, ms: number): Promise<number> => {
   elapsedMs += ms

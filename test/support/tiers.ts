@@ -19,6 +19,7 @@ const notQuick = [
   'test/cli/boxes/parallel.test.ts',
   'test/house/{run,team,tour}.test.ts',
   'test/library/boxes.test.ts',
+  'test/keeping/{person,signs}.test.ts',
   'test/providers/{gcp/guard,process/crash}.test.ts',
   'test/prune/{apply/pairs,loop/adoption,sweep/gate,sweep/removal,sweep/wanted,volumes/purge}.test.ts',
   'test/simulation/removals/workers.test.ts',
@@ -40,6 +41,7 @@ const partlyRelease = [
   'test/deploy/files.test.ts',
   'test/library/boxes.test.ts',
   'test/prune/apply/pairs.test.ts',
+  'test/keeping/person.test.ts',
   'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',
   'test/simulation/engine/worlds.test.ts',
 ]

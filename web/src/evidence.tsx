@@ -27,14 +27,17 @@ const Facts = ({ nodes }: { nodes: ExplanationNodeView[] }): JSX.Element => (
 const Explanation = ({ explanation: { tree, heldBack } }: { explanation: ExplanationView }): JSX.Element => {
   const {
     result = [],
+    then: later = [],
     next = [],
     evidence = [],
-  } = Object.groupBy(tree.children, ({ source }) => (source === 'result' || source === 'next' || source === 'event' ? source : 'evidence'))
+  } = Object.groupBy(tree.children, ({ source }) =>
+    source === 'result' || source === 'then' || source === 'next' || source === 'event' ? source : 'evidence',
+  )
   return (
     <>
       <div class="body">
         <p class="verdict">{sentence(tree.fact)}</p>
-        {result.map(({ fact }) => (
+        {[...result, ...later].map(({ fact }) => (
           <p>{sentence(fact)}</p>
         ))}
         {heldBack.map(({ what, until }) => (

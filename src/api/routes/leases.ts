@@ -1,5 +1,5 @@
 /** Leases as their holders see them. */
-import { postponeForRetention } from '../../engine/backstop.ts'
+import { postponeForRetention } from '../../engine/backstop/warnings.ts'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { Type } from 'typebox'
 import {

@@ -25,7 +25,12 @@ export const Installation = component(
     found: text({ description: 'The current location of the database.' }),
     stops: Type.Array(ref(Stop)),
     keys: Type.Array(ref(Key)),
-    warning: may(text({ description: 'Set by a fork that leaves boxes which the original database may not know.' })),
+    warning: may(
+      text({
+        description:
+          'Set by an adoption that deletes or holds machines, and by a fork that leaves boxes which the original database may not know.',
+      }),
+    ),
   },
   'The installation identity and location of this database.',
 )

@@ -49,7 +49,7 @@ export const defineCreate = (
         fixedID,
         signal: interrupts.abortOnNext(),
       })
-      cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describe(cli, lease))
+      cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describe(cli, lease, session.direct && 'direct'))
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
       if (!flags.json) cli.say(`${use}release it with "leasehold stop ${named(flags, lease)}"`)

@@ -4,7 +4,7 @@ import type { Cli } from '../support/cli.ts'
 import { labelled, printable, readableTimes } from './text.ts'
 
 /** The sources of the nodes that carry the short answer. */
-const isAnswer = ({ source }: ExplanationNodeView): boolean => source === 'result' || source === 'next'
+const isAnswer = ({ source }: ExplanationNodeView): boolean => source === 'result' || source === 'then' || source === 'next'
 
 const evidenceRows = (node: ExplanationNodeView, indent: string): ExplanationNodeView[] => [
   { ...node, fact: `${indent}${node.fact}` },
@@ -22,6 +22,7 @@ export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: Explan
   const note = change.replace(/^nothing(?: here)?[:;] /, '')
   const fields = [
     ...labelled('Result:', result),
+    ...labelled('Then:', factsFrom('then')),
     ...labelled(result.length > 0 ? 'Reason:' : 'Status:', [
       tree.fact.replace(/^([\w-]+)(?: \(([^)]+)\))?: (.*)$/s, (_, verdict, code, text) => `${text} [${code ?? verdict}]`),
     ]),

@@ -1,6 +1,6 @@
 import { hasEnded } from '../../client/leases.ts'
 import { formatDuration } from '../../lib/duration.ts'
-import { backstopText } from '../../model/backstop.ts'
+import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/stop.ts'
@@ -69,14 +69,22 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
 
 const time = (value: string | null, nowMs: number): string | null => (value === null ? null : `${value} (${relative(value, nowMs)})`)
 
+/** With a coordinator, `--keep` does not prevent expiry. */
+const neverExpires = (lease: LeaseView, mode: 'direct' | undefined): string | null =>
+  mode === 'direct' && lease.keep && !hasEnded(lease) ? `never, because of --keep; delete it with "leasehold stop ${lease.id}"` : null
+
 /** What `warmup` prints. `status` shows the rest. */
-export const summarizeLease = (cli: Cli, lease: LeaseView): string =>
+export const summarizeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): string =>
   cli.fields([
     ['id', lease.id],
     ['slug', lease.slug],
     ['provider', `${lease.provider} (backend ${lease.backend})`],
     ['resource', lease.cloudID],
-    ['expires', `${time(lease.expiresAt, cli.io.now())}, TTL ${formatDuration(lease.ttlSeconds * 1000)}${lease.keep ? ', keep' : ''}`],
+    [
+      'expires',
+      neverExpires(lease, mode) ??
+        `${time(lease.expiresAt, cli.io.now())}, TTL ${formatDuration(lease.ttlSeconds * 1000)}${lease.keep ? ', keep' : ''}`,
+    ],
     ['access warning', lease.accessWarning],
   ])
 
@@ -99,7 +107,7 @@ export const personText = ({ id, cleanup: { state, retryAt, removalID } }: Lease
   return `Retries will fail until you fix that at the provider; then run "leasehold stop ${id}"`
 }
 
-export const describeLease = (cli: Cli, lease: LeaseView): string => {
+export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): string => {
   const now = cli.io.now()
   const { cleanup } = lease
   return cli.fields([
@@ -124,7 +132,7 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
     ],
     ['created', time(lease.createdAt, now)],
     ['last heartbeat', time(lease.lastTouchedAt, now)],
-    [hasEnded(lease) ? 'would have expired' : 'expires', time(lease.expiresAt, now)],
+    [hasEnded(lease) ? 'would have expired' : 'expires', neverExpires(lease, mode) ?? time(lease.expiresAt, now)],
     ['ttl, idle', `${formatDuration(lease.ttlSeconds * 1000)}, ${formatDuration(lease.idleTimeoutSeconds * 1000)}`],
     ['keep', lease.keep ? 'yes' : null],
     ['labels', labelsText(lease.labels)],
@@ -149,7 +157,15 @@ export const describeLease = (cli: Cli, lease: LeaseView): string => {
 /** How the next command names this lease. */
 export const named = (flags: Flags, lease: LeaseView): string => (flags['direct'] ? `${lease.slug} --direct` : lease.slug)
 
-export const blockedText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
+/** Only a sign at the provider sets `needsPerson` on a blocked removal. */
+export const blockedText = (lease: LeaseView, direct: boolean): string =>
+  lease.cleanup.needsPerson ? keptText(lease, direct) : heldText(lease, direct)
+
+const keptText = (lease: LeaseView, direct: boolean): string =>
+  `lease ${lease.id} is ${lease.state}, and its resources are kept by ${lease.cleanup.heldBy}.${remainingText(lease)} ` +
+  `Once that is undone, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes them. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
+
+const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
   `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see "leasehold hold list", "leasehold freeze --list" or "leasehold admin installation"`
 

@@ -3,7 +3,7 @@
  * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
  */
 import type { DirectRuntime } from '../../engine/direct/runtime.ts'
-import { postponeForRetention } from '../../engine/backstop.ts'
+import { postponeForRetention } from '../../engine/backstop/warnings.ts'
 import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
 import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
 import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
@@ -44,7 +44,7 @@ const openRoutes = async ({ context, actor }: DirectRuntime) => {
 }
 
 /** What may be changed without a claim. None of it makes or removes a box. */
-const switches = /^\/v1\/(backends|findings|holds|freezes|removals|installation)(\/|$)/
+const switches = /^\/v1\/(backends|findings|holds|freezes|keeping|removals|installation)(\/|$)/
 
 const list = async (runtime: DirectRuntime, options: CallOptions): Promise<LeaseView[]> => {
   const { state, ...filter } = Object.fromEntries(givenIn(options))

@@ -25,7 +25,7 @@ interface Target {
   location?: string | undefined
 }
 
-type Optional = 'inspect' | 'list' | 'mayList' | 'poll' | 'rearm' | 'grant' | 'relabel' | 'refreshAccess'
+type Optional = 'inspect' | 'list' | 'mayList' | 'poll' | 'rearm' | 'grant' | 'relabel' | 'addLabels' | 'readProtection' | 'refreshAccess'
 
 export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Provider => {
   const scopes = new Map<string, string>()
@@ -144,6 +144,9 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     rearm: updating('rearm'),
     grant: updating('grant'),
     relabel: updating('relabel'),
+    addLabels: updating('addLabels'),
+    readProtection: (own) => (resource, config, context) =>
+      change(resource, 'read', 'readProtection', context, (inner) => own(resource, config, inner)),
     refreshAccess: (own) => (resource, config, context, current) =>
       change(resource, 'read', 'refreshAccess', context, (inner) => own(resource, config, inner, current)),
   }

@@ -11,7 +11,8 @@ import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { LeaseId } from '../../model/ids.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
-import { adoptedFact, identityColumns, updateAttempt } from '../../store/attempts.ts'
+import { remainsFact } from '../../model/removal/parse.ts'
+import { adoptedFact, identityColumns, recordMembers, updateAttempt } from '../../store/attempts.ts'
 import { slugIsLive } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
@@ -26,7 +27,11 @@ import { callProvider, readBox } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, type LeaseRecord } from './record.ts'
 
-type UnrecordedBox = Adoptable & { resource: ResourceIdentity }
+type UnrecordedBox = Adoptable & {
+  resource: ResourceIdentity
+  /** The disks and addresses that its create set to be deleted with the machine, as far as their tokens prove that. */
+  cascades: ResourceIdentity[]
+}
 interface Found {
   evidence: Omit<AdoptionEvidence, 'replaces'>
   /** Null: the database has the lease, and only the claim is missing. */
@@ -48,6 +53,20 @@ const fromRecord = async (runtime: DirectRuntime, record: LeaseRecord): Promise<
   }
 }
 
+/** A machine that has lost its labels is not listed, but a lookup by its token finds it. */
+const requireNoMachine = async (
+  { provider, config }: Listing,
+  leaseID: string,
+  { ref, attemptToken }: Adoptable,
+  location: string,
+): Promise<void> => {
+  const attempt = { location, attemptToken, known: [] }
+  const answer = await callProvider(provider, 'looking up the machine', (call) => provider.find(ref, config, call, attempt))
+  if (answer.kind === 'incomplete') throw refusal(leaseID, `its ${provider.ownerKind} could not be looked up: ${answer.why}`)
+  const machine = answer.found.find(({ resource }) => resource.kind === provider.ownerKind)
+  if (machine) throw refusal(leaseID, `its ${provider.ownerKind} ${machine.resource.nativeId} exists, but is not listed as a direct box`)
+}
+
 const fromProvider = async (
   runtime: DirectRuntime,
   leaseID: string,
@@ -58,7 +77,7 @@ const fromProvider = async (
   const [gap] = listings.flatMap((listing) => listing.gap ?? [])
   if (gap !== undefined) throw refusal(leaseID, `${gap}. Use --provider to check only one provider`)
   const [first, ...others] = listings.flatMap((listing) =>
-    listing.boxes.filter(({ head }) => head.labels?.['lease'] === leaseID).map(({ head }) => ({ listing, resource: head.resource })),
+    listing.boxes.filter(({ head }) => head.labels?.['lease'] === leaseID).map((box) => ({ listing, box, resource: box.head.resource })),
   )
   if (!first) {
     const where = listings.map(({ backend }) => backend).join(', ')
@@ -70,16 +89,20 @@ const fromProvider = async (
   if (others.length > 0) throw refusal(leaseID, `${others.length + 1} boxes have this lease id; delete the wrong ones manually`)
   const {
     listing: { provider, config, backend },
+    box,
     resource,
   } = first
   const { scope, location, kind, nativeId: cloudID, immutableId: cloudImmutableID } = resource
-  if (kind !== provider.ownerKind) throw refusal(leaseID, `its ${provider.ownerKind} no longer exists; delete ${kind} ${cloudID} manually`)
+  const isRemains = kind !== provider.ownerKind
+  if (isRemains && box.head.fixedAttemptToken === null)
+    throw refusal(leaseID, `its ${provider.ownerKind} no longer exists, and only tags link ${kind} ${cloudID} to it; delete that manually`)
   const read = await callProvider(provider, `reading ${cloudID}`, (call) => provider.read(resource, config, call))
   if (read.kind !== 'present' || !read.found.labels) throw refusal(leaseID, `${cloudID} was listed but cannot be read now`)
   const { labels } = read.found
   const lease = { leaseID, provider: provider.name }
   const verdict = decideAdoption(read.found, labels, lease)
   if (verdict.kind === 'refused') throw refusal(leaseID, verdict.why)
+  if (isRemains) await requireNoMachine(first.listing, leaseID, verdict, location)
   const evidence = {
     ...lease,
     slug: verdict.slug,
@@ -91,7 +114,12 @@ const fromProvider = async (
     madeBy: verdict.installation,
     labels,
   }
-  return { evidence, unrecorded: { ...verdict, resource } }
+  const kinds = provider.topology?.(config).cascadeKinds ?? []
+  const cascades = [box.head, ...box.others].filter(
+    (one) => one.fixedAttemptToken === verdict.attemptToken && kinds.includes(one.resource.kind),
+  )
+  const facts = isRemains ? { ...resource.facts, [remainsFact]: 'true' } : resource.facts
+  return { evidence, unrecorded: { ...verdict, resource: { ...resource, facts }, cascades: cascades.map((one) => one.resource) } }
 }
 
 const gather = async (runtime: DirectRuntime, leaseID: string, provider: string | undefined, listed?: readonly Listing[]) => {
@@ -149,6 +177,7 @@ const insertAdopted = async (
   const identity = identityColumns({ ...resource, facts: { ...resource.facts, [adoptedFact]: unrecorded.installation } })
   const bound = { ...identity, token: unrecorded.attemptToken, outcome: 'bound' as const }
   await updateAttempt(tx, work.attempt.id, bound)
+  await recordMembers(tx, work.attempt.id, unrecorded.cascades, { cascade: true })
   await bind(tx, { ...work, attempt: { ...work.attempt, ...bound } }, true, true)
   const times = { created_at: clocks.createdAt, last_touched_at: clocks.lastTouchedAt, expires_at: expiresAt(clocks) }
   await tx.db.updateTable('leases').set(times).where('id', '=', row.id).execute()

@@ -59,6 +59,8 @@ export interface ListedBox {
   head: ListedResource
   /** All members of the group, as `provider/location/native-id`. */
   members: string[]
+  /** The group without its head. */
+  others: ListedResource[]
 }
 
 export interface Listing {
@@ -81,7 +83,9 @@ const listOnce = async (backend: string, provider: Provider, config: Listing['co
     const direct = group.filter((one) => (one.labels === null ? one.guard !== undefined : isDirect(one.labels)))
     const owners = direct.filter((one) => one.resource.kind === provider.ownerKind)
     const members = group.map(({ resource }) => resourceKey(provider.name, resource.location, resource.nativeId))
-    return (owners.length > 0 ? owners : direct.slice(0, 1)).map((head) => ({ head, members }))
+    const proven = direct.find((one) => one.fixedAttemptToken !== null)
+    const heads = owners.length > 0 ? owners : [proven ?? direct.slice(0, 1)].flat()
+    return heads.map((head) => ({ head, members, others: group.filter((one) => one !== head) }))
   })
   return { backend, provider, config, boxes, gap: incomplete === null ? null : gapText(backend, incomplete) }
 }

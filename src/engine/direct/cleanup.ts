@@ -19,11 +19,13 @@ import {
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease.ts'
+import { identityOf } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
-import { progressOf } from '../../model/removal/record.ts'
+import { isAdoptedRemains } from '../../model/removal/parse.ts'
+import { progressOf, refusalOf } from '../../model/removal/record.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
-import { adoptExpired, type Unclaimed } from './adopt-expired.ts'
+import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
@@ -78,9 +80,10 @@ const classify = async (
   const own = run.listings.find(({ backend }) => backend === record.lease.backend)
   const observed = await readBox(run.runtime, record)
   const members = listed.flatMap((box) => box.members)
+  const isRemains = observed.kind === 'present' && isAdoptedRemains(identityOf(record.attempt))
   const verdict = decideCleanup({
     ...known,
-    sight: observed,
+    sight: isRemains ? { kind: 'remains' } : observed,
     removal: removalOf(record),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
     blockedBy: await deletionBlock(run.runtime, record, members),
@@ -130,7 +133,10 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   try {
     await order(runtime, record, claim, verdict, now)
     const waitMs = typeof run.waitMs === 'number' ? run.waitMs : run.waitMs(record.lease.provider)
-    return { ...verdict, ...outcomeOf(await finish(runtime, file, claim, waitMs)) }
+    const after = await finish(runtime, file, claim, waitMs)
+    // Somebody wants what remains, which is no failure.
+    const keptBy = after.removals.find((row) => refusalOf(row) === 'protected')?.held_by
+    return keptBy ? verdictOf('held', keptBy) : { ...verdict, ...outcomeOf(after) }
   } catch (error) {
     return { ...verdict, outcome: 'failed', error: errorText(error) }
   }
@@ -184,12 +190,18 @@ const expiredAmong = async ({ runtime, listings }: CleanupRun, rows: readonly Cl
   const now = surelyReached(await timeOf(runtime))
   const expired = new Map<CleanupRow, Unclaimed>()
   const unclaimed = rows.filter(({ reason }) => reason === 'unclaimed')
-  for (const { provider, boxes } of listings)
-    for (const { head, members } of boxes) {
-      const [leaseID = '', cloudID] = [head.labels?.['lease'], head.resource.nativeId]
-      const row = unclaimed.find((one) => one.leaseID === leaseID && one.provider === provider.name && one.cloudID === cloudID)
-      if (row && decideUnclaimed(head.labels, now).action === 'delete')
-        expired.set(row, { leaseID, provider: provider.name, cloudID, members })
+  for (const listing of listings)
+    for (const box of listing.boxes) {
+      const unclaimedBox = {
+        leaseID: box.head.labels?.['lease'] ?? '',
+        provider: listing.provider.name,
+        cloudID: box.head.resource.nativeId,
+        box,
+        listing,
+      }
+      const { leaseID, provider, cloudID } = unclaimedBox
+      const row = unclaimed.find((one) => one.leaseID === leaseID && one.provider === provider && one.cloudID === cloudID)
+      if (row && decideUnclaimed(groupOf(unclaimedBox), now).action === 'delete') expired.set(row, unclaimedBox)
     }
   return expired
 }
@@ -224,12 +236,15 @@ export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput)
   const expired = await expiredAmong(run, rows)
   const adopts = input.unclaimed === 'adopt-expired'
   if (adopts) await adoptAndClean(run, expired)
+  const deleted = [...expired].filter(([row]) => row.outcome === 'gone')
+  const left = await eachBounded(deleted, atOnce, ([, box]) => leftBehind(box))
   return {
     version: 1,
     dryRun: input.mode === 'report',
     ...(!adopts && expired.size > 0 ? { expiredUnclaimed: expired.size } : {}),
     decisions: rows.toSorted((a, b) => (a.leaseID ?? '').localeCompare(b.leaseID ?? '')),
     problems: [
+      ...left.flat(),
       ...clockProblems(await timeOf(runtime)),
       ...listings.flatMap(({ gap }) => gap ?? []),
       ...(await unloadedBackends(runtime, input.provider)),

@@ -14,6 +14,8 @@ import type { Actor } from '../actor.ts'
 import { ensureDefaults } from '../admin/access/bootstrap.ts'
 import type { EngineContext } from '../context.ts'
 import { upkeep, type Engine } from '../engine.ts'
+import { requestedKeepLabels } from '../../model/keeping/explicit-label.ts'
+import { requestedFrom } from '../keeping/requested.ts'
 import { leaseFacts } from '../facts.ts'
 import { createAccessRefresh, type AccessRefresh } from '../leases/access.ts'
 import type { PipelineSpec } from '../pipeline.ts'
@@ -51,8 +53,10 @@ const asDirect =
     const { id: leaseId, slug, provider } = lease
     const user = JSON.parse(lease.labels) as Record<string, string>
     const labels = directLabels({ ...leaseFacts(lease), state: 'provisioning', leaseId, slug, provider }, user)
+    const { length } = requestedFrom(undefined, request.config, user).keepLabels
+    const requested = length === 0 ? {} : { [requestedKeepLabels]: String(length) }
     // No server exists that would accept a lease token.
-    return { ...request, labels, secretEnvironment: {}, direct: { guard, nowMs } }
+    return { ...request, labels: { ...labels, ...requested }, secretEnvironment: {}, direct: { guard, nowMs } }
   }
 
 /** @param engine must never be started: its pipelines would work on leases without locking their claims */

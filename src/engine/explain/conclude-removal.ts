@@ -3,7 +3,9 @@ import { restoreCredentialsText } from '../../model/account.ts'
 import { waitText } from '../../model/budget.ts'
 import { enableDeleteMode, reportOnly, stamp, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain-outlook.ts'
 import { acceptedForMs } from '../../model/removal/after-call.ts'
-import { keepsPostponing, remainingMachine } from '../../model/removal/backstop.ts'
+import { remedyText } from '../../model/keeping/report.ts'
+import type { SignCode } from '../../model/keeping/signs.ts'
+import { isUnderReview, remainingMachine } from '../../model/removal/backstop.ts'
 import { nextStep } from '../../model/removal/decide.ts'
 import type { Removal } from '../../model/removal/parse.ts'
 import { fingerprintOf, remainingOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
@@ -60,7 +62,7 @@ const exhausted = (scene: Scene, row: RemovalRow, removal: Removal, blocks: read
       : ['First fix the cause of the deletion error above.', ...retryNow(scene, row, removal), inspect(row)]
   const bySweeps: Outlook =
     mode === 'delete'
-      ? { result: 'Will be deleted once sweeps have found it as an orphan and its quarantine has ended.', next }
+      ? { result: 'Will be deleted once sweeps have found it as an orphan and its waiting period (quarantine) has ended.', next }
       : { ...reportOnly(mode), next: [...next, enableDeleteMode] }
   return {
     verdict: 'orphan',
@@ -125,6 +127,13 @@ const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): A
   }
 }
 
+/** The removal's finding knows which signs keep it. */
+const keptRemedy = ({ owner }: Scene, row: RemovalRow): string => {
+  const finding = owner.findings.find(({ code }) => code === 'kept' || code === 'kept-overdue')
+  const { signs = [] } = JSON.parse(finding?.evidence ?? '{}') as { signs?: SignCode[] }
+  return signs.length === 0 ? 'To allow deletion, remove the cause above.' : remedyText(signs, row.lease_id ?? row.instance_id)
+}
+
 /** The state machine would read next, so the removal continues when its row is due. */
 const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => {
   const { now } = scene
@@ -140,10 +149,10 @@ const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => 
       verdict: 'held',
       text: blockedText(row, removal),
       heldBack: [{ what: row.held_by ?? '', until: null }],
-      change: `removing the protection, which is checked every minute${orClose(row)}`,
+      change: `removing the cause, which is checked again at ${stamp(at)}${orClose(row)}`,
       outlook: {
-        result: 'Will not be deleted while the protection below is in place. Once it is removed, deletion resumes within a minute.',
-        next: ['To allow deletion, remove the protection above.', inspect(row)],
+        result: `Will not be deleted until the cause below is removed. Deletion then resumes by itself; the next check is at ${stamp(at)}.`,
+        next: [keptRemedy(scene, row), inspect(row)],
       },
     }
   const waits = waitsUntil(row)
@@ -155,9 +164,9 @@ const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => 
   const disksUntil = removal.baseline?.vanished?.disksUntil ?? 0
   if (disksUntil > now && row.failures === 0)
     return {
-      text: 'The machine vanished for an unknown cause, so its disks wait one grace period.',
-      heldBack: [{ what: 'the grace period of the disks', until: disksUntil }],
-      change: 'the end of the grace period, or a hold',
+      text: 'The machine vanished for an unknown cause, so its disks are kept for a while.',
+      heldBack: [{ what: 'the waiting time of the disks', until: disksUntil }],
+      change: 'the end of that time, or a hold',
       outlook: {
         result: `The remaining resources will be deleted at ${stamp(disksUntil)}: ${remainingTexts(row, null).join(', ')}.`,
         next: [step(`hold add ${row.lease_id ?? row.instance_id} --reason TEXT`, 'keep them')],
@@ -272,5 +281,6 @@ export const concludeRemoval = (scene: Scene, row: RemovalRow): Conclusion => {
   const answer = facts.removal.phase === 'finished' ? closed(scene, work, facts) : answerOf(scene, work, facts)
   const conclusion = { verdict: 'inFlight', reason: 'inFlight.removal-open', ...answer }
   if (remainingMachine(facts) === null) return conclusion
-  return withBackstopOf(scene, conclusion, { attempt: work.attempt, isPostponed: keepsPostponing(facts) })
+  const isPostponed = facts.block !== null || facts.removal.refusal === 'protected' || isUnderReview(facts.removal)
+  return withBackstopOf(scene, conclusion, { attempt: work.attempt, isPostponed })
 }

@@ -26,6 +26,9 @@ const membersOf = (row: FindingRow): MemberSnapshot[] =>
 const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   contradiction: { verdict: 'contradiction', change: 'a manual review of ownership; nothing is deleted before that' },
   'retained-overdue': { verdict: 'held', change: 'deleting the box: leasehold stop LEASE' },
+  kept: { verdict: 'held', change: 'lifting the sign that keeps it, or leasehold discard' },
+  'kept-overdue': { verdict: 'held', change: 'lifting the hold, freeze or sign that keeps it' },
+  'backstop-due': { verdict: 'held', change: 'a successful postponement, or the end of the machine' },
   orphan: { verdict: 'orphan', change: 'a hold or a keep label on the resource' },
   undeclared: { verdict: 'orphan', change: 'declaring the release again, or a hold; see leasehold swarm explain RELEASE' },
   'prune-unfinished': { verdict: 'orphan', change: 'clearing the blocker; see leasehold swarm explain RELEASE' },
@@ -232,5 +235,6 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const tree = { ...verdictTree, fact: `${verdictTree.fact}${kept}`, children: [...verdictTree.children, ...around] }
   const answer = explanationOf(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && isOwn && members.some(({ kind }) => kind === scene.provider?.ownerKind)
-  return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed: false, seenAt: row.last_seen_at }) : answer
+  const isPostponed = stops.length > 0 || (attempt?.backstop === 'moved' && verdict.kind === 'protected') || attempt?.power != null
+  return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed, seenAt: row.last_seen_at }) : answer
 }

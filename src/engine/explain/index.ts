@@ -26,6 +26,7 @@ import { explainProject, explainScope } from './project-scope.ts'
 import { ownerSeenNode } from './coverage.ts'
 import { explainBackend, explainEvent, explainHold, explainSweep } from './records.ts'
 import { blocksOfAttempt, boundAttemptOf, loadScene, type Scene } from './scene.ts'
+import { withSigns } from './signs.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
 
 const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
@@ -35,11 +36,15 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   children: one.children.map(nodeView),
 })
 
-/** The short answer travels in the tree, as the last children of its root: one node of source `result`, and one `next` for each step. */
-const withOutlook = ({ tree, outlook }: Explained, now: number): ExplanationNode =>
-  outlook === undefined
-    ? tree
-    : { ...tree, children: [...tree.children, node('result', now, outlook.result), ...outlook.next.map((one) => node('next', now, one))] }
+/**
+ * The short answer travels in the tree, as the last children of its root: one node of source `result` with the next thing that will
+ * happen, one `then` for each further sentence, and one `next` for each step.
+ */
+const withOutlook = ({ tree, outlook }: Explained, now: number): ExplanationNode => {
+  if (outlook === undefined) return tree
+  const sentences = outlook.result.split(/(?<=\.) /).map((text, index) => node(index === 0 ? 'result' : 'then', now, text))
+  return { ...tree, children: [...tree.children, ...sentences, ...outlook.next.map((one) => node('next', now, one))] }
+}
 
 const view = (key: string, explained: Explained, now: number): ExplanationView => ({
   key,
@@ -153,13 +158,14 @@ const visible = (actor: Actor, explained: Pick<Explained, 'project'>): boolean =
 export const explainKey = async (context: EngineContext, actor: Actor, key: string, signal: AbortSignal): Promise<ExplanationView> => {
   requireFull(actor)
   const now = await context.store.now()
-  const explained = await context.store.read(async (session) => {
-    const named = await resolveKey(session, actor, key, now)
-    return explainNamed(session, context, actor, named.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : named, now)
+  const { named, explained } = await context.store.read(async (session) => {
+    const live = await resolveKey(session, actor, key, now)
+    const found = live.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : live
+    return { named: found, explained: await explainNamed(session, context, actor, found, now) }
   })
   if (explained) {
     if (!visible(actor, explained)) throw notFound(key, '')
-    return view(key, explained, now)
+    return view(key, named.kind === 'owner' ? await withSigns(context, explained, named.ref, signal) : explained, now)
   }
   const lookup = await readLive(context, actor, key, signal)
   if (lookup.kind === 'unknown') {
@@ -169,8 +175,9 @@ export const explainKey = async (context: EngineContext, actor: Actor, key: stri
   }
   if (lookup.kind === 'judged') return view(key, lookup.explained, await context.store.now())
   const owned: OfOwner = { kind: 'owner', type: 'resource', ref: lookup.ref, subject: `resource ${key}` }
-  const tracked = await context.store.read((session) => explainOwner(session, context, owned, now))
-  if (!tracked || !visible(actor, tracked)) throw notFound(key, '')
+  const recorded = await context.store.read((session) => explainOwner(session, context, owned, now))
+  if (!recorded || !visible(actor, recorded)) throw notFound(key, '')
+  const tracked = await withSigns(context, recorded, lookup.ref, signal)
   // This is a companion. The attempt's own resource would have been found in the database.
   const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
   const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])

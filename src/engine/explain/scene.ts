@@ -13,7 +13,8 @@ import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
 import { isInState } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
-import { backstopAt } from '../backstop.ts'
+import { firesWithinMs } from '../../model/keeping/backstop.ts'
+import { backstopAt } from '../keeping/deadline.ts'
 import type { EngineContext } from '../context.ts'
 import { readRemovals, type RemovalWork } from '../remove/load.ts'
 import type { Owner } from './owner.ts'
@@ -134,9 +135,6 @@ export const blocksOfAttempt = (
     issuedAt: owner.ledger.issued_at,
   })
 
-/** A machine acts on its backstop a few minutes late. One that is seen after that has none. */
-const firesWithinMs = 600_000
-
 /**
  * Adds when the backstop destroys the attempt's machine.
  * @param isPostponed the engine keeps postponing it, where it can
@@ -148,7 +146,8 @@ export const withBackstopOf = <C extends Pick<Conclusion, 'outlook' | 'heldBack'
   { attempt, isPostponed, seenAt = 0 }: { attempt: AttemptRow | undefined; isPostponed: boolean; seenAt?: number },
 ): C => {
   const { provider, owner, now } = scene
-  if (provider?.backstop !== 'destroys' || !attempt || !conclusion.outlook || attempt.backstop === 'off') return conclusion
+  if (provider?.backstop !== 'destroys' || !attempt || !conclusion.outlook || attempt.backstop === 'off' || attempt.power === 'stopped')
+    return conclusion
   const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed' && conclusion.heldBack.every(({ kind }) => kind !== 'stop')
   if (isPostponed && moves) return conclusion
   const at = backstopAt(provider, { ...owner, attempt })

@@ -3,7 +3,7 @@ import type { HoldFacts } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { setAsideBy } from '../../model/set-aside.ts'
 import type { Stop } from '../../model/stop.ts'
-import { attemptsOf } from '../../store/attempts.ts'
+import { attemptsOf, companionsOf, identityOf } from '../../store/attempts.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { Session } from '../../store/store.ts'
 import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
@@ -42,8 +42,9 @@ export const blockedBoxes = async (
   return new Map(
     waiting.flatMap((row) => {
       const attempt = row.attempt_id === null ? undefined : attempts.get(row.attempt_id)
-      const key = attempt?.native_id ? resourceKey(row.provider, attempt.location, attempt.native_id) : null
-      const box = { instanceId: row.id, resourceKey: key, scope: row.scope, madeAt: row.created_at, checkedAt: row.checked_at }
+      const members = attempt ? [identityOf(attempt) ?? [], companionsOf(attempt)].flat() : []
+      const resourceKeys = members.map(({ location, nativeId }) => resourceKey(row.provider, location, nativeId))
+      const box = { instanceId: row.id, resourceKeys, scope: row.scope, madeAt: row.created_at, checkedAt: row.checked_at }
       const by = setAsideBy(box, stops, holds)
       return by === null ? [] : [[row.id as string, by] as const]
     }),

@@ -9,16 +9,15 @@ import { idleLifeMs, upkeepMs } from '../../model/fleet.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptById, identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
-import { holdBackstopSeconds } from '../backstop.ts'
+import { watchNow } from '../../store/watch.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline.ts'
-import { needsPostponing } from '../provision/postpone-backstop.ts'
 import { backstopOf, lifetimeMs, reload, type ProvisionWork } from '../provision/load.ts'
 import { backstopSeconds, rearm } from '../rearm.ts'
 import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
-import { verifyBox } from './verify.ts'
+import { checkPoolBox } from './verify.ts'
 import { reschedule } from '../provision/reschedule.ts'
 import { recountFleet } from './wake.ts'
 import { wipeBox } from './wipe.ts'
@@ -51,7 +50,7 @@ const tendIdle = async (
   identity: ResourceIdentity,
 ): Promise<void> => {
   const now = await context.store.now()
-  const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
+  const check = await checkPoolBox(context, { attempt, provider, config: work.config, identity }, 'machine', lock.signal)
   if (check.kind === 'ended') return died(context, lock, work)
   if (check.kind === 'contradiction') return reportOwnershipConflict(context, lock, work, identity, check.why)
   // Leave the box unchanged. It stops being leased once its last successful check is too old.
@@ -86,7 +85,7 @@ const grant = async (
   }
 }
 
-/** Prepares a box that a lease has just taken: authorizes the holder's key, and moves the backstop to the end of the lease, or later under a hold. */
+/** Prepares a box that a lease has just taken: authorizes the holder's key, and moves the backstop to the end of the lease. */
 const arm = async (
   context: EngineContext,
   lock: RowLock,
@@ -102,9 +101,11 @@ const arm = async (
   const remainingMs = lifetimeMs(lease, now)
   // The lease has expired, so its removal follows.
   if (remainingMs <= 0) return reschedule(context, lock, work, { dueIn: null })
-  const postponed = await needsPostponing(context, work, provider)
-  const seconds = postponed ? holdBackstopSeconds(provider) : Math.max(1, Math.ceil(remainingMs / 1000)) + backstopSeconds(provider)
+  const seconds = Math.max(1, Math.ceil(remainingMs / 1000)) + backstopSeconds(provider)
   const moved = await rearm(context, backstopOf(lock, work, provider, identity), seconds)
+  // The backstop's loop learns the new deadline, and postpones it under a hold.
+  await context.store.write((tx) => watchNow(tx, [work.instance.attempt_id ?? '']))
+  context.signals.wake('backstop')
   return reschedule(context, lock, work, moved === 'moved' ? { dueIn: null, dead_at: now + seconds * 1000 } : { dueIn: retryMs })
 }
 

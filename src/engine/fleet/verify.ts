@@ -3,11 +3,14 @@ import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { absenceCountsFrom, notVisibleYetText } from '../../model/absence.ts'
+import { whyNotReusable } from '../../model/keeping/reuse.ts'
+import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { preflight } from '../../model/removal/ownership.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
+import { keepingOf, readKeeping, type KeepingSubject } from '../keeping/read.ts'
 import type { ProvisionWork } from '../provision/load.ts'
 import { consistencyWindowEnd } from '../consistency-window.ts'
 
@@ -18,6 +21,30 @@ export type BoxCheck =
   /** Ownership is not verified (I6), so the resource must not be modified. */
   | { kind: 'contradiction'; why: string }
   | { kind: 'unknown'; error: string }
+
+export type PoolCheck = Exclude<BoxCheck, { kind: 'ours' }> | { kind: 'ours'; found: FoundResource; target: RemovalTarget }
+
+/**
+ * Verifies a pool's box, which counts as ended if someone has changed it at the provider.
+ * @param extent `machine` reads the rest of the group only if the machine's own read suggests a change
+ */
+export const checkPoolBox = async (
+  context: EngineContext,
+  subject: Omit<KeepingSubject, 'standing'> & { identity: ResourceIdentity },
+  extent: 'machine' | 'group',
+  signal: AbortSignal,
+): Promise<PoolCheck> => {
+  const { attempt, provider, identity } = subject
+  const check = await verifyBox(context, subject, attempt, provider, identity, signal)
+  if (check.kind !== 'ours') return check
+  const own = { ...subject, standing: 'own' } as const
+  const ofMachine = await keepingOf(context, own, [check.found])
+  const readsGroup = provider.inspect !== undefined && (extent === 'group' || whyNotReusable(ofMachine) !== null)
+  const keeping = readsGroup ? await readKeeping(context, own, signal) : ofMachine
+  if ('error' in keeping) return { kind: 'unknown', error: keeping.error }
+  const why = whyNotReusable(keeping)
+  return why === null ? { ...check, target: keeping.target } : { kind: 'ended', why }
+}
 
 export const verifyBox = async (
   { keyring, installation, store, budgets }: Pick<EngineContext, 'keyring' | 'installation' | 'store' | 'budgets'>,

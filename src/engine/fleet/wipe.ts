@@ -1,15 +1,14 @@
 /**
  * Wipes a box between two holders. The box becomes ready only when a listing shows no leftovers; otherwise it is deleted. A wipe has the
- * safeguards of a removal: a fresh read that verifies ownership, a check for holds, a recorded intent, and a last check of the lock.
+ * safeguards of a removal: a fresh read that verifies ownership, the keep rule, a recorded intent, and a last check of the lock.
  */
 import { withDeadline } from '../../lib/deadline.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { errorText, redact } from '../../lib/redact.ts'
 import { idleLifeMs, upkeepMs } from '../../model/fleet.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
-import { resourceKey } from '../../model/removal/identity.ts'
 import { blockedRecheckMs } from '../../model/removal/retry.ts'
-import type { FoundResource, LeftoverOutcome, Provider, ResourceIdentity, Wipe, WipeOutcome } from '../../providers/contract.ts'
+import type { LeftoverOutcome, Provider, ResourceIdentity, Wipe, WipeOutcome } from '../../providers/contract.ts'
 import { appendAudit, type NewAudit } from '../../store/audit.ts'
 import { attemptById, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
@@ -24,7 +23,7 @@ import { backstopOf, reload, type ProvisionWork } from '../provision/load.ts'
 import { rearm, type Backstop } from '../rearm.ts'
 import { event, fleetTarget, instanceTarget, leaseTarget, systemActor } from '../record.ts'
 import { reportOwnershipConflict, resolveOwnershipConflict } from './ownership.ts'
-import { verifyBox } from './verify.ts'
+import { checkPoolBox, type PoolCheck } from './verify.ts'
 import { reschedule } from '../provision/reschedule.ts'
 
 const rereadMs = 30_000
@@ -49,26 +48,17 @@ const recordOf = (tx: Tx, work: ProvisionWork, kind: NewAudit['kind'], intentId:
 
 type Intent = { kind: 'written'; id: string } | { kind: 'lost' } | { kind: 'held'; by: string }
 
-/** A hold on the box, or on anything that it belongs to, also protects its contents. */
+/** A hold on any member of the box, or on anything that it belongs to, also protects its contents. */
 const writeIntent = async (
   tx: Tx,
   lock: RowLock,
   work: ProvisionWork,
   identity: ResourceIdentity,
-  { tags, providerState }: FoundResource,
+  { found: { tags, providerState }, target }: PoolCheck & { kind: 'ours' },
 ): Promise<Intent> => {
   const fresh = await reload(tx, lock, work)
   if (!fresh || fresh.instance.wiping_since === null || fresh.instance.state !== 'busy') return { kind: 'lost' }
   const { holds, frozenScopes } = await readObstacles(tx, tx.now)
-  const target = {
-    resourceKeys: [resourceKey(fresh.instance.provider, identity.location, identity.nativeId)],
-    instanceId: fresh.instance.id,
-    leaseId: fresh.instance.lease_id,
-    project: fresh.instance.project,
-    scope: identity.scope,
-    issuedAt: fresh.instance.created_at,
-    ...(fresh.attempt ? { madeAt: fresh.attempt.opened_at } : {}),
-  }
   const by = blockedBy(target, holds, frozenScopes)
   if (by !== null) return { kind: 'held', by }
   const { attempt, instance } = fresh
@@ -179,7 +169,7 @@ export const wipeBox = async (
     await apply(context, lock, work, identity, { kind: 'failed', why: `provider ${provider.name} does not support wiping` })
     return context.signals.wake('remove')
   }
-  const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
+  const check = await checkPoolBox(context, { attempt, provider, config: work.config, identity }, 'group', lock.signal)
   if (check.kind === 'contradiction') return reportOwnershipConflict(context, lock, work, identity, check.why)
   // A failed read proves nothing. The box stays unavailable and is read again.
   if (check.kind === 'unknown') return reschedule(context, lock, work, { dueIn: rereadMs })
@@ -189,12 +179,8 @@ export const wipeBox = async (
   }
   await resolveOwnershipConflict(context, work, identity)
   const clock = backstopOf(lock, work, provider, identity)
-  const intent = await context.store.write((tx) => writeIntent(tx, lock, work, identity, check.found))
-  if (intent.kind === 'held') {
-    // Postpone the backstop, so that it does not destroy a protected box.
-    await rearm(context, clock)
-    return reschedule(context, lock, work, { dueIn: blockedRecheckMs })
-  }
+  const intent = await context.store.write((tx) => writeIntent(tx, lock, work, identity, check))
+  if (intent.kind === 'held') return reschedule(context, lock, work, { dueIn: blockedRecheckMs })
   if (intent.kind === 'lost' || !isLockValid(lock)) return
   const answer = await clear(provider, wipe, work, identity, lock)
   await context.store.write((tx) => recordAnswer(tx, work, intent.id, answer))

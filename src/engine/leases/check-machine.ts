@@ -1,4 +1,4 @@
-/** Reads the machines of active leases by id, and fails the leases whose machine is gone. */
+/** Reads leased and retained machines by id, and fails the leases whose machine is gone. */
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
@@ -25,8 +25,8 @@ export interface Checked {
 }
 
 /** The account is verified after a not-found: in another account it would prove nothing. */
-const readMachine = async (
-  { provider, config }: Checked,
+export const readMachine = async (
+  { provider, config }: Pick<Checked, 'provider' | 'config'>,
   identity: ResourceIdentity,
   signal: AbortSignal,
 ): Promise<{ read: MachineRead; reason: string | null; endedAt?: number | undefined }> => {
@@ -74,7 +74,7 @@ const checkMachine = async (context: EngineContext, checked: Checked, ref: strin
     const [instance] = await lockInstances(tx, [known.id])
     // Another check or a release may have come first.
     const isSame = instance?.state === 'busy' && instance.lease_id === leaseId && instance.not_found_since === known.not_found_since
-    if (lease?.state !== 'active' || !isSame) return false
+    if (!lease || !(lease.state === 'active' || lease.release_deletes === 0) || !isSame) return false
     if (decision === 'lost') {
       await applyLost(
         tx,

@@ -13,26 +13,36 @@ import type { EngineContext } from '../context.ts'
 import { periodic, type Periodic } from '../periodic.ts'
 import { createReach } from '../reachability.ts'
 import { checkMachines, type Checked } from './check-machine.ts'
+import { maySignify, reportForbiddenSigns } from './forbidden-signs.ts'
 
 const pageSize = 1_000
 const listingDeadlineMs = 600_000
 const concurrentBackends = 8
 
-/** The immutable ids of the machines listed in one location. The listing is abandoned once the machines are covered. */
-const listMachines = async ({ provider, config }: Checked, location: string, signal: AbortSignal): Promise<Set<string>> => {
+/**
+ * The immutable ids of the machines listed in one location. The listing is abandoned once the machines are covered.
+ * @param marked receives the refs of those that may have a sign of the keep rule
+ */
+const listMachines = async (
+  { provider, config }: Checked,
+  location: string,
+  marked: string[],
+  signal: AbortSignal,
+): Promise<Set<string>> => {
   const listed = new Set<string>()
   await withDeadline('listing machines', listingDeadlineMs, signal, async (inner) => {
     for await (const item of provider.list?.([location], config, { signal: inner }) ?? []) {
       if (item.type === 'coverage' && item.coverage.kind === provider.ownerKind) return
       if (item.type !== 'page' || item.kind !== provider.ownerKind) continue
       for (const { resource, existence } of item.resources) if (existence !== 'gone') listed.add(resource.immutableId)
+      marked.push(...item.resources.filter(maySignify).flatMap(({ tags }) => tags.ref ?? []))
     }
   }).catch(rethrowIfDeferred)
   return listed
 }
 
 /** Machines that were not found before come first. The others start at a random place, so that a tight rate budget starves none. */
-const machinesToRead = async ({ store }: EngineContext, checked: Checked, signal: AbortSignal): Promise<string[]> => {
+const machinesToRead = async ({ store }: EngineContext, checked: Checked, marked: string[], signal: AbortSignal): Promise<string[]> => {
   const listings = new Map<string, Set<string>>()
   const suspects: string[] = []
   const unlisted: string[] = []
@@ -40,7 +50,7 @@ const machinesToRead = async ({ store }: EngineContext, checked: Checked, signal
     const from: string = after
     const page: LeasedMachine[] = await store.read((session) => leasedMachines(session, checked.backend, from, pageSize))
     for (const { ref, location, immutable_id: id, not_found_since: since } of page) {
-      const listed = listings.get(location) ?? (await listMachines(checked, location, signal))
+      const listed = listings.get(location) ?? (await listMachines(checked, location, marked, signal))
       listings.set(location, listed)
       if (since !== null) suspects.push(ref)
       else if (!listed.has(id ?? '')) unlisted.push(ref)
@@ -71,8 +81,10 @@ export const createLeaseChecks = (context: EngineContext, intervalMs: number): L
     // A replica that cannot reach the account leaves the check to one that can.
     if ((await reach({ ...checked, project, backend: name }, scope, signal)) !== null) return
     await admit(context, provider, { scope }, 'read')
-    if (await store.write((tx) => claimCheck(tx, backend, intervalMs)))
-      await checkMachines(context, checked, await machinesToRead(context, checked, signal), signal)
+    if (!(await store.write((tx) => claimCheck(tx, backend, intervalMs)))) return
+    const marked: string[] = []
+    await checkMachines(context, checked, await machinesToRead(context, checked, marked, signal), signal)
+    await reportForbiddenSigns(context, checked, marked, signal)
   }
   const report = (error: unknown): void => {
     if (!signal.aborted && !(error instanceof WaitsForBudget)) log.warn({ error: errorText(error) }, 'could not check active leases')

@@ -1,29 +1,26 @@
 /**
- * Expires leases. A heartbeat moves `expires_at` but not `due_at`, so a due lease may only need rescheduling. This pipeline also postpones
- * the backstops of retained boxes, and opens their reminders.
+ * Expires leases. A heartbeat moves `expires_at` but not `due_at`, so a due lease may only need rescheduling. This pipeline also opens the
+ * reminders of retained boxes.
  */
 import { coalesce } from '../../lib/coalesce.ts'
-import { hardEnd, retainSeconds } from '../../model/clocks.ts'
+import { retainSeconds } from '../../model/clocks.ts'
+import { costText } from '../../model/keeping/report.ts'
 import { decideDue, type DueDecision } from '../../model/lease.ts'
-import { attemptsOf, identityOf } from '../../store/attempts.ts'
-import { findBackend } from '../../store/backends.ts'
+import { attemptsOf } from '../../store/attempts.ts'
 import { updateEach } from '../../store/bulk.ts'
 import { stillLocked, wakeRow, type Locked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds, lockInstances } from '../../store/instances.ts'
 import { leaseById, leasesByIds, type LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
-import { postponeBackstop } from '../backstop.ts'
-import { providerOf, type EngineContext } from '../context.ts'
+import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import type { RemovalRequest } from '../remove/request.ts'
 import { openRemovals } from '../remove/open.ts'
-import { batch, type RowLock, type PipelineSpec } from '../pipeline.ts'
+import { batch, type PipelineSpec } from '../pipeline.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 
-const rearmEveryMs = 3_600_000
-const rearmAgainMs = 30_000
-const rearmSoonestMs = 1_000
+const retainedCheckMs = 3_600_000
 const settlePollMs = 5_000
 const unboundPollMs = 60_000
 
@@ -48,12 +45,8 @@ const nextDue = (decision: DueDecision, lease: LeaseRow, now: number): number | 
       return decision.at
     case 'expire-provisioning':
       return now + settlePollMs
-    case 'retained': {
-      // Until the backstop is postponed, the box ends at its lease's TTL, so a failed call or a crash must be retried well before then.
-      const remainingMs = hardEnd(leaseFacts(lease)) - now
-      if (remainingMs > 0) return now + Math.min(rearmAgainMs, Math.max(rearmSoonestMs, Math.floor(remainingMs / 2)))
-      return decision.overdue || lease.retain_until === null ? now + rearmEveryMs : Math.min(now + rearmEveryMs, lease.retain_until)
-    }
+    case 'retained':
+      return decision.overdue || lease.retain_until === null ? now + retainedCheckMs : Math.min(now + retainedCheckMs, lease.retain_until)
     case 'expire':
     case 'nothing':
       return null
@@ -143,44 +136,16 @@ const nothingRetained = async (tx: Tx, lease: LeaseRow): Promise<void> => {
   await resolveAbout(tx, 'lease', [lease.id], 'retained-overdue')
 }
 
-/** Schedules the next hourly run after the backstop has moved, unless another writer has changed the fence. */
-const scheduleNextRearm = async (tx: Tx, lease: LeaseRow, lock: RowLock): Promise<void> => {
-  await tx.db
-    .updateTable('leases')
-    .set({ due_at: Math.min(tx.now + rearmEveryMs, lease.retain_until ?? Number.POSITIVE_INFINITY) })
-    .where('id', '=', lease.id)
-    .where('lock_fence', '=', lock.fence)
-    .where('due_at', 'is not', null)
-    .execute()
-}
-
-/** Postpones the backstop to 24 h from now. Once the reminder time has passed, also reports a finding. */
-const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean, lock: RowLock): Promise<void> => {
-  const { instance, attempt, backend } = await context.store.read(async (session) => {
+/** Once the reminder time has passed, reports a finding and a daily event. */
+const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean): Promise<void> => {
+  const { instance, attempt } = await context.store.read(async (session) => {
     const [row] = await instancesByIds(session, [lease.instance_id])
     const attempts = row ? await attemptsOf(session, [row.id]) : []
-    return {
-      instance: row,
-      attempt: attempts.find((one) => one.id === row?.attempt_id),
-      backend: await findBackend(session, lease.project, lease.backend),
-    }
+    return { instance: row, attempt: attempts.find((one) => one.id === row?.attempt_id) }
   })
   if (instance?.state === 'terminated') return context.store.write((tx) => nothingRetained(tx, lease))
-  const identity = attempt ? identityOf(attempt) : null
-  if (instance && identity && backend) {
-    const config = JSON.parse(backend.config) as Record<string, unknown>
-    const { moved } = await postponeBackstop(context, {
-      provider: providerOf(context, instance.provider),
-      identity,
-      config,
-      instanceId: instance.id,
-      madeAt: instance.created_at,
-      lock,
-      table: 'leases',
-    })
-    if (!overdue && (moved === 'moved' || moved === 'none')) await context.store.write((tx) => scheduleNextRearm(tx, lease, lock))
-  }
   if (!overdue) return
+  const cost = attempt ? `. ${costText(attempt, attempt.machine_ended_at === null)}` : ''
   await context.store.write(async (tx) => {
     const row = await leaseById(tx, lease.id)
     if (!row || row.release_deletes !== 0 || row.retained_at === null || row.retain_until === null) return
@@ -190,11 +155,11 @@ const retain = async (context: EngineContext, lease: LeaseRow, overdue: boolean,
       project: row.project,
       scope: instance?.scope ?? null,
       target: leaseTarget(row),
-      message: `retained since ${payload.retainedAt}, past its reminder time of ${payload.retainUntil}; "leasehold stop ${row.id}" deletes it`,
+      message: `retained since ${payload.retainedAt}, past its reminder time of ${payload.retainUntil}; "leasehold stop ${row.id}" deletes it${cost}`,
       evidence: { lease: row.id, owner: row.owner, ...payload },
     })
     const dayOfReminder = Math.floor((tx.now - row.retain_until) / (retainSeconds * 1000))
-    const firstHourOfDay = tx.now - row.retain_until - dayOfReminder * retainSeconds * 1000 < rearmEveryMs
+    const firstHourOfDay = tx.now - row.retain_until - dayOfReminder * retainSeconds * 1000 < retainedCheckMs
     if (firstHourOfDay)
       await appendEvents(tx, [event(tx, 'retain.overdue', payload, { project: row.project, targets: [leaseTarget(row)] })])
   })
@@ -209,8 +174,8 @@ export const expirePipeline = (context: EngineContext): PipelineSpec => {
     if (kinds.has('expire')) context.signals.wake('remove')
     if (kinds.has('expire-provisioning')) context.signals.wake('provision')
   }
-  const finishRetained = async ({ decision, lease }: Outcome, lock: RowLock): Promise<void> => {
-    if (lease && decision.kind === 'retained') await retain(context, lease, decision.overdue, lock)
+  const finishRetained = async ({ decision, lease }: Outcome): Promise<void> => {
+    if (lease && decision.kind === 'retained') await retain(context, lease, decision.overdue)
   }
   return {
     name: 'expire',
@@ -226,14 +191,14 @@ export const expirePipeline = (context: EngineContext): PipelineSpec => {
         committed: () => wake(outcomes),
         remaining: rows.flatMap((row, i) => {
           const outcome = outcomes[i] as Outcome
-          return outcome.decision.kind === 'retained' ? [{ row, process: (lock) => finishRetained(outcome, lock) }] : []
+          return outcome.decision.kind === 'retained' ? [{ row, process: () => finishRetained(outcome) }] : []
         }),
       }
     },
     async process(lock) {
       const outcome = await apply(lock)
       wake([outcome])
-      await finishRetained(outcome, lock)
+      await finishRetained(outcome)
     },
   }
 }

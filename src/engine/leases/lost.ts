@@ -53,20 +53,24 @@ const terminate = async (tx: Tx, { instance, attempt }: Lost): Promise<void> => 
 
 /**
  * The caller holds the locks of the lease and the instance.
- * @param toSweeps null orders a removal of the leftovers, as for any ended lease; its finding resolves when they are gone
+ * @param forSweeps null orders a removal of the leftovers, as for any ended lease; its finding resolves when they are gone. A retained box
+ * always gets that removal, which waits until the retention ends
  */
-export const applyLost = async (tx: Tx, lost: Lost, toSweeps: LeftoversForSweeps | null): Promise<void> => {
+export const applyLost = async (tx: Tx, lost: Lost, forSweeps: LeftoversForSweeps | null): Promise<void> => {
   const { lease, instance, attempt, reason } = lost
+  const toSweeps = lease?.release_deletes === 0 ? null : forSweeps
   const cause = absenceCause({ providerReason: reason, unanswered: false, ttlFiredAt: null })
   const message = `${attempt.kind} ${attempt.native_id} is gone, and Leasehold did not delete it: ${cause}`
   const targets = [...(lease ? [leaseTarget(lease)] : []), instanceTarget(instance)]
   const fails = lease !== null && isLive(lease.state)
-  if (lease && (fails || lease.release_deletes === 0))
+  if (fails)
     await tx.db
       .updateTable('leases')
       .set({
-        ...(fails ? { state: 'failed', failure_code: 'resource_missing', failure_error: message, ended_at: tx.now } : {}),
-        release_deletes: lease.release_deletes === 0 ? 1 : lease.release_deletes,
+        state: 'failed',
+        failure_code: 'resource_missing',
+        failure_error: message,
+        ended_at: tx.now,
         updated_at: tx.now,
         due_at: null,
       })

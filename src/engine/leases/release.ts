@@ -19,6 +19,7 @@ import { cancelCreateRequest, createRequest, leaseById, lockLeases, type LeaseRo
 import { findProject } from '../../store/projects.ts'
 import type { LeasesTable } from '../../store/schema/index.ts'
 import type { Tx } from '../../store/store.ts'
+import { watchInstance } from '../../store/watch.ts'
 import { maySeeLease, projectFor, requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
@@ -138,6 +139,7 @@ const release = async (
         due_at: tx.now,
       })
       await wakeRow(tx, 'instances', lease.instance_id)
+      await watchInstance(tx, lease.instance_id)
       // An update of the backstop to the lease's TTL may be in flight, and must not overwrite the one that retains the box.
       if (lease.fleet !== null) await recheckBox(tx, lease.instance_id)
       return appendEvents(tx, [event(tx, 'lease.released', { retained: true }, about)])
@@ -188,6 +190,7 @@ export const releaseLease = async (context: EngineContext, actor: Actor, key: st
     return (await leaseViews(tx, [(await leaseById(tx, id)) as LeaseRow]))[0] as LeaseView
   })
   wakeAll(context, id)
+  if (view.releaseDeletesServer === false) context.signals.wake('backstop')
   if (view.fleet !== null) await wakeFleet(context, view.project, view.fleet)
   return view
 }

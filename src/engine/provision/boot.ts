@@ -2,6 +2,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { redact } from '../../lib/redact.ts'
 import { defaultBootDeadlineSeconds, classifyBoot, type BootRead } from '../../model/boot.ts'
+import { isLaunchedWith } from '../../model/keeping/launch.ts'
 import { nextPlacement } from '../../model/machine.ts'
 import type { CallContext, FoundResource, OperationOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
@@ -42,18 +43,24 @@ const operationAs = (operation: OperationOutcome | undefined): BootRead | null =
 
 type Ask = <T>(call: (context: CallContext) => Promise<T> | undefined) => Promise<T | undefined>
 
-/** The members that the service deletes with the box. Their ids prove ownership later, and explain their absence. */
+/**
+ * The members that the launch created and set to be deleted with the box, even if someone has turned that off since. Their ids prove
+ * ownership later, and explain their absence.
+ */
 const cascadesOf = async (
   ask: Ask,
   provider: Provider,
   { config }: ProvisionWork,
   { ref, location, token }: AttemptRow,
-  { takesAlong = [], resource }: FoundResource,
+  machine: FoundResource,
 ): Promise<ResourceIdentity[]> => {
-  if (takesAlong.length === 0) return []
-  const group = await ask((call) => provider.inspect?.({ ref, location, attemptToken: token, known: [resource] }, config, call))
+  const kinds = provider.topology?.(config).cascadeKinds ?? []
+  if (kinds.length === 0 && !machine.takesAlong?.length) return []
+  const group = await ask((call) => provider.inspect?.({ ref, location, attemptToken: token, known: [machine.resource] }, config, call))
   const members = group?.kind === 'complete' ? group.members : []
-  return members.filter((one) => takesAlong.includes(one.resource.nativeId) && one.tags.attempt === token).map((one) => one.resource)
+  const isLaunched = (one: FoundResource): boolean =>
+    isLaunchedWith(machine, one, [], 'first-sight') || (one.fixedAttemptToken === token && kinds.includes(one.resource.kind))
+  return members.filter((one) => one.tags.attempt === token && isLaunched(one)).map((one) => one.resource)
 }
 
 export const pollBoot = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
@@ -99,7 +106,7 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
     if (operation?.kind === 'done') await updateAttempt(tx, attempt.id, { operation: null })
     if (ready?.address)
       await updateAttempt(tx, attempt.id, { access: JSON.stringify(remoteAccess(context, provider.name, attempt, ready.address)) })
-    await recordMembers(tx, attempt.id, cascades, true)
+    await recordMembers(tx, attempt.id, cascades, { cascade: true })
     await bind(tx, current, ready !== null)
   })
 }

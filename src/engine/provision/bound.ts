@@ -6,7 +6,8 @@ import { unlocked } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import type { Tx } from '../../store/store.ts'
-import { isOnHold } from '../backstop.ts'
+import { watchNow } from '../../store/watch.ts'
+import { isOnHold } from '../keeping/deadline.ts'
 import { leaseFacts } from '../facts.ts'
 import type { RemovalCause } from '../remove/request.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -38,9 +39,8 @@ export const bind = async (tx: Tx, work: ProvisionWork & { attempt: AttemptRow }
   const keeps = wanted.kind === 'ended'
   const done = ready || keeps
   const waits = lease === null
-  // A held box stays due until its backstop is postponed, so that a crash cannot lose that step.
-  const onHold = ready && !keeps && lease !== null && (await isOnHold(tx, { lease, attempt }, tx.now))
-  const nextDue = waits ? tx.now + upkeepMs : onHold ? tx.now : null
+  if (keeps || (ready && lease !== null && (await isOnHold(tx, { lease, attempt }, tx.now)))) await watchNow(tx, [attempt.id])
+  const nextDue = waits ? tx.now + upkeepMs : null
   await tx.db
     .updateTable('instances')
     .set({

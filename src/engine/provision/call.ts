@@ -1,4 +1,6 @@
 /** The transactions before and after a create call. */
+import { lookAheadMs } from '../../model/keeping/backstop.ts'
+import type { Requested } from '../../model/keeping/record.ts'
 import { isLive } from '../../model/lease.ts'
 import { nextPlacement, placementText, type Placement } from '../../model/machine.ts'
 import { mostRepeats, nextLookUpMs, repeatDelayMs } from '../../model/provision.ts'
@@ -18,7 +20,7 @@ import type { RowLock } from '../pipeline.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, failCreate, insertNextAttempt } from './end.ts'
 import { placementsOf, rejectedPlacements } from './placement.ts'
-import { reload, type ProvisionWork } from './load.ts'
+import { lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
 
 /** How long a process takes to restart after a fork. */
@@ -32,6 +34,7 @@ export interface Caller {
   installation: string
   deadlineMs: number
   writesMac: boolean
+  requested: Requested
 }
 
 /**
@@ -66,11 +69,21 @@ export const beginCall = async (
   const { id, scope, ref, token, called_at: calledAt, mac_key: firstKey, repeats } = fresh.attempt
   const key =
     calledAt !== null ? (await listKeys(tx)).find((one) => one.id === firstKey) : caller.writesMac ? await currentKey(tx) : undefined
+  const requested = JSON.stringify(caller.requested)
+  const watchAt = tx.now + lifetimeMs(fresh.lease, tx.now) - lookAheadMs
   const values = {
     called_by: caller.replicaId,
     deadline_at: tx.now + caller.deadlineMs,
     ...(calledAt === null
-      ? { called_at: tx.now, mac_key: key?.id ?? null, location, choice: JSON.stringify(choice), host: choice['host'] ?? null }
+      ? {
+          called_at: tx.now,
+          mac_key: key?.id ?? null,
+          location,
+          choice: JSON.stringify(choice),
+          host: choice['host'] ?? null,
+          requested,
+          watch_at: watchAt,
+        }
       : { repeats: repeats + 1, absent_since: null, absent_count: 0 }),
   }
   await updateAttempt(tx, id, values)
@@ -88,6 +101,7 @@ const recordCreated = async (tx: Tx, attempt: AttemptRow, { resource, operation 
     outcome: 'bound',
     ended_at: null,
     error: null,
+    ...(attempt.watch_at === null ? { watch_at: tx.now } : {}),
     operation: operation ?? null,
   })
   return (await attemptById(tx, attempt.id)) as AttemptRow

@@ -14,6 +14,7 @@ import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
+import { requestedFrom } from '../keeping/requested.ts'
 import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline.ts'
 import { isRemote } from '../remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../reachability.ts'
@@ -23,7 +24,7 @@ import { applyContradiction, applyFound, applyNotFound, applyUnclear, closesAtte
 import { loadProvision, type ProvisionWork } from './load.ts'
 import { leftoversOf } from './leftovers.ts'
 import { removeBound } from './bound.ts'
-import { postponeOnHold } from './postpone-backstop.ts'
+import { reschedule } from './reschedule.ts'
 import { bootRead, pollBoot } from './boot.ts'
 import { choosePlacement, needsHost, rejectedPlacements } from './placement.ts'
 import { prepareBox, showReason } from './prepare.ts'
@@ -41,7 +42,8 @@ const callCreate = async (
 ): Promise<CreateOutcome> => {
   const { instance } = work
   const attempt = work.attempt as AttemptRow
-  const record = (member: ResourceIdentity): Promise<void> => context.store.write((tx) => recordMembers(tx, attempt.id, [member], false))
+  const record = (member: ResourceIdentity): Promise<void> =>
+    context.store.write((tx) => recordMembers(tx, attempt.id, [member], { cascade: false }))
   // A remote box is polled even if it is ready, because only a read reports its address.
   const create = async (signal: AbortSignal): Promise<CreateOutcome> => {
     const outcome = await provider.create(request, { signal, record })
@@ -136,6 +138,7 @@ export const provisionPipeline = (
       installation: context.installation.installation_id,
       deadlineMs,
       writesMac: provider.writesMac === true,
+      requested: requestedFrom(provider, work.config, JSON.parse((work.fleet ?? work.lease)?.labels ?? '{}') as Record<string, string>),
     }
     const begun = await store.write(async (tx) => {
       await showReason(tx, work)
@@ -211,7 +214,7 @@ export const provisionPipeline = (
     const provider = providerOf(context, work.instance.provider)
     const isHost = work.instance.host_zone !== null && work.attempt?.outcome === 'bound'
     const upkeep = isHost || isFleetUpkeep(work.instance)
-    if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return postponeOnHold(context, lock, work, provider)
+    if (!upkeep && work.instance.state === 'busy' && work.lease?.state === 'active') return reschedule(context, lock, work, { dueIn: null })
     const { attempt } = work
     const step = stepOf(provider, work, now)
     const operation = callOf[step.kind]

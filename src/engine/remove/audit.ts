@@ -11,6 +11,7 @@ import { readObstacles } from '../../store/obstacles.ts'
 import { markRemoving } from '../../store/removal-writes.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
+import { resolveKept } from '../keeping/findings.ts'
 import { systemActor } from '../record.ts'
 import type { Pass } from './pass.ts'
 
@@ -79,6 +80,11 @@ export const writeIntents = async (tx: Tx, items: readonly { pass: Pass; step: D
   await markRemoving(
     tx,
     written.map(({ pass, step }) => [pass.removal, step.member]),
+  )
+  const resumed = written.filter(({ pass }) => pass.removal.kept_since !== null)
+  await resolveKept(
+    tx,
+    resumed.map(({ pass }) => pass.removal.instance_id),
   )
   await appendAudit(
     tx,

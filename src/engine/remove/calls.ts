@@ -1,6 +1,7 @@
 /** A removal's provider calls, each with a deadline. A provider that throws has answered "unknown". No other file calls `provider.remove`. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { savedLabel } from '../../model/keeping/explicit-label.ts'
 import type { ReadResult } from '../../model/removal/member-state.ts'
 import type { Found } from '../../model/removal/ownership.ts'
 import type {
@@ -81,6 +82,18 @@ export const operationError = async (pass: Pass, member: ResourceIdentity, opera
   )
   return outcome?.kind === 'failed' ? outcome.why : null
 }
+
+/** @returns why the label was not written; null if it was */
+export const callLabelSaved = (pass: Pass, member: ResourceIdentity): Promise<string | null> =>
+  call(
+    pass,
+    `labelling ${member.nativeId}`,
+    async (provider, context) => {
+      const outcome = await provider.addLabels?.(member, savedLabel, pass.config, context)
+      return outcome?.rate?.throttled === true ? "the provider's rate limit refused the call" : null
+    },
+    (error) => error,
+  )
 
 export const callRemove = (pass: Pass, member: ResourceIdentity, precondition: Precondition): Promise<RemoveOutcome> =>
   call(pass, `removing ${member.nativeId}`, (provider, context) => provider.remove(member, pass.config, context, precondition), unknown)

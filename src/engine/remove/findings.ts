@@ -8,6 +8,7 @@ import { findingsAbout, listFindings, openAmong, type About } from '../../store/
 import { lockInstances } from '../../store/instances.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Session, Tx } from '../../store/store.ts'
+import { keptCodes, resolveKept } from '../keeping/findings.ts'
 import { resolveAbout } from '../record.ts'
 import { reportOnInstance } from './pass.ts'
 
@@ -36,6 +37,7 @@ export const resolveReviews = async (tx: Tx, removals: readonly Pick<RemovalRow,
     if (!reviewed.has(row.id) && row.due_at === null && row.lock_owner === null && isOpenRemoval(row.state))
       instances.delete(row.instance_id)
   for (const code of reviewCodes) await resolveAbout(tx, 'instance', [...instances], code)
+  await resolveKept(tx, [...instances])
 }
 
 /** Opens a finding for a stopped removal whose finding was resolved by hand. Does nothing if the row has changed since it was read. */
@@ -66,7 +68,7 @@ export const resolveGone = async (tx: Tx, finished: readonly { removal: RemovalR
     ...about(['missing'], 'resource', keysIn(gone.filter(({ removal }) => removal.cause === 'vanished'))),
     ...about(['retained-overdue'], 'lease', leaseIds),
     ...about(
-      reviewCodes,
+      [...reviewCodes, ...keptCodes],
       'instance',
       gone.map(({ removal }) => removal.instance_id),
     ),

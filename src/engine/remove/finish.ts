@@ -52,8 +52,10 @@ const endAttempts = async (tx: Tx, passes: readonly Pass[], attempts: readonly A
       ['id', 'text'],
       ['outcome', 'text'],
       ['ended_at', 'bigint'],
+      ['orphan', 'text'],
+      ['watch_at', 'bigint'],
     ],
-    [...ids].map((id) => [id, 'absent', tx.now]),
+    [...ids].map((id) => [id, 'absent', tx.now, null, null]),
   )
   await closeGivenUp(tx, [...ids])
   const ended = new Set<string>(passes.map(({ removal }) => removal.instance_id))
@@ -143,6 +145,13 @@ export const writeFinished = async (tx: Tx, items: readonly Finished[], locks?: 
     ],
     settled.map((lease) => [lease.id, 0]),
   )
+  // The retention of a vanished machine ends with its last resource.
+  const retained = ending
+    .filter(({ isRetained }) => isRetained)
+    .flatMap((pass) => locked.get(pass) ?? [])
+    .filter((lease) => lease.release_deletes === 0)
+  for (const { id } of retained)
+    await tx.db.updateTable('leases').set({ release_deletes: 1, retain_until: null, due_at: null }).where('id', '=', id).execute()
   const events = finished.map(({ pass, step: { proofs } }) =>
     event(
       tx,

@@ -4,13 +4,13 @@
  */
 import { redact } from '../../lib/redact.ts'
 import { keepOfLease } from '../../model/keep.ts'
-import { notVerifiedYet } from '../../model/removal/after-call.ts'
+import { nextPowerHistory } from '../../model/keeping/record.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { memberText, type Member } from '../../model/removal/identity.ts'
 import { remainingOf, unlistedOf } from '../../model/removal/record.ts'
 import { giveUpCode } from '../../model/removal/retry.ts'
-import type { GiveUpStep } from '../../model/removal/steps.ts'
-import { identityOf } from '../../store/attempts.ts'
+import type { GiveUpStep, Step } from '../../model/removal/steps.ts'
+import { identityOf, updateAttempt } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
 import { findingsAbout, restartQuarantine } from '../../store/findings.ts'
 import { instancesByIds } from '../../store/instances.ts'
@@ -21,7 +21,7 @@ import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import { event } from '../record.ts'
 import { resolveFailures } from './findings.ts'
-import { about, ifLocked, lockAll, reportOnInstance, withBackstop, type Pass } from './pass.ts'
+import { about, ifLocked, lockAll, reportOnInstance, type Pass } from './pass.ts'
 import { reportReappeared } from './progress.ts'
 import { manualSteps, readRemaining } from './remaining.ts'
 
@@ -59,7 +59,7 @@ export const giveUp = async (pass: Pass, step: GiveUpStep): Promise<void> => {
   await context.store.write(async (tx) => {
     const locked = await lockAll(tx, [pass])
     if (!locked.has(pass)) return
-    const row = await markExhausted(tx, removal, { ...step, why: error }, error === notVerifiedYet ? 0 : 1, seen)
+    const row = await markExhausted(tx, removal, { ...step, why: error }, step.isUnverified ? 0 : 1, seen)
     await markGaveUp(tx, [removal.instance_id])
     const lists = provider?.list !== undefined && !backendMissing && unlistedOf(removal).length === 0
     const code = giveUpCode({ mode: pass.facts.mode, lists, protectedBy: await protectedBy(tx, pass), contradiction: step.isContradicted })
@@ -68,7 +68,7 @@ export const giveUp = async (pass: Pass, step: GiveUpStep): Promise<void> => {
     const remaining = remainingOf(row, identityOf(pass.attempt))
     const manual = event(tx, code, { ...payload, how: howToDelete(pass, remaining) }, about(pass, locked.get(pass)))
     await appendEvents(tx, [manual])
-    await requestManualDeletion(tx, pass, withBackstop(pass, manual.message), error, remaining)
+    await requestManualDeletion(tx, pass, manual.message, error, remaining)
   })
 }
 
@@ -88,11 +88,12 @@ export const checkLater = async (pass: Pass, readsRemaining: boolean): Promise<v
 }
 
 /** Returns a changed orphan to the sweeps, with a new quarantine. */
-export const writeDropped = async (tx: Tx, pass: Pass, why: string): Promise<void> => {
+export const writeDropped = async (tx: Tx, pass: Pass, { why, seenPower }: Step & { kind: 'drop' }): Promise<void> => {
   const locked = await lockAll(tx, [pass])
   if (!locked.has(pass)) return
   const { removal } = pass
   await markDropped(tx, removal, why)
+  await updateAttempt(tx, removal.attempt_id, { power: nextPowerHistory(pass.attempt.power, seenPower) })
   await restartQuarantine(tx, removal.attempt_id, removal.scope)
   await resolveFailures(tx, removal)
   await appendEvents(tx, [event(tx, 'removal.dropped', { why }, about(pass, locked.get(pass)))])

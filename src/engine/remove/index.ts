@@ -1,23 +1,26 @@
 /** The removal pipeline. It performs the steps that `nextStep` returns, and decides nothing. */
 import { coalesce } from '../../lib/coalesce.ts'
-import { postponesBackstop } from '../../model/removal/backstop.ts'
+import { isUnderReview, leavesMachine } from '../../model/removal/backstop.ts'
 import { nextStep } from '../../model/removal/decide.ts'
 import type { Facts, Step } from '../../model/removal/steps.ts'
 import { unlockRemoval } from '../../store/removal-writes.ts'
+import { watchNow } from '../../store/watch.ts'
 import { forRemoval } from '../budget/admit.ts'
 import type { EngineContext } from '../context.ts'
 import { batch, type PipelineSpec, type RowLock } from '../pipeline.ts'
 import { createReach } from '../reachability.ts'
-import { spareMachine } from './backstop.ts'
 import { createDeleter } from './delete.ts'
 import { writeFinished, type Finished } from './finish.ts'
 import { giveUp, writeDropped } from './give-up.ts'
+import { labelMember } from './label.ts'
 import { factsOf, loadRemovals, settingsOf } from './load.ts'
 import { ifLocked, notifyLease, type Pass } from './pass.ts'
 import { record } from './progress.ts'
 import { performRead } from './reads.ts'
 import { writeReview } from './review.ts'
 import { wait } from './wait.ts'
+
+const wasLeft = ({ removal, facts }: Pass): boolean => removal.held_by !== null || (removal.error !== null && isUnderReview(facts.removal))
 
 export const removePipeline = (context: EngineContext): PipelineSpec => {
   const { store } = context
@@ -42,15 +45,20 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
       return nextStep(await refresh(pass))
     }
     if (step.kind === 'record') return (await record(pass, step)) ? nextStep(pass.facts) : null
+    if (step.kind === 'label') return labelMember(pass, step)
     if (step.kind === 'delete') return deleteMember(pass, step)
-    if (postponesBackstop(step)) pass.unmoved = await spareMachine(context, pass, pass.facts, pass.lock)
     if (step.kind === 'wait') await wait(pass, step)
     else if (step.kind === 'review') await store.write((tx) => writeReview(tx, pass, step))
-    else if (step.kind === 'drop') await store.write((tx) => writeDropped(tx, pass, step.why))
+    else if (step.kind === 'drop') await store.write((tx) => writeDropped(tx, pass, step))
     else if (step.kind === 'none') await ifLocked(pass, (tx) => unlockRemoval(tx, pass.lock.id, null))
     else {
       await (step.kind === 'finish' ? finish({ pass, step }) : giveUp(pass, step))
       notifyLease(pass)
+    }
+    // The backstop's loop takes over when a removal first leaves its machine.
+    if (leavesMachine(step) && !wasLeft(pass)) {
+      await store.write((tx) => watchNow(tx, [pass.attempt.id]))
+      context.signals.wake('backstop')
     }
     return null
   }

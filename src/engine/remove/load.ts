@@ -5,14 +5,16 @@ import { resourceKey } from '../../model/removal/identity.ts'
 import { parseRemoval } from '../../model/removal/parse.ts'
 import { identitiesOf, plannedOf } from '../../model/removal/record.ts'
 import type { Facts } from '../../model/removal/steps.ts'
-import { adoptedFrom, companionsOf, identityOf, recordedMembers, type AttemptRow } from '../../store/attempts.ts'
+import { adoptedFrom, companionsOf, identityOf, keepingRecordOf, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { instancesByIds } from '../../store/instances.ts'
+import { leasesByIds } from '../../store/leases.ts'
 import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Session, Store } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { hostPolicy } from '../host-policy.ts'
+import { labelsOfOlderAttempts, requestedFrom } from '../keeping/requested.ts'
 
 export interface RemovalWork extends Obstacles {
   removal: RemovalRow
@@ -21,6 +23,9 @@ export interface RemovalWork extends Obstacles {
   /** The backend was deleted, so the settings that reach its account are unknown. */
   backendMissing: boolean
   target: RemovalTarget
+  /** The labels of its lease or fleet, if the attempt has no record of its request. */
+  requestedLabels: Record<string, string>
+  isRetained: boolean
   loadedAt: number
 }
 
@@ -44,6 +49,10 @@ export const readRemovals = async (session: Session, ids: readonly string[], now
   // The instance gives the lease of a sweep's removal, whose hold also applies, and the age of the ref during a stop.
   const instanceIds = rows.filter((row) => row.lease_id === null || frozenScopes.length > 0).map((row) => row.instance_id)
   const instances = new Map((await instancesByIds(session, instanceIds)).map((row) => [row.id, row]))
+  const olderLabels = await labelsOfOlderAttempts(session, [...attempts.values()])
+  // Only a vanished machine's removal can begin while its lease retains the box.
+  const leaseIds = rows.flatMap((row) => (row.cause === 'vanished' ? (row.lease_id ?? []) : []))
+  const leases = leaseIds.length === 0 ? [] : await leasesByIds(session, leaseIds)
   const removals = new Map(rows.map((row) => [row.id as string, row]))
   return ids.map((id) => {
     const removal = removals.get(id)
@@ -58,6 +67,8 @@ export const readRemovals = async (session: Session, ids: readonly string[], now
       holds,
       frozenScopes,
       loadedAt: now,
+      requestedLabels: olderLabels.get(attempt.id) ?? {},
+      isRetained: leases.some((lease) => lease.id === removal.lease_id && lease.release_deletes === 0),
       target: {
         resourceKeys: resourceKeysOf(removal, attempt),
         instanceId: removal.instance_id,
@@ -96,7 +107,8 @@ export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
     installation: creator ?? context.installation.installation_id,
     isAdopted: creator !== null,
     machine: identityOf(attempt),
-    companions: recordedMembers(attempt),
+    // A provider may reject the empty settings of a deleted backend.
+    ...keepingRecordOf(attempt, () => requestedFrom(work.backendMissing ? undefined : provider, config, work.requestedLabels)),
   })
   const settings = settingsOf(context, removal.provider)
   return {
@@ -107,6 +119,7 @@ export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
           ownerKind: provider.ownerKind,
           hostKind: provider.hosts?.kind,
           inspects: provider.inspect !== undefined,
+          addsLabels: provider.addLabels !== undefined,
           // Lazy, because a provider may reject the empty settings of a deleted backend.
           get topology() {
             return provider.topology?.(config)
@@ -115,6 +128,7 @@ export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
       : null,
     backendMissing: work.backendMissing,
     isDirect: context.direct === true,
+    isRetained: work.isRetained,
     reads: {},
     now: work.loadedAt,
     ...settings,

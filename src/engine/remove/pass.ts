@@ -1,5 +1,4 @@
 /** One worker's pass over a removal, and what its transactions share: locks, event targets and findings. */
-import { backstopText } from '../../model/backstop.ts'
 import type { FindingCode } from '../../model/codes.ts'
 import { isLive } from '../../model/lease.ts'
 import { resourcesOf } from '../../model/removal/record.ts'
@@ -11,7 +10,6 @@ import type { NewEvent } from '../../store/event-rows.ts'
 import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
-import type { Unmoved } from '../backstop.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline.ts'
 import type { Reach } from '../reachability.ts'
@@ -26,13 +24,7 @@ export interface Pass extends RemovalWork {
   facts: Facts
   /** The rate budget has admitted this pass. */
   isAdmitted: boolean
-  /** Set if this pass could not postpone the machine's backstop. */
-  unmoved?: Unmoved | null
 }
-
-/** Adds to a finding's message when the machine will be destroyed. */
-export const withBackstop = ({ unmoved }: Pass, message: string): string =>
-  unmoved?.at == null ? message : `${message}; ${backstopText(unmoved.name, new Date(unmoved.at).toISOString())}`
 
 /** Runs `write` only if the row lock is still this worker's (I3). */
 export const ifLocked = <T>({ context, lock }: Pick<Pass, 'context' | 'lock'>, write: (tx: Tx) => Promise<T>): Promise<T | undefined> =>

@@ -5,7 +5,7 @@ import { mergeProgress } from '../../model/removal/progress.ts'
 import { acknowledgedOf, goneOf, identitiesOf, namesIn, progressOf } from '../../model/removal/record.ts'
 import { holdCommand, type Proof, type RecordStep } from '../../model/removal/steps.ts'
 import { isLapsed, missingText } from '../../model/removal/stopped.ts'
-import { identityColumns, updateAttempt } from '../../store/attempts.ts'
+import { identityColumns, recordMembers, updateAttempt } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
 import * as writes from '../../store/removal-writes.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
@@ -112,6 +112,12 @@ export const record = async (pass: Pass, step: RecordStep): Promise<boolean> => 
       break
     case 'cascades':
       await ifLocked(pass, (tx) => writes.markCascades(tx, removal, step.cascades))
+      break
+    case 'labelled':
+      await ifLocked(pass, async (tx) => {
+        await recordMembers(tx, pass.attempt.id, step.members, { cascade: true, isSaved: true, labelledAt: tx.now })
+        await writes.markWaiting(tx, removal, null, tx.now)
+      })
       break
     case 'lapsed':
       await ifLocked(pass, async (tx) => writes.markWaiting(tx, removal, (await lapse(tx, pass, step.members)) ?? removal.error, tx.now))

@@ -8,7 +8,7 @@ import { findingsAbout } from '../../store/findings.ts'
 import { markForReview } from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
 import { event } from '../record.ts'
-import { about, endsLease, lockAll, reportOnInstance, withBackstop, type Pass } from './pass.ts'
+import { about, endsLease, lockAll, reportOnInstance, type Pass } from './pass.ts'
 
 /**
  * An earlier finding may have asked an operator to delete the members that are now missing. It is updated to list only the rest.
@@ -54,7 +54,7 @@ export const writeReview = async (tx: Tx, pass: Pass, step: ReviewStep): Promise
   }
   if (removal.error !== error) await appendEvents(tx, [event(tx, 'removal.needs-person', { error }, about(pass, lease))])
   const code = stopped?.code === 'unexplained-absence' ? 'unexplained-absence' : 'removal-needs-person'
-  await reportOnInstance(tx, removal, code, withBackstop(pass, error), {
+  await reportOnInstance(tx, removal, code, error, {
     attempt: pass.attempt.id,
     error,
     ...(stopped ? { missing: stopped.missing } : {}),

@@ -1,6 +1,7 @@
 /** Performs a wait step: unlocks the row until it is due again, and reports why. */
 import { redact } from '../../lib/redact.ts'
 import { notVisibleYetText } from '../../model/absence.ts'
+import { blockingHold } from '../../model/removal/blocks.ts'
 import { hasFailedLong, nextTryMs } from '../../model/removal/retry.ts'
 import type { WaitStep } from '../../model/removal/steps.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -12,7 +13,8 @@ import { missingProvider } from '../context.ts'
 import { outOfReachMs } from '../reachability.ts'
 import { event, reportFinding } from '../record.ts'
 import { checkLater } from './give-up.ts'
-import { about, expireLive, ifLocked, lockAll, notifyLease, reportOnInstance, withBackstop, type Pass } from './pass.ts'
+import { reportKept } from './kept.ts'
+import { about, expireLive, ifLocked, lockAll, notifyLease, reportOnInstance, type Pass } from './pass.ts'
 import { reportReappeared } from './progress.ts'
 
 /** How soon an invisible resource is read again, in case it shows before its consistency window ends. */
@@ -39,7 +41,7 @@ const writeFailure = async (tx: Tx, pass: Pass, lease: LeaseRow | undefined, ste
       `the removal has been failing since ${new Date(firstFailedAt).toISOString()}: ${error}`,
     )
   if (contradiction === null && step.refusal === 'blocked') {
-    const message = withBackstop(pass, `the deletion of ${removal.name} is ${error}. It is retried, and succeeds once that is lifted`)
+    const message = `the deletion of ${removal.name} is ${error}. It is retried, and succeeds once that is lifted`
     await reportOnInstance(tx, removal, 'removal-needs-person', message, { error, refusal: step.refusal })
   }
   if (contradiction === null) return
@@ -48,7 +50,7 @@ const writeFailure = async (tx: Tx, pass: Pass, lease: LeaseRow | undefined, ste
     project: removal.project,
     scope: removal.scope,
     target: { type: 'resource', id: contradiction, name: contradiction },
-    message: withBackstop(pass, error),
+    message: error,
     evidence: { ref: removal.ref, removal: removal.id, instance: removal.instance_id, why: error },
   })
 }
@@ -60,9 +62,11 @@ export const wait = async (pass: Pass, step: WaitStep): Promise<void> => {
     case 'blocked':
       return withLease(pass, async (tx, lease) => {
         // Checked again when the hold expires, so that no view names a hold that has ended.
-        const hold = pass.holds.find(({ id }) => step.why === `hold ${id}`)
-        await writes.markBlocked(tx, removal, step, (hold && (await holdById(tx, hold.id))?.until_at) ?? null)
-        if (removal.held_by !== step.why) await appendEvents(tx, [event(tx, 'removal.held', { by: step.why }, about(pass, lease))])
+        const hold = blockingHold(pass.target, pass.holds, pass.frozenScopes)
+        const by = redact(step.why)
+        const row = await writes.markBlocked(tx, removal, { ...step, why: by }, (hold && (await holdById(tx, hold.id))?.until_at) ?? null)
+        if (removal.held_by !== by) await appendEvents(tx, [event(tx, 'removal.held', { by }, about(pass, lease))])
+        await reportKept(tx, pass, row, lease, step.signs ?? [])
       })
     case 'no-provider':
     case 'unknown-account': {

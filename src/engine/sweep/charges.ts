@@ -7,9 +7,10 @@ import { countsFor } from '../../model/sweep/inventory.ts'
 import { orphanCharge } from '../../model/sweep/orphan-charge.ts'
 import { identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
-import { endOrphanCharges, setMachineEnd } from '../../store/costs.ts'
+import { endOrphanCharges } from '../../store/costs.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
+import { recordMachineGone } from '../keeping/machine-gone.ts'
 import { membersOf } from '../member-snapshot.ts'
 import { openFindingsOf } from './findings.ts'
 import type { Inspected } from './inspected.ts'
@@ -92,6 +93,6 @@ export const endVanishedCharges = async (
     const read = await withDeadline('a lookup by id', provider.callDeadlineSeconds * 1000, signal, (inner) =>
       provider.read(identity, config, { signal: inner }),
     ).catch(() => null)
-    if (read?.kind === 'absent') await context.store.write((tx) => setMachineEnd(tx, attempt.id, read.terminated?.at ?? tx.now))
+    if (read?.kind === 'absent') await context.store.write((tx) => recordMachineGone(tx, attempt, identity, read.terminated?.at))
   }
 }

@@ -2,6 +2,7 @@
 import { giveWay } from '../../lib/turns.ts'
 import type { RefEvidence, SweepPolicy } from '../../model/sweep/evidence.ts'
 import { eachGroup, leader, type Group } from '../../model/sweep/group.ts'
+import type { Power } from '../../model/keeping/record.ts'
 import { isRef } from '../../model/ids.ts'
 import { sealInventory, type Expectation, type Inventory } from '../../model/sweep/inventory.ts'
 import { rewindOf, type Rewind } from '../../model/sweep/own-identity.ts'
@@ -25,6 +26,8 @@ export interface Classified {
   group: Group
   evidence: RefEvidence | null
   verdict: Verdict
+  /** Of its machine, if the listing does not show it and a read did. */
+  power?: Power
   /** Evidence that this ledger is older than the resources, as after a restore; null if there is none. */
   rewind: Rewind | null
 }

@@ -1,6 +1,7 @@
 /** Records a sweep's results: one durable finding for each orphan or contradiction, with its quarantine. */
 import { sha256 } from '../../lib/sha256.ts'
 import type { FindingCode } from '../../model/codes.ts'
+import { costText } from '../../model/keeping/report.ts'
 import { fingerprintText, advance, type Quarantine } from '../../model/sweep/quarantine.ts'
 import { completeCell, countsFor, type Inventory } from '../../model/sweep/inventory.ts'
 import { reportDueAt } from '../../model/sweep/index.ts'
@@ -11,6 +12,7 @@ import { resourceKey } from '../../model/removal/identity.ts'
 import type { AttemptId, Ref, ScopeId } from '../../model/ids.ts'
 import type { Contradiction } from '../../providers/contract.ts'
 import { type FindingRow, markReported, unswept } from '../../store/findings.ts'
+import { rowsIn } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
@@ -184,13 +186,19 @@ export const remindOpen = async (tx: Tx, work: SweepWork): Promise<void> => {
     (row) => reportDueAt({ firstSeenAt: row.first_seen_at, reportedAt: row.reported_at }, work.settings.reportEveryMs.value) <= tx.now,
   )
   for (const row of due) await markReported(tx, row.id)
+  const kept = due.flatMap((row) => (row.code === 'protected' ? (row.attempt_id ?? []) : []))
+  const attempts = new Map((await rowsIn(tx, 'attempts', 'id', kept)).map((row) => [row.id, row]))
+  const withCost = (row: FindingRow): string => {
+    const attempt = row.code === 'protected' && row.attempt_id !== null ? attempts.get(row.attempt_id) : undefined
+    return attempt ? `${row.message} ${costText(attempt, row.has_machine === 1)}` : row.message
+  }
   await appendEvents(
     tx,
     due.map((row) =>
       event(
         tx,
         'finding.standing',
-        { code: row.code, message: row.message, timesSeen: row.times_seen },
+        { code: row.code, message: withCost(row), timesSeen: row.times_seen },
         {
           project: row.project,
           targets: [

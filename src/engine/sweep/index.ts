@@ -35,6 +35,7 @@ import type { OrphanEntry } from './removal-evidence.ts'
 import { dropDrained, isDrained, nothingOpen } from './drain.ts'
 import { inspect, type Inspection } from './run.ts'
 import type { Inspected } from './inspected.ts'
+import { recordSightings } from './sightings.ts'
 import { probeDenied } from './probe.ts'
 import { recordStaleLedger, stoppedSince } from './stale-ledger.ts'
 import { recordUntracked } from './untracked.ts'
@@ -141,7 +142,7 @@ const planOrphans = async (
   const approved = (await loadApproved(tx, work)).filter(({ pending }) => !pending.some(({ target }) => waiting.has(target)))
   const counts = countsIn(work, inventory)
   const topology = work.provider.topology?.(work.config)
-  const basis = { project: work.backend.project, scope, sweepId, inventory, topology }
+  const basis = { project: work.backend.project, scope, sweepId, inventory, topology, ownerKind: work.provider.ownerKind }
   const plan = await planSweep(
     tx,
     { scope, ownerKind: work.provider.ownerKind, eligible, approved, counts, oursInScope, limits: work.limits },
@@ -164,6 +165,7 @@ const recordInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, sw
   if (work.backend.scope === null) await keepScope(tx, work, inspected)
   const sweep = { sweepId, work, inventory: inspected.inventory, scope: inspected.scope }
   const recorded = await recordFindings(tx, sweep, inspected.classified, inspected.listing.contradictions, inspected.rechecks)
+  await recordSightings(tx, work, inspected.classified)
   await recordUntracked(tx, sweep, inspected.untracked)
   await recordOrphanCharges(tx, work, inspected)
   await recordVanished(tx, work, inspected.vanished)

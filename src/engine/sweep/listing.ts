@@ -9,6 +9,7 @@ import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
 import { cellKey, type CoverageReport } from '../../model/sweep/inventory.ts'
 import { isRef } from '../../model/ids.ts'
 import { isPlainlyTracked } from '../../model/sweep/plainly-tracked.ts'
+import { isReportable } from '../../model/sweep/reportable.ts'
 import { isBare } from '../../model/sweep/tag-shape.ts'
 import type { Contradiction, ListedResource } from '../../providers/contract.ts'
 import { boundEvidenceOf, evidenceOf } from '../../store/evidence.ts'
@@ -78,17 +79,16 @@ const sift = async (context: EngineContext, listing: Listing, policy: SweepPolic
   if (rest.length > 0) await lookUp(context, listing, policy, rest)
 }
 
-/** Drops contradictions whose ref this installation did not issue, or issued to another project. */
 const withKnownRefs = async (
   context: EngineContext,
   policy: SweepPolicy,
-  contradictions: readonly Contradiction[],
+  { contradictions, startedAt }: Listing,
 ): Promise<Contradiction[]> => {
   const refs = [...new Set(contradictions.flatMap((one) => (one.ref !== undefined && isRef(one.ref) ? [one.ref] : [])))]
   if (refs.length === 0) return contradictions.filter((one) => one.ref === undefined)
   const readAt = await context.store.now()
   const evidence = await context.store.read((session) => evidenceOf(session, refs, readAt))
-  return contradictions.filter((one) => one.ref === undefined || evidence.get(one.ref)?.ledger?.project === policy.project)
+  return contradictions.filter((one) => one.ref === undefined || isReportable(evidence.get(one.ref), policy, startedAt))
 }
 
 /** @throws the provider's error, if no part of the listing can be trusted */
@@ -145,7 +145,7 @@ export const listScope = async (
       }
     }
   }
-  listing.contradictions = await withKnownRefs(context, policy, listing.contradictions)
+  listing.contradictions = await withKnownRefs(context, policy, listing)
   listing.endedAt = await context.store.now()
   return listing
 }

@@ -3,7 +3,8 @@ import { sql } from 'kysely'
 import { redact } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { isEligible } from '../../model/sweep/quarantine.ts'
-import { compare, type Group } from '../../model/sweep/group.ts'
+import { compare } from '../../model/sweep/group.ts'
+import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
 import { countsFor, type Inventory } from '../../model/sweep/inventory.ts'
 import { canariesOf, type Canary, type LimitPolicy, type PlanDecision, type PlanEntry } from '../../model/sweep/limits.ts'
 import { planWith, type ApprovedPlan, type Granted } from '../../model/sweep/plans.ts'
@@ -17,26 +18,24 @@ import type { RemovalEvidence } from '../../model/removal/evidence.ts'
 import { membersIn, objectIn } from '../../model/removal/record.ts'
 import type { RemovalRequest } from '../remove/request.ts'
 import { isOrphanCause } from '../../model/removal/state.ts'
-import { shapeOfGroup } from '../../model/sweep/verdict-protection.ts'
+import { shapeOfGroup, signsOfGroup } from '../../model/sweep/verdict-protection.ts'
 import { openRemovals } from '../remove/open.ts'
+import type { Classified } from './classify.ts'
 import { type RecordedFinding, fingerprintOf } from './findings.ts'
 import type { SweepWork } from './load.ts'
+import { powerHistoryOf } from './sightings.ts'
 import { findingsOf, orphanEvidence, type RemovalBasis, type OrphanEntry } from './removal-evidence.ts'
 
 const dayMs = 86_400_000
 /** A kind of removal that is not among this many recent ones starts as a canary again, which is the safe default. */
 const historyLimit = 500
 
-/**
- * For display and comparison. States are not part of the fingerprint, so stopping or starting a machine does not restart its quarantine.
- */
-const statesOf = ({ members }: Group): string =>
-  redact(
-    members
-      .map(({ resource: { kind, nativeId }, providerState }) => `${kind} ${nativeId}: ${providerState}`)
-      .toSorted(compare)
-      .join(', '),
-  )
+/** For display and comparison. A plan that showed other states, or no restart, does not cover the group. */
+const statesOf = ({ group, power }: Classified, isRestarted: boolean): string => {
+  const stateOf = (member: ObservedResource): string => (member === group.owner ? (power ?? member.providerState) : member.providerState)
+  const states = group.members.map((member) => `${member.resource.kind} ${member.resource.nativeId}: ${stateOf(member)}`)
+  return redact(states.toSorted(compare).join(', ')) + (isRestarted ? '; started after it was seen stopped' : '')
+}
 
 /**
  * An orphan is eligible only if this inventory counts for its location. After a failed page or sanity check, earlier inventories are not
@@ -51,6 +50,7 @@ export const eligibleOrphans = (work: SweepWork, inventory: Inventory, recorded:
     // not deleted.
     if (fingerprintOf(work, classified, 'orphan') !== quarantine.fingerprint) return []
     const kind = classified.group.members[0]?.resource.kind ?? ''
+    const isRestarted = powerHistoryOf(classified) === 'restarted'
     return [
       {
         target: classified.target,
@@ -58,7 +58,8 @@ export const eligibleOrphans = (work: SweepWork, inventory: Inventory, recorded:
         kind,
         rule: classified.verdict.reason,
         fingerprint: quarantine.fingerprint,
-        states: statesOf(classified.group),
+        states: statesOf(classified, isRestarted),
+        ...(isRestarted ? { restarted: true } : {}),
         recorded: one,
       },
     ]
@@ -204,7 +205,8 @@ export const beginPlan = async (tx: Tx, entries: readonly OrphanEntry[], basis: 
       ref: group.ref as Ref,
       state: 'terminated' as const,
     }
-    const shape = shapeOfGroup(group, evidence, basis.topology)
+    const signs = signsOfGroup(group, evidence, { ...basis, now: tx.now })
+    const shape = shapeOfGroup(group, evidence, basis.topology, signs)
     if (shape.kind !== 'exact') return []
     const members = shape.members.map(({ seen }) => ({ ...seen.resource, scope: attempt.scope, facts: {} }))
     const found = orphanEvidence(entry, findings.get(entry.target) ?? null, basis)

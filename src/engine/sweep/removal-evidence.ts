@@ -16,6 +16,7 @@ export interface RemovalBasis {
   inventory: Inventory
   /** The shapes of groups that the provider can delete; undefined if it declares none. */
   topology: Topology | undefined
+  ownerKind: string
   /** The plan's id and number of groups; null: no plan. */
   plan: FoundEvidence['plan']
 }
@@ -44,6 +45,7 @@ export const orphanEvidence = (entry: OrphanEntry, finding: string | null, basis
   const { classified, quarantine } = entry.recorded
   const { verdict, group } = classified
   if (verdict.kind !== 'orphan' || quarantine === null) return undefined
+  const power = classified.power === undefined ? {} : { power: classified.power }
   return {
     reason: verdict.reason,
     finding,
@@ -57,7 +59,11 @@ export const orphanEvidence = (entry: OrphanEntry, finding: string | null, basis
       .filter((cell) => cell.location === group.location)
       .map((cell) => ({ location: cell.location, kind: cell.kind, state: cell.state.kind, resources: cell.resources })),
     plan: basis.plan,
-    members: group.members.map((member) => ({ ...snapshotOf(member), ...(member === group.owner ? { state: member.providerState } : {}) })),
+    ...(entry.restarted ? { restarted: true } : {}),
+    members: group.members.map((member) => ({
+      ...snapshotOf(member),
+      ...(member === group.owner ? { state: member.providerState, ...power } : {}),
+    })),
     proofs: verdict.proofs,
     facts: verdict.facts.slice(0, mostFacts).map(({ fact, source, at }) => ({ fact: redact(fact), source, at })),
   }

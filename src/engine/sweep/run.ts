@@ -12,6 +12,7 @@ import { expectationOf } from './sanity-check.ts'
 import { classifyAll, seal } from './classify.ts'
 import { listScope, type Listing } from './listing.ts'
 import { policyOf, type SweepWork } from './load.ts'
+import { withPower } from './sightings.ts'
 import { rememberProtection } from './prior-protection.ts'
 import { recheckFindings } from './recheck-findings.ts'
 import { findUntracked } from './untracked.ts'
@@ -58,7 +59,8 @@ const classifyListing = async (
   const reads = await explainUnseen(work, expected, signal)
   const counts = await context.store.read((session) => expectationOf(session, work, scope, listing, expected, reads))
   const inventory = seal(work, listing, counts)
-  const classified = await rememberProtection(context, work, scope, inventory, await classifyAll(context, listing, inventory, policy))
+  const listed = await rememberProtection(context, work, scope, inventory, await classifyAll(context, listing, inventory, policy))
+  const classified = await withPower(work, listed, signal)
   const vanished = await classifyVanished(context, work, expected, inventory, reads, signal)
   const rechecks = await recheckFindings(context, work, scope, inventory, classified, signal)
   const untracked = await findUntracked(context, work, listing, classified, signal)

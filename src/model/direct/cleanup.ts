@@ -1,6 +1,6 @@
 /** Decides what `cleanup` does with a lease that has a valid claim. Dry runs and real runs use the same function. */
-import { expiryLabel } from '../expiry-label.ts'
-import { keepLabel } from '../keep.ts'
+import { findSigns, type ReadMember } from '../keeping/rule.ts'
+import { signsWith, signText, type SignCode } from '../keeping/signs.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
 import { decideDirect, directReasons } from './table.ts'
@@ -17,6 +17,7 @@ export const cleanupReasons = {
   create_interrupted: { action: 'delete', text: 'the command creating it exited before it was ready' },
   removal_unfinished: { action: 'delete', text: 'an earlier removal has not finished' },
   gone: { action: 'forget', text: 'its box no longer exists' },
+  remains: { action: 'delete', text: 'its machine no longer exists, and has left other resources' },
   never_made: { action: 'forget', text: 'its creation ended before any provider call' },
   busy: { action: 'skip', text: 'another command is operating on it' },
   claim_changed: { action: 'skip', text: 'its claim changed during cleanup' },
@@ -48,19 +49,56 @@ export const verdictOf = (reason: CleanupReason, detail?: string): CleanupVerdic
   return { action, reason, why: detail === undefined ? text : `${text}: ${detail}` }
 }
 
-/** The expiry rules for a box without a local claim. Its user was never asked, so every label that protects from sweeps protects it too. */
-export const decideUnclaimed = (labels: Readonly<Record<string, string>> | null, nowMs: number): CleanupVerdict => {
-  const decision = decideDirect(labels, nowMs)
-  if (labels === null || decision.action === 'skip') return decision
-  const createdAt = Number(labels['created_at']) * 1000 || null
-  const key = keepLabel(labels) ?? expiryLabel(labels, { createdAt, now: nowMs })?.label
-  return key === undefined ? decision : verdictOf('keep', key)
+const ofLabels: ReadonlySet<SignCode> = new Set(['keep-label', 'possible-keep-label', 'expiry-label', 'labels-unreadable', 'protection'])
+
+export interface UnclaimedGroup {
+  /** The machine or, if that is gone, one of its remains. */
+  head: ReadMember
+  others: readonly ReadMember[]
+  ownerKind: string
+  cascadeKinds: readonly string[]
+  /** How long a create may take until its machine is listed, in ms. */
+  creatingMs: number
+}
+
+/** Only the machine's labels are renewed. Its remains show its first expiry, and no command can be running in them. */
+const decideRemains = (labels: Readonly<Record<string, string>> | null, creatingMs: number, nowMs: number): CleanupVerdict => {
+  const decision = decideDirect(labels && { ...labels, state: 'leased' }, nowMs)
+  if (decision.action === 'skip') return decision
+  return nowMs > Number(labels?.['created_at']) * 1000 + creatingMs ? verdictOf('remains') : verdictOf('not_expired')
+}
+
+/** The expiry rules and the keep rule for a box without a local claim. Its user was never asked, so it is kept like an orphan. */
+export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatingMs }: UnclaimedGroup, nowMs: number): CleanupVerdict => {
+  const labels = head.labels ?? null
+  const decision = head.resource.kind === ownerKind ? decideDirect(labels, nowMs) : decideRemains(labels, creatingMs, nowMs)
+  if (decision.action === 'skip') return decision
+  const members = [head, ...others]
+  const signs = findSigns({
+    members,
+    goneIds: [],
+    ownerKind,
+    requested: { keepLabels: [], cascadeKinds },
+    companions: members.map(({ resource }) => ({ resource, cascade: cascadeKinds.includes(resource.kind) })),
+    power: null,
+    discard: null,
+    block: null,
+    isRetained: false,
+    standing: 'orphan',
+    now: nowMs,
+  })
+  const saved = signsWith(signs, 'member')
+  // A listing may lack members, so the removal's own read decides about attachments and the group's shape.
+  const [sign] = saved.length === members.length ? saved : signs.filter(({ code }) => ofLabels.has(code))
+  return sign === undefined ? decision : verdictOf('keep', signText(sign))
 }
 
 /** What a fresh read of a lease's box shows. */
 export type BoxRead =
   | { kind: 'present'; labels: Record<string, string> | null; guard: GuardState | null }
   | { kind: 'absent'; proof: string }
+  /** Its machine was gone when it was adopted. */
+  | { kind: 'remains' }
   /** Its create recorded no identity, and no box is found by its ref. */
   | { kind: 'unbound' }
   | { kind: 'other_account' | 'unreadable' | 'not_ours' | 'absence_unproved'; why: string }
@@ -99,6 +137,7 @@ const unblockedVerdict = (facts: CleanupFacts): CleanupVerdict => {
   if (removal === 'closed') return verdictOf('removal_closed')
   if ('why' in sight && sight.kind !== 'absence_unproved') return verdictOf(sight.kind, sight.why)
   if (removal === 'ordered' || removal === 'begun') return verdictOf('removal_unfinished')
+  if (sight.kind === 'remains') return verdictOf('remains')
   if (sight.kind === 'present') return byLabels(sight.labels, facts)
   if (!isReady(claim)) return verdictOf('create_interrupted')
   if (sight.kind !== 'absent') return verdictOf('absence_unproved', 'why' in sight ? sight.why : undefined)

@@ -29,7 +29,7 @@ const quickTries = 13
 /** How long a member may still exist after its delete call was accepted, unless the provider reports it as deleting. */
 export const acceptedForMs = 300_000
 
-export const notVerifiedYet = 'the provider accepted the removal, but the deletion is not verified yet'
+const notVerifiedYet = 'the provider accepted the removal, but the deletion is not verified yet'
 
 const refusalText = (refusal: Refusal): string => {
   if (refusal.kind === 'blocked') return `blocked by ${refusal.by}`
@@ -77,7 +77,7 @@ export const verify = (
   const { operationError } = facts.reads
   if (operation !== null && operationError === undefined) return { kind: 'read', of: 'operationError', member, operation }
   if (typeof operationError === 'string') return fail(facts, `the provider accepted the removal, but it failed: ${operationError}`)
-  if (isOutOfRetries(facts)) return fail(facts, notVerifiedYet)
+  if (isOutOfRetries(facts)) return { kind: 'give-up', why: notVerifiedYet, isContradicted: false, isUnverified: true }
   const exists = found.existence === 'exists'
   if (facts.now - acceptedAt <= (exists ? acceptedForMs : 3_600_000))
     return { kind: 'wait', reason: 'verifying', afterMs: pollDelayMs(facts.removal.polls) }

@@ -1,24 +1,18 @@
-/**
- * What blocks a deletion also postpones the machine's backstop: a hold or freeze, a protection, a conflict with the records, or a review. An
- * outage or a missing permission does not, because the backstop exists for those.
- */
+/** What the backstop's loop needs to know about a removal. */
 import { isSameMember, memberNames, type Member } from './identity.ts'
+import type { Removal } from './parse.ts'
 import type { Facts, Step } from './steps.ts'
 import { isMissing } from './stopped.ts'
 
-export const postponesBackstop = (step: Step): boolean =>
+/** The step leaves the machine for a reason that may postpone its backstop. */
+export const leavesMachine = (step: Step): boolean =>
   step.kind === 'review' || (step.kind === 'wait' && step.reason === 'blocked') || ('refusal' in step && step.refusal === 'blocked')
 
-/** The same between two passes, which may be an hour apart or wait for an operator. */
-export const keepsPostponing = ({ removal: { phase, refusal }, block }: Facts): boolean =>
-  phase !== 'finished' &&
-  (block !== null || phase === 'review' || phase === 'unreadable' || refusal === 'blocked' || refusal === 'protected')
+/** The provider refused the deletion, the resource disagrees with the records, or the removal waits for an operator. */
+export const isUnderReview = ({ phase, refusal }: Removal): boolean => phase === 'review' || phase === 'unreadable' || refusal === 'blocked'
 
-/** The removal has stopped, so no pass reports it again, and only an operator ends the postponement. */
-export const postponesUntilReviewed = (facts: Facts): boolean => {
-  const { phase, refusal } = facts.removal
-  return (phase === 'review' || (phase === 'exhausted' && refusal === 'blocked')) && remainingMachine(facts) !== null
-}
+/** No pass reports the removal again, and only an operator can resume it. */
+export const hasStopped = ({ phase, refusal }: Removal): boolean => phase === 'review' || (phase === 'exhausted' && refusal === 'blocked')
 
 /** Null if the removal has no machine, or it is known to be gone. */
 export const remainingMachine = ({ removal, provider, reads }: Facts): Member | null => {

@@ -1,6 +1,9 @@
 /** Binding: a whole group is read afresh, verified, and its members are recorded before the first deletion. */
-import { labelsHash, protectedNow } from './fresh-protection.ts'
-import { guardsOf } from './label-guards.ts'
+import { isLaunchedWith, withoutCopies } from '../keeping/launch.ts'
+import { possibleSurvivors } from '../keeping/record.ts'
+import type { Sign } from '../keeping/signs.ts'
+import { labelsHash } from './fresh-protection.ts'
+import { dropStep, presentAmong, signOn, signsOf, stopIfKept } from './kept.ts'
 import type { Baseline } from './record.ts'
 import { identityKey, memberNames, named, uniqueMembers, type Member } from './identity.ts'
 import { cascadeCause, unknownCause } from './missing-member.ts'
@@ -32,17 +35,18 @@ const whyUnverified = ({ scope, ref, attempt }: Removal, found: Found, isRecorde
 const checkOwnership = (facts: Facts, provider: ProviderFacts, known: readonly Member[], group: readonly Found[]): Step | null => {
   const { removal } = facts
   const recorded = new Set([...known, ...companionsOf(removal)].map(identityKey))
+  const { companions } = removal.attempt
   // Machines first, because other members may be verified only through one.
   const machines: Found[] = []
   const rank = (one: Found): number => (isUntagged(one) ? 2 : Number(one.resource.kind !== provider.ownerKind))
   for (const found of group.toSorted((a, b) => rank(a) - rank(b))) {
     const { resource } = found
-    // A tagged member without a token of its own belongs to the verified machine that it is deleted with.
-    const cascades = found.fixedAttemptToken === null && machines.some((one) => one.takesAlong?.includes(resource.nativeId))
+    // A tagged member without a token of its own belongs to the verified machine that it was launched with.
+    const isLaunched = found.fixedAttemptToken === null && machines.some((one) => isLaunchedWith(one, found, companions, 'later'))
     const isInternal = provider.topology?.internal?.includes(resource.kind) === true && isUntagged(found)
     const why = isInternal
       ? whyNotInternal(found, machines[0], removal.attempt.token)
-      : whyUnverified(removal, found, cascades || recorded.has(identityKey(resource)))
+      : whyUnverified(removal, found, isLaunched || recorded.has(identityKey(resource)))
     if (why !== null) return fail(facts, `group member ${named(resource)}: ${why}`, resource)
     if (!isInternal && resource.kind === provider.ownerKind) machines.push(found)
   }
@@ -56,7 +60,6 @@ const differsFromPlan = (removal: Removal, provider: ProviderFacts, known: reado
   const mayBeUnlisted = (found: Found): boolean =>
     provider.topology?.maybeUnlisted?.includes(found.resource.kind) === true &&
     cascades.includes(found.resource.nativeId) &&
-    protectedNow(found) === null &&
     recorded.has(identityKey(found.resource))
   const [planned, present] = [new Set(known.map(identityKey)), keysOf(group)]
   const added = group.find((found) => !planned.has(identityKey(found.resource)) && !mayBeUnlisted(found))
@@ -65,11 +68,15 @@ const differsFromPlan = (removal: Removal, provider: ProviderFacts, known: reado
   return lost ? `group member ${named(lost)} is gone` : null
 }
 
-/** A failed read, a protected member or a changed orphan stops the whole group. */
-const checkKnown = (facts: Facts, states: MemberStates): Step | null => {
+/** A failed read, a sign or a changed orphan stops the whole group. Which attachments are foreign shows only once the group is read. */
+const checkKnown = (facts: Facts, provider: ProviderFacts, states: MemberStates): Step | null => {
   for (const { member, state } of states) if (state.kind === 'failed') return fail(facts, state.error, state.contradiction && member)
   const [changed] = states.flatMap(({ state }) => (state.kind === 'present' && state.changed !== null ? [state.changed] : []))
-  return waitIfInvisible(states) ?? waitIfProtected(states) ?? (changed === undefined ? null : { kind: 'drop', why: changed })
+  const present = presentAmong(states)
+  const unattached = present.map((found) => ({ ...found, attachedTo: [], leavesBehind: [] }))
+  const signs = signsOf(facts, provider, unattached).filter(({ code }) => code !== 'foreign-cascade')
+  const stop = waitIfInvisible(states) ?? waitIfProtected(states) ?? stopIfKept(facts, provider, present, signs)
+  return stop ?? (changed === undefined ? null : dropStep(provider, present, changed))
 }
 
 type Absence = Proof & { cause: string | null }
@@ -78,16 +85,25 @@ export const decideBinding = (facts: Facts, provider: ProviderFacts, first: Memb
   const { removal, reads } = facts
   const states = reads.members
   if (states === undefined) return read('members', removal.planned.length > 0 ? removal.planned : [first, ...companionsOf(removal)])
-  const stop = checkKnown(facts, states)
+  const stop = checkKnown(facts, provider, states)
   if (stop !== null) return stop
   const known = states.map(({ member }) => member)
   if (reads.group === undefined) return read('group', known)
   if (reads.group.error !== undefined) return fail(facts, `could not read the resource group: ${reads.group.error}`)
-  const present = states.flatMap(({ state }) => (state.kind === 'present' ? [state.found] : []))
-  const group = reads.group.members ?? present
+  const present = presentAmong(states)
+  const recorded = new Set([...known, ...companionsOf(removal)].map(identityKey))
+  const group = withoutCopies(reads.group.members ?? present, {
+    ownerKind: provider.ownerKind,
+    companions: removal.attempt.companions,
+    isRecorded: ({ resource }) => recorded.has(identityKey(resource)),
+  })
   const shown = keysOf(group)
   const lost = present.find(({ resource }) => !shown.has(identityKey(resource)))
   if (lost) return fail(facts, `${named(lost.resource)} exists but is missing from its group`)
+  if (reads.goneEarlier === undefined) return read('goneEarlier')
+  const signs = signsOf(facts, provider, group)
+  const kept = stopIfKept(facts, provider, group, signs)
+  if (kept !== null) return kept
   const unverified = checkOwnership(facts, provider, known, group)
   if (unverified !== null) return unverified
 
@@ -109,9 +125,8 @@ export const decideBinding = (facts: Facts, provider: ProviderFacts, first: Memb
     return { kind: 'finish', proofs: [one, ...others], contradictions: gone.flatMap(({ state }) => state.contradictions) }
   const differs = removal.kind === 'orphan' ? differsFromPlan(removal, provider, known, group) : null
   if (differs !== null) return { kind: 'drop', why: differs }
-  if (reads.goneEarlier === undefined) return read('goneEarlier')
   const earlier = reads.goneEarlier.filter((member) => !shown.has(identityKey(member)))
-  return checkShape(facts, provider, { group, earlier, absent, isNew })
+  return checkShape(facts, provider, { group, earlier, absent, isNew, signs })
 }
 
 interface Survey {
@@ -119,6 +134,7 @@ interface Survey {
   earlier: Member[]
   absent: Absence[]
   isNew: boolean
+  signs: readonly Sign[]
 }
 
 type Shaped = ShapeMember & { found: Found }
@@ -128,7 +144,9 @@ const checkShape = (facts: Facts, { topology, ownerKind }: ProviderFacts, survey
   const { removal } = facts
   const { group, earlier, absent, isNew } = survey
   const members = group.map((found): Shaped => {
-    const { resource, attachedTo = [], takesAlong = [], reportOnly = null } = found
+    const { resource, takesAlong = [], reportOnly = null } = found
+    // A saved member is not deleted, so it may be attached to anything.
+    const attachedTo = signOn(survey.signs, resource) ? [] : (found.attachedTo ?? [])
     return { kind: resource.kind, nativeId: resource.nativeId, attachedTo, takesAlong, reportOnly, found }
   })
   const continues = removal.onMissingMember === 'continue'
@@ -145,7 +163,9 @@ const checkShape = (facts: Facts, { topology, ownerKind }: ProviderFacts, survey
   // A new group may still gain companions, so it is not bound as incomplete.
   const absentKinds = continues && !isNew && topology ? requiredKinds(topology, question).filter(lacks) : []
   const gone = [...accounted, ...absentKinds.map((kind) => ({ kind, nativeId: null }))]
-  const shape: Shape<Shaped> = topology === undefined ? { kind: 'exact', members } : shapeOf(topology, members, { ...question, gone })
+  const survivors = removal.kind === 'orphan' ? possibleSurvivors(removal.attempt) : []
+  const shape: Shape<Shaped> =
+    topology === undefined ? { kind: 'exact', members } : shapeOf(topology, members, { ...question, gone, survivors })
   // A version 1 record has no history of calls, so its machine must exist or be acknowledged as missing.
   const needsMachine = removal.version === 1 && !members.some((one) => one.kind === ownerKind)
   const machines = needsMachine ? absent.map(({ identity }) => identity).filter(({ kind }) => kind === ownerKind) : []
@@ -168,7 +188,7 @@ const binding = (
   removal: Removal,
   diskKinds: readonly string[],
   sorted: Shaped[],
-  { earlier, absent }: Survey,
+  { earlier, absent, signs }: Survey,
   absentKinds: string[],
 ): Step => {
   const continues = removal.onMissingMember === 'continue'
@@ -183,8 +203,7 @@ const binding = (
     members: sorted.map(({ found }) => ({
       immutableId: nameOf(found.resource),
       labelsHash: found.labels === undefined ? null : labelsHash(found.labels),
-      ...(found.labels ? { guards: guardsOf(found.labels) } : {}),
-      attachedTo: found.attachedTo ?? null,
+      attachedTo: signOn(signs, found.resource) ? null : (found.attachedTo ?? null),
       takesAlong: found.takesAlong ?? null,
     })),
     ...(absentKinds.length === 0 ? {} : { absentKinds }),

@@ -58,6 +58,13 @@ const covers = (stop: Stop, target: RemovalTarget): boolean => {
   return !isIssuedAfter(stop, target.issuedAt) && (stop.scope === '*' || stop.scope === target.scope)
 }
 
+/** The hold that `blockedBy` names, if it names one. */
+export const blockingHold = (
+  target: RemovalTarget,
+  holds: readonly HoldFacts[],
+  frozenScopes: readonly (string | Stop)[],
+): HoldFacts | undefined => (blockedBy(target, [], frozenScopes) === null ? holdAmong(holds, target) : undefined)
+
 export const freezeText = (scope: string): string => (scope === '*' ? 'freeze' : `freeze of ${scope}`)
 
 /**

@@ -1,7 +1,7 @@
 /**
  * The removal state machine. `nextStep` returns one step, the engine performs it, and after a read it asks again.
  *
- * Only `decideDelete` returns a delete, after every check above it has passed. The engine then commits an intent, which checks the row lock
+ * Only `decideDelete` returns a delete, after every check above it has passed, the keep rule (`kept.ts`) among them. The engine then commits an intent, which checks the row lock
  * and `blockedBy` once more (I3, I7, I10).
  */
 import { hostReleaseBlockedBy } from '../host.ts'
@@ -12,7 +12,8 @@ import { checkExhausted, confirmGone, verify } from './after-call.ts'
 import { decideBinding, needsBinding } from './bind.ts'
 import { blockedBy, type HoldFacts, type RemovalTarget } from './blocks.ts'
 import { cascadeOf, cascadesNow, groupFacts, judgeGroup } from './group.ts'
-import { isSameMember, memberNames, named, type Identity, type Member } from './identity.ts'
+import { isSameMember, memberNames, named, type Member } from './identity.ts'
+import { dropStep, keepSaved, labelSaved, presentAmong, signOn, signsOf, stopIfKept } from './kept.ts'
 import type { Present } from './member-state.ts'
 import { keyMismatch } from './ownership.ts'
 import { isMachine, type Removal } from './parse.ts'
@@ -109,28 +110,27 @@ const finishWithCauses = (facts: Facts, states: MemberStates): Step | null =>
     ? finishIfAbsent(states)
     : (readCauses(facts) ?? finishIfAbsent(states, (member, state) => withCause(state.proof, causeOf(facts, member, state))))
 
-/** A changed orphan goes back to the sweeps. Any other removal keeps failing until the change is undone. */
-const refuse = (facts: Facts, member: Identity, why: string, prefix = ''): Step =>
-  facts.removal.kind === 'orphan' ? { kind: 'drop', why } : fail(facts, prefix + why, member)
-
 /** A group of one has no baseline, and its exact not-found finishes the removal under either missing-member policy. */
 const decideAlone = (facts: Facts, provider: ProviderFacts, states: MemberStates): Step => {
   const [only] = states
   if (only?.state.kind !== 'present') return finishWithCauses(facts, states) ?? unreachable(facts)
   const { member, state } = only
-  const [along] = state.found.takesAlong ?? []
-  if (along !== undefined && state.found.existence === 'exists')
-    return refuse(facts, member, `deleting ${named(member)} would also delete ${along}, which is not part of this removal`)
-  return decideDelete(facts, provider, member, state, null)
+  const present = [state.found]
+  const signs = signsOf(facts, provider, present)
+  const kept = stopIfKept(facts, provider, present, signs)
+  if (kept !== null) return kept
+  return signOn(signs, member) ? keepSaved(facts, provider, present, signs) : decideDelete(facts, provider, member, state, null)
 }
 
-/** Every absence must be recorded, and every remaining member must be as it was bound (`judgeGroup`). */
+/** Every absence must be recorded, no sign may keep the group, and every member that is not saved must be as it was bound (`judgeGroup`). */
 const decideGroup = (facts: Facts, provider: ProviderFacts, states: MemberStates): Step => {
   const { removal, reads, now } = facts
   const mayBeExplained =
     states.some(({ state }) => state.kind === 'absent') || removal.baseline?.members.some((one) => one.takesAlong?.length)
   if (mayBeExplained && reads.calls === undefined) return read('calls')
-  const group = groupFacts(removal, states, reads.calls?.answered)
+  const present = presentAmong(states)
+  const signs = signsOf(facts, provider, present)
+  const group = groupFacts(removal, states, reads.calls?.answered, (member) => signOn(signs, member) !== undefined)
   const cascades = cascadesNow(group)
   if (cascades.size > 0) return { kind: 'record', what: 'cascades', cascades }
   const verdict = judgeGroup(group)
@@ -153,10 +153,15 @@ const decideGroup = (facts: Facts, provider: ProviderFacts, states: MemberStates
         proof: withCause(state.proof, causeOf(facts, member, state)),
       }
     )
-  const protection = waitIfProtected(states)
-  if (protection !== null) return protection
-  if (verdict.kind === 'changed') return refuse(facts, member, verdict.why, 'the group changed after the removal began: ')
+  const kept = waitIfProtected(states) ?? stopIfKept(facts, provider, present, signs)
+  if (kept !== null) return kept
+  // A changed orphan goes back to the sweeps. Any other removal keeps failing until the change is undone.
+  if (verdict.kind === 'changed' && removal.kind === 'orphan') return dropStep(provider, present, verdict.why)
+  if (verdict.kind === 'changed') return fail(facts, `the group changed after the removal began: ${verdict.why}`, member)
+  if (verdict.kind === 'saved') return keepSaved(facts, provider, present, signs)
   if (verdict.kind !== 'next' || state.kind !== 'present') return unreachable(facts)
+  const label = member.kind === provider.ownerKind && removal.phase !== 'verifying' ? labelSaved(facts, provider, present, signs) : null
+  if (label !== null) return label
 
   // Someone may have deleted the machine to rescue its disks, so they wait one grace period.
   const until = provider.topology?.disks?.includes(member.kind) ? (removal.baseline?.vanished?.disksUntil ?? now) : now
@@ -177,7 +182,7 @@ const decideDelete = (facts: Facts, provider: ProviderFacts, member: Member, sta
   const protection = state.protectedBy ?? (isAutomaticHostRelease ? hostReleaseBlockedBy(facts.hostPolicy) : null)
   const block = state.protectedBy ?? modeBlock(removal, facts.mode) ?? protection
   if (block !== null) return { kind: 'wait', reason: 'blocked', why: block, ...(block === protection ? { refusal: 'protected' } : {}) }
-  if (state.changed !== null) return { kind: 'drop', why: state.changed }
+  if (state.changed !== null) return dropStep(provider, [state.found], state.changed)
   return { kind: 'delete', member, read: state, isAlone: group === null, along: cascadeOf(group ?? [], state.found) }
 }
 

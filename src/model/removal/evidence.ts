@@ -29,6 +29,8 @@ export interface FoundEvidence {
   coverage: { location: string; kind: string; state: string; resources: number }[]
   /** `id` ends in the SHA-256 of the plan's contents. */
   plan: { id: string; size: number; approval?: PlanApproval } | null
+  /** The plan showed that the machine had been started after it was seen stopped. */
+  restarted?: true
   /** Missing if an older version ordered the removal. */
   members?: readonly SweepSnapshot[]
   /** Each member's matching tags and immutable attribute (I6). */

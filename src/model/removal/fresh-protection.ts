@@ -1,14 +1,15 @@
-/** The last check of an orphan before its deletion: someone may have protected or changed it since the listing. */
+/** The last check of an orphan before its deletion: someone may have changed it since the listing. */
 import { sha256 } from '../../lib/sha256.ts'
-import { keepLabel } from '../keep.ts'
+import { withoutSavedLabel } from '../keeping/explicit-label.ts'
+import type { Power } from '../keeping/record.ts'
 
 /** A missing field is one that the provider's reads do not show, so the listing's value still applies. */
 export interface FreshlyRead {
   labels?: Readonly<Record<string, string>> | null
-  reportOnly?: string | null
   name?: string
   attachedTo?: readonly string[]
   providerState?: string
+  power?: Power
   existence?: 'exists' | 'going' | 'gone'
 }
 
@@ -22,18 +23,15 @@ export interface SweepSnapshot {
   attachedTo: readonly string[]
   /** The provider's state, such as `stopped`. Only a machine has it, because its deletion changes the others'. Older versions stored none. */
   state?: string
+  /** Set if `state` does not show it. */
+  power?: Power
 }
 
-/** The label or option that forbids the deletion; null if none does. */
-export const protectedNow = (found: FreshlyRead): string | null => {
-  if (found.labels === null) return 'its labels cannot be read, and one of them may protect it'
-  const label = found.labels === undefined ? null : keepLabel(found.labels)
-  if (label !== null) return `label ${label}=${found.labels?.[label] ?? ''}`
-  return found.reportOnly ?? null
-}
-
+/** Ignores the saved label, because Leasehold writes it during a removal. */
 export const labelsHash = (labels: Readonly<Record<string, string>> | null): string =>
-  sha256(labels === null ? 'unreadable' : JSON.stringify(Object.entries(labels).toSorted(([a], [b]) => (a < b ? -1 : 1))))
+  sha256(
+    labels === null ? 'unreadable' : JSON.stringify(Object.entries(withoutSavedLabel(labels)).toSorted(([a], [b]) => (a < b ? -1 : 1))),
+  )
 
 export const snapshotOf = (seen: {
   resource: Pick<SweepSnapshot, 'location' | 'kind' | 'nativeId'>
@@ -55,6 +53,8 @@ export const changedSince = (then: SweepSnapshot, found: FreshlyRead): string | 
   if (found.name !== undefined && sha256(found.name) !== then.nameHash) return 'its name has changed'
   if (then.state !== undefined && found.existence === 'exists' && found.providerState !== then.state)
     return `its state has changed from ${then.state} to ${found.providerState}`
+  if (then.power !== undefined && found.power !== undefined && found.power !== then.power)
+    return `its state has changed from ${then.power} to ${found.power}`
   // A lost attachment is no change: its own group may be partly deleted by now.
   const attached = found.attachedTo?.find((one) => !then.attachedTo.includes(one))
   return attached === undefined ? null : `it has been attached to ${attached}`

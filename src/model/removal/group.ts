@@ -1,12 +1,11 @@
 /** Compares the fresh reads of a bound group with its baseline, its progress and its own delete calls. */
 import { notVisibleYetText } from '../absence.ts'
 import { labelsHash as hashOf } from './fresh-protection.ts'
-import { identityKey, memberNames, named } from './identity.ts'
-import { keepsGuards } from './label-guards.ts'
+import { identityKey, isSameMember, memberNames, named, type Member } from './identity.ts'
 import type { MemberState } from './member-state.ts'
 import type { MissingMemberPolicy } from './missing-member.ts'
 import type { Found } from './ownership.ts'
-import { comparesAllLabels, type Removal } from './parse.ts'
+import { comparesLabels, type Removal } from './parse.ts'
 import { withBaseline, type BoundMember } from './record.ts'
 import type { MemberStates } from './steps.ts'
 import { isMissing } from './stopped.ts'
@@ -16,8 +15,6 @@ export type MemberRead =
   | {
       kind: 'present'
       labelsHash?: string | undefined
-      /** Set if they are readable, and only a change of ownership or protection counts. */
-      labels?: Readonly<Record<string, string>>
       attachedTo?: readonly string[] | undefined
       takesAlong?: readonly string[] | undefined
       /** The provider reports that it is being deleted. */
@@ -36,6 +33,10 @@ export interface GroupFacts {
   answered: ReadonlySet<string>
   /** The members whose absence an operator acknowledged, each with the name and reason. */
   acknowledged: ReadonlyMap<string, string>
+  /** The members that stay by the keep rule. */
+  saved?: ReadonlySet<string>
+  /** The members that have had the saved label. Whoever wanted one may delete it. */
+  labelled?: ReadonlySet<string>
   /** The member whose deletion is being verified. */
   underWay?: string | undefined
   /** One for each remaining member. */
@@ -56,6 +57,8 @@ export type GroupJudgement =
   /** The same under `onMissingMember: stop`: the removal waits for an acknowledgement. */
   | { kind: 'unexplained'; members: BoundMember[] }
   | { kind: 'next'; member: BoundMember }
+  /** Only saved members remain. */
+  | { kind: 'saved'; member: BoundMember }
   /** Every member is in the progress. */
   | { kind: 'done' }
 
@@ -67,23 +70,33 @@ const memberRead = (removal: Removal, state: MemberState): MemberRead => {
   const { existence, labels, attachedTo, takesAlong } = state.found
   // The labels of a resource that is being deleted may be unreadable already.
   if (existence !== 'exists') return { kind: 'present', attachedTo, takesAlong, going: true }
-  const labelsHash = labels === undefined ? undefined : hashOf(labels)
-  return { kind: 'present', attachedTo, takesAlong, labelsHash, ...(labels && !comparesAllLabels(removal) ? { labels } : {}) }
+  const labelsHash = labels === undefined || !comparesLabels(removal) ? undefined : hashOf(labels)
+  return { kind: 'present', attachedTo, takesAlong, labelsHash }
 }
 
 /** @param answered the `identityKey` of each member whose delete call the provider accepted */
-export const groupFacts = (removal: Removal, states: MemberStates, answered: ReadonlySet<string> = new Set()): GroupFacts => {
+export const groupFacts = (
+  removal: Removal,
+  states: MemberStates,
+  answered: ReadonlySet<string> = new Set(),
+  isSaved: (member: Member) => boolean = () => false,
+): GroupFacts => {
   const { members, progress } = removal
   const nameOf = memberNames(members)
   const acknowledged = removal.acknowledged.flatMap((one) =>
     members.filter((member) => isMissing(one, member)).map((member) => [nameOf(member), `${one.by}: ${one.reason}`] as const),
   )
+  const wasLabelled = (member: Member): boolean =>
+    removal.attempt.companions.some((one) => one.labelledAt !== undefined && isSameMember(one.resource, member))
+  const saved = new Set(members.filter((one) => isSaved(one) && !answered.has(identityKey(one))).map(nameOf))
   return {
+    saved,
+    labelled: new Set(members.filter(wasLabelled).map(nameOf)),
     members: withBaseline(members, removal.baseline),
     progress,
     answered: new Set(members.filter((one) => answered.has(identityKey(one))).map(nameOf)),
     acknowledged: new Map(acknowledged),
-    underWay: removal.phase === 'verifying' ? members.map(nameOf).find((name) => !progress.includes(name)) : undefined,
+    underWay: removal.phase === 'verifying' ? members.map(nameOf).find((name) => !progress.includes(name) && !saved.has(name)) : undefined,
     reads: new Map(states.map(({ member, state }) => [nameOf(member), memberRead(removal, state)])),
     onMissingMember: removal.onMissingMember,
   }
@@ -116,28 +129,29 @@ const awaitsParent = (facts: GroupFacts, member: BoundMember): boolean =>
     .some((parent) => parent === facts.underWay && facts.answered.has(parent) && facts.reads.get(parent)?.kind === 'present')
 
 /**
- * Finds bound cascades that no longer apply: the parent's read before its call does not show them, or the parent is gone and the member
- * still exists. Such a cascade no longer explains an absence.
- * @returns the remaining cascade of each parent that changed
+ * Finds the cascades that differ from the baseline. Before its call, a parent's read shows its cascade. Once it is gone, a member that still
+ * exists has left the cascade, unless the keep rule is waiting for that member. Only a current cascade explains an absence.
+ * @returns the cascade of each parent that changed
  */
 export const cascadesNow = (facts: GroupFacts): ReadonlyMap<string, readonly string[]> => {
   const nameOf = nameIn(facts)
   const existing = new Set(
     facts.members.flatMap((member) => {
       const read = facts.reads.get(nameOf(member))
-      return read?.kind === 'present' && read.going !== true ? [member.nativeId] : []
+      return read?.kind === 'present' && read.going !== true && !facts.saved?.has(nameOf(member)) ? [member.nativeId] : []
     }),
   )
   const now = new Map<string, readonly string[]>()
   for (const member of facts.members) {
     const { takesAlong } = member
-    if (takesAlong === null || takesAlong.length === 0) continue
+    if (takesAlong === null) continue
     const name = nameOf(member)
     const read = facts.reads.get(name)
     const shown = read?.kind === 'present' && read.going !== true && !facts.answered.has(name) ? read.takesAlong : undefined
     const isGone = facts.progress.includes(name)
-    const kept = takesAlong.filter((id) => (shown === undefined || shown.includes(id)) && !(isGone && existing.has(id)))
-    if (kept.length < takesAlong.length) now.set(name, kept)
+    const isMember = (id: string): boolean => takesAlong.includes(id) || facts.members.some(({ nativeId }) => nativeId === id)
+    const cascade = (shown ?? takesAlong).filter((id) => isMember(id) && !(isGone && existing.has(id)))
+    if (cascade.length !== takesAlong.length || cascade.some((id) => !takesAlong.includes(id))) now.set(name, cascade)
   }
   return now
 }
@@ -148,37 +162,36 @@ const explained = (facts: GroupFacts, member: BoundMember, proof: string): strin
   const who = facts.acknowledged.get(nameOf(member))
   if (who !== undefined) return `${proof}; its absence was acknowledged by ${who}`
   const parent = parentsOf(facts, member).find((other) => facts.progress.includes(nameOf(other)) || isGoing(facts, other))
+  if (facts.labelled?.has(nameOf(member))) return `${proof}; it had been saved, and Leasehold made no delete call for it`
   return parent === undefined ? null : `${proof}; deleted by cascade from ${named(parent)}`
 }
 
 /** A member that was bound without tags may get them late, but only those that another member was bound with. */
 const hasBoundLabels = (member: BoundMember, read: MemberRead & { kind: 'present' }, members: readonly BoundMember[]): boolean => {
-  const { labelsHash, labels } = read
+  const { labelsHash } = read
   if (labelsHash === undefined || member.labelsHash === null) return true
   const models = [member, ...(member.untagged ? members.filter((other) => !other.untagged) : [])]
-  return models.some((one) => one.labelsHash === labelsHash || (labels !== undefined && keepsGuards(one, labels)))
+  return models.some((one) => one.labelsHash === labelsHash)
 }
 
-/** How a member differs from its baseline; null if it does not. It may lose an attachment only to a member that is in the progress. */
+/**
+ * How a member differs from its baseline; null if it does not. It may lose an attachment only to a member that is in the progress. Its
+ * cascade is left to the keep rule.
+ */
 export const memberChange = (
   member: BoundMember,
   read: MemberRead & { kind: 'present' },
   facts: Pick<GroupFacts, 'members' | 'progress'>,
 ): string | null => {
-  if (!hasBoundLabels(member, read, facts.members))
-    return `the labels of ${named(member)} have changed${read.labels ? ' in ownership or protection' : ''}`
+  if (!hasBoundLabels(member, read, facts.members)) return `the labels of ${named(member)} have changed`
+  const { attachedTo: before } = member
+  const { attachedTo: now } = read
+  if (now === undefined || before === null) return null
+  const added = now.find((id) => !before.includes(id))
+  if (added !== undefined) return `${named(member)} is now attached to ${added}`
   const isGone = (id: string): boolean => facts.members.some((one) => one.nativeId === id && facts.progress.includes(nameIn(facts)(one)))
-  for (const [now, then, relation] of [
-    [read.attachedTo, member.attachedTo, 'attached to'],
-    [read.takesAlong, member.takesAlong, 'deleted together with'],
-  ] as const) {
-    if (now === undefined || then === null) continue
-    const added = now.find((id) => !then.includes(id))
-    if (added !== undefined) return `${named(member)} is now ${relation} ${added}`
-    const lost = then.find((id) => !now.includes(id) && !isGone(id))
-    if (lost !== undefined && relation === 'attached to') return `${named(member)} is no longer ${relation} ${lost}`
-  }
-  return null
+  const lost = before.find((id) => !now.includes(id) && !isGone(id))
+  return lost === undefined ? null : `${named(member)} is no longer attached to ${lost}`
 }
 
 /** Decides one step of a removal. In order: record an explained absence, stop on a doubt, handle other absences, delete the next member. */
@@ -214,9 +227,11 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
     facts.onMissingMember === 'continue' && read.kind === 'present' && read.going === true
   const leaving = seen.filter(({ member, read }) => nameOf(member) === facts.underWay || isGoingAnyway(read))
   const progress = [...facts.progress, ...leaving.map(({ member }) => nameOf(member))]
-  for (const { member, read } of seen) {
+  const ending = seen.filter(({ member }) => !facts.saved?.has(nameOf(member)))
+  for (const { member, read } of ending) {
     const why = read.kind === 'present' ? memberChange(member, read, { members: facts.members, progress }) : null
     if (why !== null) return { kind: 'changed', member, why }
   }
-  return { kind: 'next', member: first }
+  const [next] = ending
+  return next === undefined ? { kind: 'saved', member: first } : { kind: 'next', member: next.member }
 }

@@ -1,10 +1,10 @@
 /** What a fresh read of one member means for its removal. */
 import { absenceCountsFrom } from '../absence.ts'
 import { decideDirect } from '../direct/table.ts'
-import { changedSince, protectedNow } from './fresh-protection.ts'
+import { changedSince } from './fresh-protection.ts'
 import { identityKey, memberNames, type Member } from './identity.ts'
 import { isUntagged, lacksOwnershipTags, preflight, type Found } from './ownership.ts'
-import { comparesAllLabels, goesWithMachine, isMachine, type Removal } from './parse.ts'
+import { comparesLabels, goesWithMachine, isAdoptedRemains, isMachine, type Removal } from './parse.ts'
 import { withBaseline } from './record.ts'
 
 /** Another resource that the read showed, and that disagrees with the records. */
@@ -33,7 +33,7 @@ export interface Present {
   kind: 'present'
   found: Found
   contradictions: Contradiction[]
-  /** The label or option that forbids the deletion now. */
+  /** Why the labels of a direct box no longer show it as expired. */
   protectedBy: string | null
   /** How an orphan differs from what the sweep saw. */
   changed: string | null
@@ -46,10 +46,10 @@ export type MemberState =
   | { kind: 'invisible'; until: number }
   | { kind: 'failed'; error: string; contradiction: boolean; replaced?: true }
 
-/** An ended lease's box is deleted whatever its labels say, unless a direct `cleanup` ordered the removal because of those labels. */
-const protectionOf = ({ kind, cause, evidence, attempt }: Removal, found: Found): string | null => {
-  if (kind === 'orphan') return protectedNow(found)
+/** A direct `cleanup` orders a removal because of the machine's expiry labels, so the fresh read must still show them as expired. */
+const protectionOf = ({ cause, evidence, attempt }: Removal, found: Found): string | null => {
   if (cause !== 'expired' || !evidence?.direct || found.existence !== 'exists' || found.resource.kind !== attempt.machine?.kind) return null
+  if (isAdoptedRemains(attempt.machine)) return null
   const { action, why } = decideDirect(found.labels ?? null, evidence.direct.at)
   return action === 'skip' ? `its labels (${why})` : null
 }
@@ -77,7 +77,7 @@ export const classifyRead = (removal: Removal, member: Member, read: ReadResult)
   // A member that was bound without tags may stay so. Ownership tags that it has gained are checked here, and other labels by `judgeGroup`.
   const wasUntagged = removal.baseline?.untagged?.includes(memberNames(removal.members)(member)) === true
   const isStillUntagged =
-    wasUntagged && (found.existence !== 'exists' || (comparesAllLabels(removal) ? isUntagged : lacksOwnershipTags)(found))
+    wasUntagged && (found.existence !== 'exists' || (comparesLabels(removal) ? isUntagged : lacksOwnershipTags)(found))
   const gained = wasUntagged && !isStillUntagged ? 'it had no tags when the removal began, and has some now: ' : ''
   if (found.signatureError !== null && !isStillUntagged && !attempt.isAdopted) return replaced(gained + found.signatureError)
   if (removal.machineVanished && isMachine(removal, member))

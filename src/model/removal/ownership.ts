@@ -1,18 +1,16 @@
 /** Whether a fresh read proves that a resource is the one that a create attempt made: by its tags and by an immutable attribute (I6). */
+import type { ReadMember } from '../keeping/rule.ts'
 import { named, sameResource, type Identity, type Member } from './identity.ts'
 
 /** What removals use of the provider contract's `FoundResource`. */
-export interface Found {
+export interface Found extends ReadMember {
   resource: Member
   tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
   fixedAttemptToken: string | null
   providerState: string
-  existence: 'exists' | 'going' | 'gone'
-  labels?: Readonly<Record<string, string>> | null
-  reportOnly?: string | null
   name?: string
-  attachedTo?: readonly string[]
-  takesAlong?: readonly string[]
+  launchedAt?: number | null
+  attachedAt?: number | null
   version?: string
   /** Why its signed tag is not this installation's; null if it verifies or none is expected. */
   signatureError: string | null

@@ -1,4 +1,5 @@
 /** A removal's row as the state machine sees it. */
+import type { KeepingRecord, RecordedCompanion } from '../keeping/record.ts'
 import type { RemovalEvidence } from './evidence.ts'
 import type { Baseline } from './record.ts'
 import { isSameMember, type Member, type MemberId } from './identity.ts'
@@ -22,7 +23,7 @@ import { isOverRemoval } from './state.ts'
 import type { Acknowledged, MissingMember } from './stopped.ts'
 
 /** The create attempt whose resources are deleted. */
-export interface Attempt extends RemovalKey {
+export interface Attempt extends RemovalKey, KeepingRecord {
   token: string
   deadlineAt: number
   /** The installation that the tags must name. For an adopted box it is the one that created it, whose signature cannot be checked. */
@@ -30,8 +31,7 @@ export interface Attempt extends RemovalKey {
   isAdopted: boolean
   /** Null if the create's result was never recorded. */
   machine: Member | null
-  /** `cascade`: the provider deletes it with the machine. */
-  companions: readonly { resource: Member; cascade: boolean }[]
+  companions: readonly RecordedCompanion<Member>[]
 }
 
 export type Phase =
@@ -116,14 +116,15 @@ export const parseRemoval = (row: RemovalRecord, config: Readonly<Record<string,
   }
 }
 
+/** The fact that adoption records if the machine was gone already. One of its remains then stands in for it. */
+export const remainsFact = 'adoptedAsRemains'
+export const isAdoptedRemains = (recorded: Member | null): boolean => recorded?.facts[remainsFact] !== undefined
+
 export const isMachine = ({ attempt: { machine } }: Removal, member: MemberId): boolean =>
   machine !== null && isSameMember(machine, { ...member, scope: machine.scope })
 
-/**
- * Whether any change of a member's labels stops the removal, and not only one of ownership or protection. A new label may be the only sign
- * that someone has begun to use an orphan, or the disk of a machine that vanished for an unknown cause.
- */
-export const comparesAllLabels = ({ kind, baseline }: Removal): boolean => kind === 'orphan' || baseline?.vanished?.disksUntil != null
+/** Whether any change of a member's labels stops the removal. A new label may be the only sign that someone has begun to use an orphan. */
+export const comparesLabels = ({ kind }: Removal): boolean => kind === 'orphan'
 
 /** Whether the provider was known at creation to delete this member with the machine. */
 export const goesWithMachine = ({ attempt }: Removal, member: MemberId): boolean =>

@@ -1,7 +1,6 @@
 /** Reads the JSON columns of a removal's row. A corrupt column reads as empty, so that lists still show the row: check `whyUnreadable` before acting. */
 import { sha256 } from '../../lib/sha256.ts'
 import { isSameMember, memberNames, memberText, type Identity, type Member, type MemberId } from './identity.ts'
-import type { LabelGuards } from './label-guards.ts'
 import type { Failing } from './retry.ts'
 import { isOverRemoval, type RemovalState } from './state.ts'
 import { isMissing, missingKeys, type Acknowledged, type Stopped } from './stopped.ts'
@@ -41,7 +40,7 @@ export interface RemovalRecord {
 }
 
 /**
- * Why only a person can let a removal continue. `protected`: a read showed a label or option that forbids the deletion. `blocked`: the
+ * Why only a person can let a removal continue. `protected`: a read showed a sign of the keep rule. `blocked`: the
  * provider refused the call, or the resource disagrees with the records. `denied`: the credentials lack a permission.
  */
 export type Refused = 'protected' | 'blocked' | 'denied'
@@ -49,8 +48,6 @@ export type Refused = 'protected' | 'blocked' | 'denied'
 /** A member as it was when it was bound. Null: the fact was not known then, and is not compared. */
 export interface BoundMember extends Identity {
   labelsHash: string | null
-  /** Missing if an older version bound it. */
-  guards?: LabelGuards
   attachedTo: readonly string[] | null
   /** The native ids of the resources that are deleted with it. */
   takesAlong: readonly string[] | null
@@ -68,7 +65,7 @@ export interface Baseline {
   vanished?: { disksUntil: number | null }
   /** Kinds that a complete group has and this one lacked when it was bound. */
   absentKinds?: readonly string[]
-  members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'guards' | 'attachedTo' | 'takesAlong'>[]
+  members: readonly Pick<BoundMember, 'immutableId' | 'labelsHash' | 'attachedTo' | 'takesAlong'>[]
 }
 
 type Columns<K extends keyof RemovalRecord> = Pick<RemovalRecord, K>
@@ -161,9 +158,9 @@ export const withBaseline = (members: readonly Member[], baseline: Baseline | nu
   const nameOf = memberNames(members)
   const recorded = new Map(baseline?.members.map((one) => [one.immutableId, one]))
   return members.map((member) => {
-    const { labelsHash = null, guards, attachedTo = null, takesAlong = null } = recorded.get(nameOf(member)) ?? {}
+    const { labelsHash = null, attachedTo = null, takesAlong = null } = recorded.get(nameOf(member)) ?? {}
     const untagged = baseline?.untagged?.includes(nameOf(member)) ? { untagged: true as const } : {}
-    return { ...member, labelsHash, ...(guards ? { guards } : {}), attachedTo, takesAlong, ...untagged }
+    return { ...member, labelsHash, attachedTo, takesAlong, ...untagged }
   })
 }
 

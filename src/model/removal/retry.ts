@@ -50,6 +50,9 @@ export const givesUp = (since: number, now: number): boolean => now + unleasedRe
 /** The delay between reads that verify an accepted deletion: 2 s, doubling to 30 s. */
 export const pollDelayMs = (polls: number): number => Math.min(30_000, 2_000 * 2 ** polls)
 
+/** The delay between reads that check whether a sign was lifted: a tenth of its age, between a minute and a quarter of an hour. */
+export const keptRecheckMs = (keptForMs: number): number => Math.min(900_000, Math.max(blockedRecheckMs, Math.floor(keptForMs / 10)))
+
 /** The delay between reads that check whether an exhausted removal's resources are gone: 60 s, doubling to an hour. */
 export const exhaustedCheckMs = (checks: number): number => Math.min(3_600_000, 60_000 * 2 ** checks)
 

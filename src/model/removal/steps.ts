@@ -1,5 +1,6 @@
 /** The input and output of the removal state machine, and the steps that several of its parts return. */
 import type { HostPolicy } from '../host.ts'
+import type { Sign } from '../keeping/signs.ts'
 import type { SweepMode } from '../settings/sweep.ts'
 import type { Baseline, Refused } from './record.ts'
 import { identityKey, named, resourceKey, type Identity, type Member } from './identity.ts'
@@ -17,6 +18,8 @@ export interface ProviderFacts {
   hostKind: string | undefined
   /** It can read a whole group, including members that were never recorded. */
   inspects: boolean
+  /** It can write the saved label. */
+  addsLabels?: boolean
   topology: Topology | undefined
 }
 
@@ -56,6 +59,8 @@ export interface Facts {
   hostPolicy: HostPolicy
   /** Direct mode retries only while a command runs, and has no sweeps to hand over to, so it has no retry budget. */
   isDirect?: boolean
+  /** Its lease retains the box, whose machine has vanished. */
+  isRetained?: boolean
   reads: Reads
   now: number
 }
@@ -80,15 +85,20 @@ export type RecordStep = { kind: 'record' } & (
   | { what: 'binding'; members: Member[]; gone: Member[]; baseline: Baseline; absent: Proof[]; waitingDisks: Member[] | null }
   | ({ what: 'progress' } & Proof)
   | { what: 'cascades'; cascades: ReadonlyMap<string, readonly string[]> }
+  /** A read shows the saved label on these members for the first time. */
+  | { what: 'labelled'; members: readonly Member[] }
   | { what: 'lapsed'; members: readonly Identity[] }
 )
+
+/** Records that the member was set to be deleted with its machine, and writes the saved label on it. */
+export type LabelStep = { kind: 'label'; member: Member }
 
 export type DeleteStep = { kind: 'delete'; member: Member; read: Present; isAlone: boolean; along: { nativeId: string; version: string }[] }
 
 export type WaitStep = { kind: 'wait' } &
-  /** `refusal` is set if a read showed the block. */
+  /** `refusal` and `signs` are set if a read showed the block. */
   (
-    | { reason: 'blocked'; why: string; refusal?: 'protected' }
+    | { reason: 'blocked'; why: string; refusal?: 'protected'; signs?: readonly Sign[] }
     | { reason: 'no-provider' | 'throttled' }
     | { reason: 'unknown-account'; why: string }
     | { reason: 'other-account'; why: string; reached: string }
@@ -104,18 +114,27 @@ export type WaitStep = { kind: 'wait' } &
 
 /** `recheckMs`: the row is tried again without an operator. */
 export type ReviewStep = { kind: 'review'; why: string; stopped?: Stopped; recheckMs?: number }
-export type GiveUpStep = { kind: 'give-up'; why: string; isContradicted: boolean; refusal?: Refused; reappeared?: Member }
+/** `isUnverified`: the last call was accepted, so this is not one more failure. */
+export type GiveUpStep = {
+  kind: 'give-up'
+  why: string
+  isContradicted: boolean
+  isUnverified?: true
+  refusal?: Refused
+  reappeared?: Member
+}
 export type FinishStep = { kind: 'finish'; proofs: readonly [Proof, ...Proof[]]; contradictions: Contradiction[] }
 
 export type Step =
   | ReadStep
   | RecordStep
+  | LabelStep
   | DeleteStep
   | WaitStep
   | ReviewStep
   | GiveUpStep
   /** The orphan is not what the sweep saw, so sweeps evaluate it again with a new quarantine. */
-  | { kind: 'drop'; why: string }
+  | { kind: 'drop'; why: string; seenPower?: Found['power'] }
   | FinishStep
   | { kind: 'none' }
 
@@ -144,7 +163,7 @@ export const waitIfInvisible = (states: MemberStates): Step | null => {
   return null
 }
 
-/** A label or option on any member protects all of them. */
+/** A direct box whose labels no longer show it as expired is not deleted. */
 export const waitIfProtected = (states: MemberStates): Step | null => {
   for (const { member, state } of states)
     if (state.kind === 'present' && state.protectedBy !== null)

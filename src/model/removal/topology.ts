@@ -12,6 +12,8 @@ export interface Topology {
   internal?: readonly string[]
   /** Kinds that hold data. They wait one grace period if their machine vanished for an unknown cause, so put them last in `order`. */
   disks?: readonly string[]
+  /** Kinds of disks and addresses that the create sets to be deleted with the machine. Turning that off saves one. */
+  cascadeKinds?: readonly string[]
   /**
    * The create makes the members one by one and records each, so it can stop half-way. An ended lease's group then needs only the companions
    * that were recorded. A sweep needs them all, except `optional` kinds that were not recorded.
@@ -46,6 +48,8 @@ export interface ShapeQuestion {
   gone: readonly { kind: string; nativeId: string | null }[]
   /** The companions that the attempt recorded. A group may have several of one kind only if all are among them. */
   recorded?: readonly { kind: string; nativeId: string }[] | undefined
+  /** The native ids of the members that may have been saved. A group of only those is complete: the keep rule decides about them. */
+  survivors?: readonly string[]
 }
 
 /** The companion kinds without which this group is incomplete. */
@@ -128,6 +132,8 @@ export const shapeOf = <M extends ShapeMember>(topology: Topology, members: read
   const missing = requiredKinds(topology, question).filter(
     (kind) => !members.some((member) => member.kind === kind) && !question.gone.some((one) => one.kind === kind),
   )
-  if (missing.length > 0) return { kind: 'incomplete', why: `the group is incomplete: it has no ${missing.join(', no ')}`, missing }
+  const hasOnlySurvivors = members.length > 0 && members.every(({ nativeId }) => question.survivors?.includes(nativeId))
+  if (missing.length > 0 && !hasOnlySurvivors)
+    return { kind: 'incomplete', why: `the group is incomplete: it has no ${missing.join(', no ')}`, missing }
   return { kind: 'exact', members: sorted }
 }

@@ -2,6 +2,7 @@
  * The inputs of a verdict as plain values, from the listing and from the database. The provider contract's `ListedResource` fits
  * `ObservedResource`. The engine builds the rest from rows that it reads in one statement. Times are in ms.
  */
+import type { KeepingRecord, Requested } from '../keeping/record.ts'
 import type { OwnIdentity } from './own-identity.ts'
 import type { HoldFacts } from '../removal/blocks.ts'
 import type { Topology } from '../removal/topology.ts'
@@ -43,6 +44,10 @@ export interface AttemptEvidence {
   macKey: string | null
   /** The companions whose ids were recorded at creation. */
   companions?: readonly ObservedResource['resource'][]
+  /** A sweep has recorded its machine as an orphan. */
+  isOrphaned?: boolean
+  /** `requested` is null if an older version made the attempt. */
+  keeping?: Omit<KeepingRecord, 'requested'> & { requested: Requested | null }
 }
 
 export interface LeaseEvidence {

@@ -17,6 +17,8 @@ export interface PlanEntry {
   states?: string
   /** Its earlier removal was dropped and it has not changed since, so it queues behind the others of its kind and rule. */
   dropped?: true
+  /** Its machine was started after it was seen stopped, so it is deleted only with approval. */
+  restarted?: true
 }
 
 export interface LimitPolicy {
@@ -95,7 +97,15 @@ export interface PlanContext {
 export type PlanDecision<E extends PlanEntry = PlanEntry> =
   | { kind: 'empty' }
   | { kind: 'begin'; id: string; entries: readonly E[]; later: readonly E[]; why: string | null }
-  | { kind: 'wait'; id: string; entries: readonly E[]; limit: 'sweep' | 'share' | 'day'; allowed: number; why: string; whatToDo: string }
+  | {
+      kind: 'wait'
+      id: string
+      entries: readonly E[]
+      limit: 'sweep' | 'share' | 'day' | 'restarted'
+      allowed: number
+      why: string
+      whatToDo: string
+    }
 
 const inOrder = <E extends PlanEntry>(entries: readonly E[]): E[] =>
   entries.toSorted((a, b) => compare(a.target, b.target) || compare(a.fingerprint, b.fingerprint))
@@ -184,7 +194,12 @@ export const planRemovals = <E extends PlanEntry>(
   if (eligible.length === 0) return { kind: 'empty' }
   const entries = inOrder(eligible)
   const id = planId(entries, context.hash)
-  const limit = beyond(entries.length, context, policy)
+  const restarted = entries.filter((entry) => entry.restarted)
+  const automatic = entries.filter((entry) => !entry.restarted)
+  const restartText = `someone started ${restarted.map(({ target }) => target).join(', ')} after a sweep had seen it stopped`
+  // A restarted orphan delays no other. It gets its plan once they are gone.
+  const limit =
+    automatic.length > 0 ? beyond(automatic.length, context, policy) : ({ limit: 'restarted', allowed: 0, why: restartText } as const)
   if (limit) {
     const wait = limit.limit === 'day' ? ', or wait until the daily limit has room' : ''
     return {
@@ -195,7 +210,7 @@ export const planRemovals = <E extends PlanEntry>(
       whatToDo: entries.length > mostApprovable ? `${tooMany}${wait}` : `${reviewAndApprove(id)}${wait}`,
     }
   }
-  const { now, later } = staged(entries, context.canaries)
+  const { now, later } = staged(automatic, context.canaries)
   const why = later.length === 0 ? null : `${later.length} wait until the first deletions of their kind and rule are verified`
-  return { kind: 'begin', id, entries: now, later, why }
+  return { kind: 'begin', id, entries: now, later: [...later, ...restarted], why: why ?? (restarted.length > 0 ? restartText : null) }
 }

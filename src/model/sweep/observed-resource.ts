@@ -1,6 +1,8 @@
 /** A resource as a provider lists it. `ListedResource` of the provider contract fits this type. */
 
-export interface ObservedResource {
+import type { ReadMember } from '../keeping/rule.ts'
+
+export interface ObservedResource extends ReadMember {
   resource: { scope: string; location: string; kind: string; nativeId: string; immutableId: string }
   /** Null: absent or unreadable. */
   tags: { ref: string | null; installation: string | null; attempt: string | null; mac: string | null }
@@ -17,6 +19,8 @@ export interface ObservedResource {
   reportOnly: string | null
   /** Native ids of what the provider deletes with it. */
   takesAlong?: readonly string[]
+  launchedAt?: number | null
+  attachedAt?: number | null
   /** When its newest backstop fires, in ms. */
   backstopAt?: number | undefined
   choice?: Readonly<Record<string, string>>

@@ -3,9 +3,10 @@
  * - the immutable id that one of the ref's attempts recorded, or that an earlier removal bound;
  * - an immutable token that names an attempt in this scope and location. This counts only while the attempt has recorded no identity
  * of that kind, since a resource with the same token and another id was not created by that attempt;
- * - for an internal resource attached to a verified owner resource: a creation time within that attempt or, if the service reports none,
- * the owner's cascade to it.
+ * - for an internal resource attached to a verified owner resource: a creation time within that attempt, and `isLaunchedWith` if the
+ * service reports no creation time or a person could have attached it.
  */
+import { isLaunchedWith } from '../keeping/launch.ts'
 import { isSameMember } from '../removal/identity.ts'
 import { isResourceOf, type AttemptEvidence, type RefEvidence, type SweepPolicy } from './evidence.ts'
 import type { ObservedResource } from './observed-resource.ts'
@@ -75,9 +76,9 @@ export const proveMember = (member: ObservedResource, evidence: RefEvidence, pol
 const madeWith = (member: ObservedResource, group: Group, owner: Proof, evidence: RefEvidence, policy: SweepPolicy): Ownership => {
   const attempt = evidence.attempts.find((one) => one.id === owner.attemptId)
   const created = member.createdAt
-  const isCascade = group.owner?.takesAlong?.includes(member.resource.nativeId) === true
-  if (!attempt || (created === null && !isCascade) || member.tags.attempt !== attempt.token)
-    return unproved(member, 'contradiction.tags-only')
+  const isLaunched = group.owner !== null && isLaunchedWith(group.owner, member, attempt?.keeping?.companions ?? [], 'later')
+  const needsLaunch = created === null || member.attachedAt !== undefined
+  if (!attempt || (needsLaunch && !isLaunched) || member.tags.attempt !== attempt.token) return unproved(member, 'contradiction.tags-only')
   if (lacksMac(member, attempt)) return unproved(member, 'contradiction.no-mac')
   const end = Math.min(attempt.deadlineAt, attempt.endedAt ?? Infinity)
   // The margin covers the skew between the provider's clock and the database's.

@@ -1,15 +1,16 @@
 /**
- * What protects a managed group from deletion: a hold, a label, or a shape that its provider does not allow to be deleted. See
+ * What protects a managed group from deletion: a sign of the keep rule, or a shape that its provider does not allow to be deleted. See
  * `verdict.ts`.
  */
-import type { Fact, RefEvidence, RemovalEvidence } from './evidence.ts'
+import type { RefEvidence, RemovalEvidence } from './evidence.ts'
 import type { ObservedResource } from './observed-resource.ts'
-import { expiryLabel } from '../expiry-label.ts'
+import { possibleSurvivors } from '../keeping/record.ts'
+import { findSigns } from '../keeping/rule.ts'
+import { signsWith, signText, type Sign, type SignCode } from '../keeping/signs.ts'
 import { holdAmong, type HoldFacts } from '../removal/blocks.ts'
 import { resourceKey } from '../removal/identity.ts'
 import { goneBefore } from '../removal/progress.ts'
 import type { Group } from './group.ts'
-import { keepLabel } from '../keep.ts'
 import { shapeOf, type Shape, type ShapeMember, type Topology } from '../removal/topology.ts'
 import { conclude, fact, type Case, type Other, type Verdict } from './verdict-case.ts'
 
@@ -24,6 +25,39 @@ const holdOn = ({ group, evidence, ledger, policy }: Case): HoldFacts | undefine
         scope: policy.scope,
       })
 
+/** A saved member is not deleted, so it may be attached to anything. */
+const isSaved = (signs: readonly Sign[], { resource }: ObservedResource): boolean =>
+  signsWith(signs, 'member').some(({ member }) => member?.kind === resource.kind && member.nativeId === resource.nativeId)
+
+export interface SignBasis {
+  ownerKind: string
+  topology?: Topology | undefined
+  now: number
+}
+
+/** The keep rule's answer for a listed group. */
+export const signsOfGroup = (group: Group, evidence: RefEvidence | null, facts: SignBasis): Sign[] => {
+  const {
+    requested,
+    companions = [],
+    power = null,
+    discard = null,
+  } = evidence?.attempts.find((one) => one.token === group.token)?.keeping ?? {}
+  return findSigns({
+    members: group.members,
+    goneIds: [],
+    ownerKind: facts.ownerKind,
+    requested: requested ?? { keepLabels: [], cascadeKinds: facts.topology?.cascadeKinds ?? [] },
+    companions,
+    power,
+    discard,
+    block: null,
+    isRetained: false,
+    standing: 'orphan',
+    now: facts.now,
+  })
+}
+
 /**
  * Whether the group has exactly a shape that its provider allows to be deleted. Members whose deletion an earlier removal of the same
  * attempt verified do not count as missing, so that removal can be resumed.
@@ -32,11 +66,12 @@ export const shapeOfGroup = (
   group: Group,
   evidence: RefEvidence | null,
   topology: Topology | undefined,
+  signs: readonly Sign[] = [],
 ): Shape<ShapeMember & { seen: ObservedResource }> => {
   const members = group.members.map((seen) => ({
     kind: seen.resource.kind,
     nativeId: seen.resource.nativeId,
-    attachedTo: seen.attachedTo,
+    attachedTo: isSaved(signs, seen) ? [] : seen.attachedTo,
     takesAlong: seen.takesAlong ?? [],
     reportOnly: seen.reportOnly,
     seen,
@@ -45,7 +80,8 @@ export const shapeOfGroup = (
   if (topology === undefined) return { kind: 'exact', members: group.owner ? members.filter((one) => one.seen === group.owner) : members }
   const attempt = evidence?.attempts.find((one) => one.token === group.token)
   const gone = goneBefore((evidence?.removals ?? []).filter((removal) => removal.attemptId === attempt?.id))
-  return shapeOf(topology, members, { entrance: 'found', gone, recorded: attempt?.companions })
+  const survivors = attempt?.keeping ? possibleSurvivors(attempt.keeping) : []
+  return shapeOf(topology, members, { entrance: 'found', gone, recorded: attempt?.companions, survivors })
 }
 
 /** The attempt's latest removal that an operator closed without verification. */
@@ -56,21 +92,23 @@ const closedRemoval = ({ group, evidence }: Case): RemovalEvidence | undefined =
 }
 
 /** Why the provider does not allow deleting the group in this shape. */
-const whyNotInThisShape = (one: Case): { reason: Other; fact: string } | null => {
+const whyNotInThisShape = (one: Case, signs: readonly Sign[]): { reason: Other; fact: string } | null => {
   const { group, evidence, policy } = one
-  for (const { reportOnly, resource } of group.members)
-    if (reportOnly !== null) return { reason: 'protected.report-only', fact: `${resource.kind} ${resource.nativeId}: ${reportOnly}` }
-  if (group.outside.length > 0) return { reason: 'protected.attached-outside', fact: `attached to ${group.outside.join(', ')}` }
+  const stopping = signsWith(signs, 'group', 'doubt')
+  const outside = group.outside.filter((id) => group.members.some((member) => member.attachedTo.includes(id) && !isSaved(signs, member)))
+  const sign = stopping.find(({ code }) => code === 'report-only') ?? (outside.length > 0 ? undefined : stopping[0])
+  if (sign) return { reason: 'protected.report-only', fact: signText(sign) }
+  if (outside.length > 0) return { reason: 'protected.attached-outside', fact: `attached to ${outside.join(', ')}` }
   const mixed = policy.topology?.sameLabels?.find((key) => new Set(group.members.map(({ labels }) => labels?.[key])).size > 1)
   if (mixed !== undefined) return { reason: 'protected.report-only', fact: `the members have different values of label ${mixed}` }
-  const shape = shapeOfGroup(group, evidence, policy.topology)
+  const shape = shapeOfGroup(group, evidence, policy.topology, signs)
   return shape.kind === 'exact' ? null : { reason: 'protected.report-only', fact: shape.why }
 }
 
 /** If an operator closed the group's removal, the verdict reports that, with who closed it and what to delete manually. */
-const classifyShape = (one: Case): Verdict | null => {
+const classifyShape = (one: Case, signs: readonly Sign[]): Verdict | null => {
   const { group, clock, listed } = one
-  const why = whyNotInThisShape(one)
+  const why = whyNotInThisShape(one, signs)
   if (why === null) return null
   const shape = fact('listing', clock.listingStartedAt, why.fact)
   const removal = closedRemoval(one)
@@ -93,36 +131,31 @@ const classifyRecords = ({ group, evidence, listed }: Case): Verdict | null => {
   return conclude('protected.removal-unreadable', [listed, fact('removal', evidence.readAt, `removal ${broken.id}: ${broken.unreadable}`)])
 }
 
-/** An expiry label on any member protects the group until that time. */
-const classifyExpiry = ({ group, clock, listed }: Case): Verdict | null => {
-  for (const { labels, createdAt, resource } of group.members) {
-    const found = labels === null ? null : expiryLabel(labels, { createdAt, now: clock.now })
-    if (found === null) continue
-    const { label, until } = found
-    const text = `${resource.kind} ${resource.nativeId}: label ${label}=${labels?.[label] ?? ''}`
-    const how = until === null ? ', which is not a readable time' : ''
-    return conclude('protected.expiry', [listed, fact('listing', clock.listingStartedAt, text + how)], until)
-  }
-  return null
-}
+/** The verdict of each sign that has its own, in order. The others are reported with the group's shape. */
+const reasons: readonly (readonly [SignCode, Other])[] = [
+  ['keep-label', 'protected.keep'],
+  ['possible-keep-label', 'protected.keep'],
+  ['expiry-label', 'protected.expiry'],
+  ['protection', 'protected.provider'],
+]
 
-/** The group's protection, if any. One protected member protects the whole group. */
+/** The group's protection, if any. A group with a saved member is still an orphan if it has others, and its removal keeps that member. */
 export const classifyProtection = (one: Case): Verdict | null => {
-  const { group, clock, listed } = one
+  const { group, evidence, policy, clock, listed } = one
   const hold = holdOn(one)
   if (hold) return conclude('protected.hold', [listed, fact('hold', clock.now, `hold ${hold.id} on ${hold.targetType} ${hold.targetId}`)])
-  const factsAbout = (member: ObservedResource, text: string): Fact[] => [
-    listed,
-    fact('listing', clock.listingStartedAt, `${member.resource.kind} ${member.resource.nativeId}: ${text}`),
-  ]
-  for (const member of group.members) {
-    const label = member.labels === null ? null : keepLabel(member.labels)
-    if (label !== null) return conclude('protected.keep', factsAbout(member, `label ${label}=${member.labels?.[label] ?? ''}`))
+  const signs = signsOfGroup(group, evidence, { ...policy, now: clock.now })
+  const protectedBy = (reason: Other, sign: Sign): Verdict =>
+    conclude(reason, [listed, fact('listing', clock.listingStartedAt, signText(sign))], sign.until ?? null)
+  for (const [code, reason] of reasons) {
+    // Of several expiry labels the latest counts, and an unreadable one never ends.
+    const [sign] = signs.filter((other) => other.code === code).toSorted((a, b) => (b.until ?? Infinity) - (a.until ?? Infinity) || 0)
+    if (sign) return protectedBy(reason, sign)
   }
-  const expiry = classifyExpiry(one)
-  if (expiry !== null) return expiry
   // A fleet's box has no lease labels, so its lease's keep setting exists only in the database.
-  const { lease, readAt } = one.evidence
+  const { lease, readAt } = evidence
   if (lease?.keep != null) return conclude('protected.keep', [listed, fact('lease', readAt, `its lease ${lease.id} has "${lease.keep}"`)])
-  return classifyRecords(one) ?? classifyShape(one)
+  const [saved] = signsWith(signs, 'member')
+  if (saved && group.members.every((member) => isSaved(signs, member))) return protectedBy('protected.saved', saved)
+  return classifyRecords(one) ?? classifyShape(one, signs)
 }

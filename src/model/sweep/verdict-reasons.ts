@@ -191,7 +191,7 @@ export const verdictReasons = {
   ),
   'contradiction.tags-only': entry(
     'error',
-    'Ownership not verified: the tags match, but no immutable attribute does. This may be a clone.',
+    'Ownership not verified: the tags match, but Leasehold has no record of creating it. It may be a clone with copied tags.',
     'a record or an immutable attribute that matches it',
     withFinding,
   ),
@@ -228,6 +228,13 @@ export const verdictReasons = {
 
   'protected.hold': entry('info', 'A hold protects the resource.', 'the hold expiring or being removed', withFinding),
   'protected.keep': entry('info', 'A keep label protects the resource.', 'removing the keep label or setting it to false', withFinding),
+  'protected.provider': entry('info', "The provider's deletion protection is on.", 'turning the protection off', withFinding),
+  'protected.saved': entry(
+    'info',
+    'The resource was saved from being deleted with its machine.',
+    '"leasehold discard", or deleting it manually',
+    withFinding,
+  ),
   'protected.expiry': entry(
     'info',
     'An expiry label on the resource is in the future or cannot be parsed.',

@@ -14,10 +14,10 @@ import { checkBackend } from './doctor.ts'
 import { dedicatedHosts, needsHost, onHosts } from './hosts.ts'
 import { policiesOf } from './policy.ts'
 import { priceOf } from './price.ts'
-import { findInstances, inspectGroup, listRegions, readResource } from './read.ts'
+import { findInstances, inspectGroup, listRegions, readProtection, readResource } from './read.ts'
 import { manualRemoval, removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
-import { grant, rearm, refreshAccess, relabel } from './update.ts'
+import { addLabels, grant, rearm, refreshAccess, relabel } from './update.ts'
 
 export interface AwsProviderOptions {
   installation: InstallationId
@@ -103,6 +103,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
       return { kind: 'complete', found, contradictions: [] }
     },
     read: async (resource, given, context) => readResource(await open(given, context), resource, context),
+    readProtection: async (resource, given, context) => readProtection(await open(given, context), resource, context),
 
     topology: () => topology,
     inspect: async (group, given, context) => ({
@@ -116,6 +117,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     },
 
     refreshAccess: async (resource, given, context) => refreshAccess(await open(given, context), resource, context),
+    addLabels: async (resource, labels, given, context) => addLabels(await open(given, context), resource, labels, context),
     grant: async (resource, publicKey, given, context) => grant(await open(given, context), resource, publicKey, context),
     rearm: async (resource, seconds, given, context) => rearm(await open(given, context), resource, seconds, context),
     relabel: async (resource, request, given, context) => relabel(await open(given, context), resource, request, context),

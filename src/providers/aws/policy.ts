@@ -81,6 +81,7 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
       'PrepareLaunch',
       [
         'DescribeImages',
+        'DescribeInstanceAttribute',
         'DescribeInstanceTypes',
         ...(config.subnets.length > 0 ? ['DescribeSubnets' as const] : ifGroup<Action>('DescribeVpcs')),
         ...ifGroup<Action>('DescribeSecurityGroups'),
@@ -95,7 +96,7 @@ export const policiesOf = (config: AwsConfig): AccessPolicy[] => {
     allow(
       'ChangeTagged',
       ['CreateTags', 'DeleteTags', ...ifAddress<Action>('AssociateAddress'), ...ifGroup<Action>('ModifyNetworkInterfaceAttribute')],
-      ['instance', 'network-interface', ...ifAddress('elastic-ip')],
+      ['instance', 'network-interface', 'volume', ...ifAddress('elastic-ip')],
       has('ResourceTag', ownerTag.ref),
     ),
     allow(

@@ -54,6 +54,12 @@ export const readResource = async (account: Account, resource: ResourceIdentity,
   }
 }
 
+export const readProtection = async (account: Account, resource: ResourceIdentity, context: CallContext): Promise<string | null> => {
+  const query = { InstanceId: resource.immutableId, Attribute: 'disableApiTermination' } as const
+  const answer = await locate(account, resource).ec2.send('DescribeInstanceAttribute', query, context)
+  return answer.DisableApiTermination?.Value ? 'its termination protection is on' : null
+}
+
 /** Instances with the ref's tag in every region, and the attempt's instance or host by its client token, which survives the loss of its tags. */
 export const findInstances = async (
   account: Account,
@@ -83,11 +89,12 @@ const inspectOnce = async (account: Account, group: InspectRequest, context: Cal
   for (const owner of members.filter(({ resource }) => resource.kind === 'instance')) {
     const id = owner.resource.nativeId
     const along = owner.takesAlong ?? []
+    const attached = [...along, ...(owner.leavesBehind ?? [])]
     // A volume that appeared after the group was bound would stop its removal.
-    if (owner.providerState === 'pending' && !along.some((one) => kindOfId(one) === 'volume')) throw unsettled(`${id} has no volume yet`)
-    const rest = along.filter((one) => !members.some(({ resource }) => resource.nativeId === one))
+    if (owner.providerState === 'pending' && !attached.some((one) => kindOfId(one) === 'volume')) throw unsettled(`${id} has no volume yet`)
+    const rest = attached.filter((one) => !members.some(({ resource }) => resource.nativeId === one))
     const read = await Promise.all(rest.map((one) => byId(ec2, kindOfId(one) ?? 'volume', one, context)))
-    const unseen = rest.find((_, index) => read[index] === undefined)
+    const unseen = rest.find((one, index) => read[index] === undefined && (along.includes(one) || kindOfId(one) === 'volume'))
     if (unseen !== undefined && owner.existence === 'exists') throw unsettled(`${unseen} of ${id} is not visible yet`)
     const there = living(read)
     members.push(...there.filter(({ tags }) => tags.attempt === group.attemptToken))
@@ -105,8 +112,8 @@ const inspectOnce = async (account: Account, group: InspectRequest, context: Cal
 }
 
 /**
- * The recorded members, the attempt's instance and key pair, its primary interface, and the tagged resources that it takes along. A resource that only
- * has the same tags, such as a copy, is not a member.
+ * The recorded members, the attempt's instance and key pair, its primary interface, and the tagged resources that are attached to it. The
+ * engine decides which of those the launch created.
  */
 export const inspectGroup = (account: Account, group: InspectRequest, context: CallContext): Promise<FoundResource[]> =>
   eventually(/^GroupUnsettled$/, context, () => inspectOnce(account, group, context))

@@ -17,7 +17,13 @@ export type Kind = (typeof kinds)[number]
 export const isKind = (kind: string): kind is Kind => kinds.includes(kind as Kind)
 
 /** Which companions exist depends on the lease, so none is required. An emulator may leave the primary interface untagged. */
-export const topology: Topology = { order: kinds, companions: [], internal: ['network-interface'], disks: ['volume'] }
+export const topology: Topology = {
+  order: kinds,
+  companions: [],
+  internal: ['network-interface'],
+  disks: ['volume'],
+  cascadeKinds: ['volume'],
+}
 
 /** The client token of an attempt's instance and the name of its key pair. Neither can be edited, and a copy gets its own. */
 export const tokenName = (attemptToken: string): string => `leasehold-${attemptToken}`
@@ -84,6 +90,9 @@ const guardOf = (instance: Sdk.Instance, state: string): GuardState => {
     : { kind: 'armed' }
 }
 
+const powers: Record<string, FoundResource['power']> = { pending: 'running', running: 'running', stopping: 'stopped', stopped: 'stopped' }
+const powerOf = (state: string): FoundResource['power'] => powers[state]
+
 export const isMac = (type = ''): boolean => /^mac.*\.metal$/.test(type)
 const macLogin = { user: 'ec2-user', folder: '/Users/ec2-user/work' }
 
@@ -97,8 +106,9 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     cascades: one.Attachment?.DeleteOnTermination,
   }))
   const attached = [...volumes, ...interfaces]
-  // Everything that a create attaches is deleted on termination, so anything else was attached or changed later.
-  const kept = attached.find(({ cascades }) => cascades === false)
+  // `LaunchTime` moves with every start. The primary interface is attached once, at the launch.
+  const primary = instance.NetworkInterfaces?.find(({ Attachment }) => Attachment?.DeviceIndex === 0)
+  const power = powerOf(state)
   const host = connectById ? instance.InstanceId : privateAddress ? instance.PrivateIpAddress : instance.PublicIpAddress
   const readiness = state === 'running' ? (host ? 'ready' : 'starting') : state === 'pending' ? 'starting' : 'failed'
   const endReason = readiness === 'failed' ? endReasonOf(instance) : null
@@ -110,7 +120,9 @@ export const describeInstance = (ec2: Ec2, instance: Sdk.Instance): Described =>
     facts: instance.ClientToken ? { clientToken: instance.ClientToken } : {},
     fixedAttemptToken: tokenIn(instance.ClientToken),
     takesAlong: ids(...attached.map(({ id, cascades }) => (cascades ? id : undefined)), instance.SpotInstanceRequestId),
-    reportOnly: kept ? `${kept.id} is attached to it and is not set to be deleted on termination` : null,
+    leavesBehind: ids(...attached.map(({ id, cascades }) => (cascades === false ? id : undefined))),
+    launchedAt: (primary?.Attachment?.AttachTime ?? instance.LaunchTime)?.getTime() ?? null,
+    ...(power === undefined ? {} : { power }),
     readiness,
     backstopAt: backstopOf(tagMap(instance.Tags), instance.LaunchTime?.getTime() ?? null),
     choice: {
@@ -173,6 +185,8 @@ export const sources: Record<Kind, Source> = {
           tags,
           providerState: Status,
           attachedTo: ids(Attachment?.InstanceId || Attachment?.AttachmentId),
+          // A primary interface cannot be detached or replaced.
+          ...(Attachment?.DeviceIndex === 0 ? {} : { attachedAt: Attachment?.AttachTime?.getTime() ?? null }),
         }),
       )
       return { items, next: NextToken }
@@ -241,6 +255,7 @@ export const sources: Record<Kind, Source> = {
           providerState: State,
           created: CreateTime,
           attachedTo: ids(...Attachments.map(({ InstanceId, AssociatedResource }) => InstanceId || AssociatedResource)),
+          attachedAt: Attachments[0]?.AttachTime?.getTime() ?? null,
         }),
       )
       return { items, next: NextToken }

@@ -1,7 +1,7 @@
 /** Changes to a running instance: its tags, which the guest reads, and its SSH access. */
 import type { Instance } from '@aws-sdk/client-ec2'
 import { isDirect } from '../../model/direct/labels.ts'
-import { backstopTags, grantTags, guardTags, isArmed, supersededTags } from '../cloud/guest-tags.ts'
+import { backstopTags, grantTags, guardTags, isArmed, orderToWrite, supersededTags } from '../cloud/guest-tags.ts'
 import type { Tags } from '../cloud/tags.ts'
 import type { CallContext, RearmContext, RefreshOutcome, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import type { Account, Ec2 } from './client.ts'
@@ -35,18 +35,23 @@ export const rearm = async (
   lifetimeSeconds: number,
   context: RearmContext,
 ): Promise<void> => {
-  const { ec2, instance } = await readInstance(account, resource, context)
-  if (!isUp(instance)) throw new Error(`cannot move the backstop: ${stateText(resource.nativeId, instance)}`)
+  const { ec2, instance, found } = await readInstance(account, resource, context)
+  if (found?.existence !== 'exists') throw new Error(`cannot move the backstop: ${stateText(resource.nativeId, instance)}`)
   if (!context.stands()) throw new Error(`the backstop of ${resource.nativeId} was not moved: the caller may no longer own it`)
   if (context.onlyIfArmed && !isArmed(tagMap(instance?.Tags))) return
-  await writeTags(ec2, resource, backstopTags(lifetimeSeconds, context.order), context)
-  const old = supersededTags(tagMap(instance?.Tags), context.order).map((Key) => ({ Key }))
+  const order = orderToWrite(tagMap(instance?.Tags), context)
+  await writeTags(ec2, resource, backstopTags(lifetimeSeconds, order), context)
+  const old = supersededTags(tagMap(instance?.Tags), order).map((Key) => ({ Key }))
   // The guest ignores superseded tags, and the next call deletes any that remain.
   if (old.length > 0) await ec2.send('DeleteTags', { Resources: [resource.immutableId], Tags: old }, context).catch(() => {})
 }
 
 export const grant = async (account: Account, resource: ResourceIdentity, publicKey: string, context: CallContext): Promise<void> => {
   await writeTags(locate(account, resource).ec2, resource, grantTags(publicKey), context)
+}
+
+export const addLabels = async (account: Account, resource: ResourceIdentity, labels: Tags, context: CallContext): Promise<void> => {
+  await writeTags(locate(account, resource).ec2, resource, labels, context)
 }
 
 export const relabel = async (

@@ -99,6 +99,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     createIsRepeatable: true,
     writesMac: true,
     writesLabels: true,
+    powerNeedsRead: true,
     countsRequests: true,
 
     parseConfig: (given) => withoutDefaults(configOf(given)),

@@ -102,6 +102,7 @@ export const linkedId = (arm: Pick<Arm, 'group'>, link: string): string => {
 interface Shape {
   attachedTo?: (string | undefined)[]
   takesAlong?: (string | undefined)[]
+  leavesBehind?: (string | undefined)[]
   /** Each entry that is a string makes the group report-only. */
   problems: (string | false | undefined)[]
 }
@@ -136,7 +137,8 @@ const shapes: Record<Kind, (resource: ArmResource, isOwn: (kind: Kind, link: Lin
       isEphemeral(vm) ? 'it has an ephemeral OS disk' : !isOwn('disk', osDisk?.managedDisk) && 'its OS disk is not the one of its group',
       (nics.length !== 1 || !isOwn('nic', nics[0])) && 'its network interfaces are not exactly the one of its group',
     ]
-    return { takesAlong, problems }
+    const leavesBehind = dataDisks.filter(({ deleteOption }) => !cascades(deleteOption)).map((disk) => disk.managedDisk?.id ?? disk.name)
+    return { takesAlong, leavesBehind, problems }
   },
   nic({ properties }, isOwn) {
     const configurations = (properties.ipConfigurations ?? []).map((one) => one.properties)
@@ -162,10 +164,14 @@ const shapes: Record<Kind, (resource: ArmResource, isOwn: (kind: Kind, link: Lin
 export const tagsOf = ({ tags }: ArmResource): Tags =>
   Object.fromEntries(Object.entries(tags ?? {}).map(([key, value]) => [/^leasehold/i.test(key) ? key.toLowerCase() : key, value]))
 
+/** Empty if the answer has no instance view, as in a listing. */
+const powerStateOf = ({ properties }: ArmResource): string =>
+  properties.instanceView?.statuses?.find(({ code }) => code?.startsWith('PowerState/'))?.code?.split('/')[1] ?? ''
+
 /** Why the VM is not running; null if it runs or starts, or if the answer has no instance view, as in a listing. */
-export const whyDown = ({ properties: { provisioningState, instanceView } }: ArmResource): string | null => {
-  if (provisioningState === 'Deleting') return 'the VM is being deleted'
-  const power = instanceView?.statuses?.find(({ code }) => code?.startsWith('PowerState/'))?.code?.split('/')[1] ?? ''
+export const whyDown = (vm: ArmResource): string | null => {
+  if (vm.properties.provisioningState === 'Deleting') return 'the VM is being deleted'
+  const power = powerStateOf(vm)
   return /^(?:stop|dealloc)/.test(power) ? `the VM is ${power}` : null
 }
 
@@ -206,6 +212,8 @@ export const describe = (arm: Arm, kind: Kind, resource: ArmResource): ListedRes
     existence: going ? 'going' : 'exists',
     attachedTo: linked(shape.attachedTo),
     takesAlong,
+    leavesBehind: linked(shape.leavesBehind),
+    ...(going || powerStateOf(resource) === '' ? {} : { power: down === null ? 'running' : 'stopped' }),
     reportOnly: going || problems.length === 0 ? null : problems.join('; '),
     ...(kind === 'vm' && isDirect(tags) ? { guard: down === null ? { kind: 'armed' } : { kind: 'ended', why: down } } : {}),
   }

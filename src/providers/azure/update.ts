@@ -1,6 +1,6 @@
 /** Changes to a running VM: its tags, which the guest reads, and its SSH access. */
 import { isDirect } from '../../model/direct/labels.ts'
-import { backstopTags, grantTags, guardTags, isArmed, supersededTags } from '../cloud/guest-tags.ts'
+import { backstopTags, grantTags, guardTags, isArmed, orderToWrite, supersededTags } from '../cloud/guest-tags.ts'
 import type { Tags } from '../cloud/tags.ts'
 import type { RearmContext, RefreshOutcome, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import { getExact, type Arm } from './client.ts'
@@ -12,21 +12,27 @@ import { idOf, tagsOf, whyDown, type ArmResource } from './resources.ts'
 export const mergeTags = (arm: Arm, id: string, tags: Tags, operation: 'Merge' | 'Delete' = 'Merge'): Promise<unknown> =>
   arm.send('patch', `${id}/providers/Microsoft.Resources/tags/default`, { operation, properties: { tags } })
 
-const runningVm = async (arm: Arm, identity: ResourceIdentity): Promise<Exact & { is: 'present' }> => {
+const existingVm = async (arm: Arm, identity: ResourceIdentity): Promise<Exact & { is: 'present' }> => {
   const exact = await readExact(arm, identity)
   if (exact.is !== 'present') throw new Error(exact.is === 'replaced' ? exact.why : `VM ${identity.nativeId} no longer exists`)
+  return exact
+}
+
+const runningVm = async (arm: Arm, identity: ResourceIdentity): Promise<Exact & { is: 'present' }> => {
+  const exact = await existingVm(arm, identity)
   const down = whyDown(exact.resource)
   if (down !== null) throw new Error(`${identity.nativeId}: ${down}`)
   return exact
 }
 
 export const rearm = async (arm: Arm, identity: ResourceIdentity, lifetimeSeconds: number, context: RearmContext): Promise<void> => {
-  const { id, resource } = await runningVm(arm, identity)
+  const { id, resource } = await existingVm(arm, identity)
   if (!context.stands()) throw new Error(`the backstop of ${identity.nativeId} was not moved: the caller may no longer own it`)
   const tags = tagsOf(resource)
   if (context.onlyIfArmed && !isArmed(tags)) return
-  await mergeTags(arm, id, backstopTags(lifetimeSeconds, context.order))
-  const old = supersededTags(tags, context.order).map((key) => [key, tags[key] ?? ''] as const)
+  const order = orderToWrite(tags, context)
+  await mergeTags(arm, id, backstopTags(lifetimeSeconds, order))
+  const old = supersededTags(tags, order).map((key) => [key, tags[key] ?? ''] as const)
   // The guest ignores superseded tags, and the next call deletes any that remain.
   if (old.length > 0) await mergeTags(arm, id, Object.fromEntries(old), 'Delete').catch(() => {})
 }

@@ -1,4 +1,6 @@
 /** The service that runs as root on a cloud machine. It polls the machine's tags, installs a granted key, and ends the machine when due. */
+import { denyingWords } from '../../model/keep.ts'
+import { explicitKeepPattern, requestedKeepLabels } from '../../model/keeping/explicit-label.ts'
 import { guardFiles } from '../../model/direct/guard-files.ts'
 import { guestTag } from './guest-tags.ts'
 
@@ -65,7 +67,10 @@ due() {
   [ "$age" -gt "$lifetime" ] && why='the backstop has expired'
 }`
 
-/** Gives the guard the tags as its labels file, so that every kind of box decides by the same code. */
+/**
+ * Gives the guard the tags as its labels file, so that every kind of box decides by the same code. An explicit keep label that the create
+ * did not ask for counts as `keep=true`.
+ */
 const guarded = (guard: string, provider: string): string => `${guard}
 due() {
   why='unarmed: there is no clock tag'
@@ -76,6 +81,10 @@ due() {
   {
     printf 'clock %s %s\\n' "$boot" $((clock + age - up - 1))
     printf '%s\\n' "$tags" | grep -E '^(leasehold|provider|keep|state|expires_at)='
+    kept=$(printf '%s\\n' "$tags" | grep -iE '${explicitKeepPattern}' | grep -civE '^[^=]*= *(${[...denyingWords].join('|')}) *$')
+    asked=$(tag ${requestedKeepLabels})
+    case $asked in '' | *[!0-9]*) asked=0 ;; esac
+    [ "$kept" -le "$asked" ] || echo keep=true
     echo end
   } > "$state/${guardFiles.labels}"
   lh_folder=$state lh_here=${provider}

@@ -33,6 +33,12 @@ export const backstopOf = (tags: Readonly<Tags>, createdAt: number | null): numb
 export const supersededTags = (tags: Readonly<Tags>, order: number): string[] =>
   Object.keys(tags).filter((key) => key.startsWith(guestTag.backstop) && Number(key.slice(guestTag.backstop.length)) < order)
 
+/** The order that a `rearm` writes. */
+export const orderToWrite = (tags: Readonly<Tags>, { order, outranks }: { order: number; outranks?: boolean | undefined }): number => {
+  const existing = outranks ? supersededTags(tags, Infinity).map((key) => Number(key.slice(guestTag.backstop.length))) : []
+  return Math.max(order, ...existing)
+}
+
 /** Whether the machine has a backstop tag. Without one it never ends itself. */
 export const isArmed = (tags: Readonly<Tags>): boolean => Object.keys(tags).some((key) => key.startsWith(guestTag.backstop))
 

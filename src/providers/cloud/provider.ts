@@ -65,6 +65,7 @@ const failures: { [Name in keyof Provider]?: (error: unknown) => OutcomeOf<Provi
   remove: removalFailure,
   refreshAccess: (error) => ({ warning: errorText(error), ...rated(error) }),
   grant: onlyThrottled,
+  addLabels: onlyThrottled,
   rearm: onlyThrottled,
 }
 

@@ -43,7 +43,7 @@ export type RelabelOutcome = Rated &
     | { kind: 'unknown'; error: string }
   )
 
-/** The result of `rearm` and `grant`, which throw if they fail for any reason but the rate limit. */
+/** The result of `rearm`, `grant` and `addLabels`, which throw if they fail for any reason but the rate limit. */
 export type UpdateOutcome = Rated | void
 
 export interface RefreshOutcome extends Rated {
@@ -66,6 +66,8 @@ export interface RearmContext extends WipeContext {
   order: number
   /** Change nothing if the box has no backstop: whoever removed it may have taken the box over. */
   onlyIfArmed?: boolean | undefined
+  /** The call postpones the backstop, so it must take effect even if the box has a higher order, as after a restore of the database. */
+  outranks?: boolean | undefined
 }
 
 /** After `failed` the box is deleted instead of reused. */

@@ -60,8 +60,6 @@ export interface ListedResource extends FoundResource {
   labels: Record<string, string> | null
   attachedTo: string[]
   reportOnly: string | null
-  /** When its newest backstop fires, in ms, if it has one. */
-  backstopAt?: number | undefined
   /** Of a machine: what `price` needs to know, such as its `type`. */
   choice?: Record<string, string>
 }

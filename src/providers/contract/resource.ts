@@ -37,7 +37,7 @@ export interface ResourceIdentity {
   /** Set at creation and never reused by the service. */
   immutableId: string
   /**
-   * Other immutable attributes, kept as evidence. No secrets. Empty in an identity that a sweep planned, so `read` must work without them. The engine reads only `destroyedAt`: the ISO time from which the service
+   * Other immutable attributes, kept as evidence. No secrets. Empty in an identity that a sweep planned, so `read` must work without them. The engine reads only `backstop` (see `Provider`) and `destroyedAt`: the ISO time from which the service
    * may delete a direct box, whatever its labels say.
    */
   facts: Record<string, string>
@@ -114,6 +114,25 @@ export interface FoundResource {
   attachedTo?: string[]
   /** Native ids of what the service deletes together with it. */
   takesAlong?: string[]
+  /** Native ids of what is attached to it and survives its deletion. Members of its own group may be left out. */
+  leavesBehind?: string[]
+  /** Of a disk or address, if the service stores its delete-with-the-machine flag on it: whether that flag is off. */
+  outlivesMachine?: boolean
+  /** The service's own protection against deletion, such as `deletion protection`, if it is on. */
+  protection?: string | null
+  /** Of a machine. Omit it while the machine is being created, or its state is unknown. */
+  power?: 'running' | 'stopped'
+  /** Of a machine: when its newest backstop fires, in ms, if it has one. */
+  backstopAt?: number | undefined
+  /** In ms; null if the service does not report it. */
+  createdAt?: number | null
+  /** Of a machine: when it was first launched, in ms. A restart does not change it. */
+  launchedAt?: number | null
+  /**
+   * Of a member without a `fixedAttemptToken` that a person can attach: when it was attached, in ms; null if it is not, or that is unknown.
+   * Unless its id was recorded, it is a member only if it was created and attached at the machine's launch.
+   */
+  attachedAt?: number | null
   /** An etag or row version, passed back in `Precondition`. */
   version?: string
 }

@@ -72,6 +72,8 @@ export const describe = ({ config }: Daytona, sandbox: Described): ListedResourc
     existence: isGoing(sandbox) ? 'going' : 'exists',
     attachedTo: [],
     reportOnly: null,
+    ...(state === 'started' || state === 'starting' ? { power: 'running' } : {}),
+    ...(state === 'stopped' || state === 'archived' ? { power: 'stopped' } : {}),
     readiness: down !== null ? 'failed' : state === 'started' ? 'ready' : 'starting',
     ...(down === null ? {} : { readinessReason: down }),
     // The same image would fail to build again.

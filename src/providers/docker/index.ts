@@ -90,6 +90,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
     kinds: [ownerKind],
     writesMac: true,
     writesLabels: true,
+    hasFixedLabels: true,
     topology: () => oneMember(ownerKind),
 
     async scope(given, { signal }) {

@@ -173,6 +173,8 @@ export const foundOf = (box: Box, scope: ScopeId): FoundResource => {
     providerState: state,
     existence: states[state],
     labels,
+    ...(state === 'running' ? { power: 'running' } : {}),
+    ...(state === 'exited' || state === 'paused' ? { power: 'stopped' } : {}),
   }
 }
 

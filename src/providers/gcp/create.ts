@@ -50,14 +50,17 @@ export const diskTypeOf = ({ diskType }: GcpConfig, type: string): string =>
 /** Types with GPUs, the HPC types and bare metal cannot be live-migrated, which is the default. */
 const cannotMigrate = /^[agh]\d|-metal$/
 
-/** Compute Engine deletes the instance after `maxRunDuration`, which is at least 30 s and cannot be changed while it runs. */
+/**
+ * `maxRunDuration` is at least 30 s and cannot be changed while the instance runs. With a coordinator it only stops the instance, so that
+ * kept data survives it. A spot instance has one action for this and for preemption, which must delete it.
+ */
 const schedulingOf = ({ direct, labels, maximumLifetimeSeconds }: CreateRequest, type: string, isSpot: boolean): object => {
   const seconds = direct ? directLifetimeSeconds(labels) : Math.max(30, Math.ceil(maximumLifetimeSeconds))
   return {
     ...(isSpot ? { provisioningModel: 'SPOT', automaticRestart: false } : {}),
     ...(isSpot || cannotMigrate.test(type) ? { onHostMaintenance: 'TERMINATE' } : {}),
     ...(seconds === null ? {} : { maxRunDuration: { seconds: String(seconds) } }),
-    ...(isSpot || seconds !== null ? { instanceTerminationAction: 'DELETE' } : {}),
+    ...(isSpot || seconds !== null ? { instanceTerminationAction: isSpot || direct ? 'DELETE' : 'STOP' } : {}),
   }
 }
 

@@ -14,7 +14,7 @@ import { priceOf } from './price.ts'
 import { findInstances, inspectGroup, readResource } from './read.ts'
 import { manualRemoval, pollRemoval, removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
-import { grant, refreshAccess, relabel } from './update.ts'
+import { addLabels, grant, refreshAccess, relabel } from './update.ts'
 
 /** The zones of the backend's regions. Throws for a region or zone that the project does not have. */
 const checkedZones = async (gcp: Gcp, context: CallContext): Promise<string[]> => {
@@ -97,6 +97,7 @@ export const createGcpProvider = (): Provider => {
 
     refreshAccess: (resource, given, context) => refreshAccess(clientOf(given), resource, context),
     grant: (resource, publicKey, given, context) => grant(clientOf(given), resource, publicKey, context),
+    addLabels: (resource, labels, given, context) => addLabels(clientOf(given), resource, labels, context),
     relabel: (resource, request, given, context) => relabel(clientOf(given), resource, request, context),
   })
 }

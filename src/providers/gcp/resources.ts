@@ -12,7 +12,7 @@ import { regionOf } from './config.ts'
 export const kinds = ['instance', 'disk'] as const
 export type Kind = (typeof kinds)[number]
 
-export const topology: Topology = { order: kinds, companions: [], edges: [['disk', 'instance']], disks: ['disk'] }
+export const topology: Topology = { order: kinds, companions: [], edges: [['disk', 'instance']], disks: ['disk'], cascadeKinds: ['disk'] }
 
 /** The fields of an instance or a disk that are used here. Ids exceed 2^53, so they are strings. */
 export interface Described {
@@ -40,7 +40,7 @@ export interface Described {
 /** Listings leave out the metadata, which is large and contains the host key. */
 const commonFields = 'id,name,zone,status,creationTimestamp,description,labels'
 export const listedFields: Record<Kind, string> = {
-  instance: `${commonFields},disks(source,autoDelete),networkInterfaces,serviceAccounts,scheduling,machineType`,
+  instance: `${commonFields},disks(source,autoDelete),networkInterfaces,serviceAccounts,scheduling,machineType,deletionProtection`,
   disk: `${commonFields},users,region`,
 }
 
@@ -82,10 +82,12 @@ const guardOf = (instance: Described): GuardState => {
 const instanceDetails = ({ config }: Gcp, instance: Described): Partial<ListedResource> => {
   const { disks = [], networkInterfaces: [nic] = [], labels = {} } = instance
   const host = config.privateAddress ? nic?.networkIP : nic?.accessConfigs?.[0]?.natIP
-  const kept = disks.find(({ source, autoDelete }) => source !== undefined && !autoDelete)
   return {
     takesAlong: disks.flatMap(({ source, autoDelete }) => (source !== undefined && autoDelete ? [lastPart(source)] : [])),
-    reportOnly: kept ? `disk ${lastPart(kept.source)} is attached to it and is not set to be deleted with it` : null,
+    leavesBehind: disks.flatMap(({ source, autoDelete }) => (source !== undefined && !autoDelete ? [lastPart(source)] : [])),
+    protection: instance.deletionProtection ? 'its deletion protection is on' : null,
+    // An instance that is being deleted is `STOPPING` too.
+    ...(instance.status === 'STOPPING' ? {} : { power: isUp(instance) ? 'running' : 'stopped' }),
     readiness: !isUp(instance) ? 'failed' : instance.status === 'RUNNING' && host ? 'ready' : 'starting',
     ...(isUp(instance) ? {} : { readinessReason: stateText(instance) }),
     ...(host ? { address: { host, port: 22, user: config.user, folder: workFolder(config.user) } } : {}),
@@ -98,9 +100,15 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
   const zone = lastPart(item.zone)
   if (!id || !name || !zone) throw new Error(`Compute Engine described a ${kind} without an id, name or zone`)
   const createdAt = Date.parse(item.creationTimestamp) || null
-  const runMs = scheduling?.instanceTerminationAction === 'DELETE' ? 1000 * Number(scheduling.maxRunDuration?.seconds ?? 0) : 0
+  const runMs = 1000 * Number(scheduling?.maxRunDuration?.seconds ?? 0)
+  const stops = scheduling?.instanceTerminationAction === 'STOP'
   // Google clears the deadline of an instance that is stopped or suspended.
-  const facts = { zone, ...(runMs && createdAt && isUp(item) ? { destroyedAt: new Date(createdAt + runMs).toISOString() } : {}) }
+  const destroys = !stops && runMs > 0 && isUp(item)
+  const facts = {
+    zone,
+    ...(stops ? { backstop: 'stops' } : {}),
+    ...(destroys && createdAt ? { destroyedAt: new Date(createdAt + runMs).toISOString() } : {}),
+  }
   const fixedAttemptToken = tokenIn(kind, name, zone)
   return {
     resource: { scope: gcp.scope, location: regionOf(zone), kind, nativeId: name, immutableId: id, facts },

@@ -1,6 +1,7 @@
 /** Changes to a running instance. Each sends the fingerprint of what it read, so it fails instead of overwriting a concurrent change. */
 import { isDirect } from '../../model/direct/labels.ts'
 import { guardTags } from '../cloud/guest-tags.ts'
+import type { Tags } from '../cloud/tags.ts'
 import type { CallContext, RefreshOutcome, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import { change, type Gcp } from './client.ts'
 import { keyAttribute } from './guest.ts'
@@ -18,8 +19,8 @@ const running = async (gcp: Gcp, resource: ResourceIdentity, context: CallContex
 }
 
 const set = (gcp: Gcp, resource: ResourceIdentity, what: 'Labels' | 'Metadata' | 'Tags', body: object, context: CallContext) => {
-  const { zone, path } = locate(gcp, resource)
-  return change(gcp, zone, { permission: `compute.instances.set${what}`, method: 'POST', path: `${path}/set${what}`, body }, context)
+  const { zone, path, kind } = locate(gcp, resource)
+  return change(gcp, zone, { permission: `compute.${kind}s.set${what}`, method: 'POST', path: `${path}/set${what}`, body }, context)
 }
 
 export const relabel = async (
@@ -34,6 +35,12 @@ export const relabel = async (
   const body = { labels: { ...instance.labels, ...guardTags(labels, nowMs) }, labelFingerprint: instance.labelFingerprint }
   await set(gcp, resource, 'Labels', body, context)
   return { kind: 'moved' }
+}
+
+export const addLabels = async (gcp: Gcp, resource: ResourceIdentity, labels: Tags, context: CallContext): Promise<void> => {
+  const item = await get(gcp, locate(gcp, resource), context)
+  if (!item) throw new Error(`${resource.kind} ${resource.nativeId} no longer exists`)
+  await set(gcp, resource, 'Labels', { labels: { ...item.labels, ...labels }, labelFingerprint: item.labelFingerprint }, context)
 }
 
 export const grant = async (gcp: Gcp, resource: ResourceIdentity, publicKey: string, context: CallContext): Promise<void> => {

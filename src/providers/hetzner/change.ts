@@ -2,6 +2,7 @@
 import { errorText } from '../../lib/redact.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import { hasCode } from '../cloud/errors.ts'
+import type { Tags } from '../cloud/tags.ts'
 import type { CallContext, RefreshOutcome, RelabelOutcome, RelabelRequest, RemoveOutcome, ResourceIdentity } from '../contract.ts'
 import { get } from './lookup.ts'
 import type { Project } from './project.ts'
@@ -62,6 +63,14 @@ export const relabel = async (
   await project.api.send({ method: 'PUT', path: `${pathOf(kind)}/${id}`, body: { labels: { ...item.labels, ...labels } } }, context)
   project.lookups.changed(kind, id)
   return { kind: 'moved' }
+}
+
+export const addLabels = async (project: Project, resource: ResourceIdentity, labels: Tags, context: CallContext): Promise<void> => {
+  const { kind, id } = locate(project, resource)
+  const item = await get(project.api, kind, id, context)
+  if (!item) throw new Error(`${resource.nativeId} no longer exists`)
+  await project.api.send({ method: 'PUT', path: `${pathOf(kind)}/${id}`, body: { labels: { ...item.labels, ...labels } } }, context)
+  project.lookups.changed(kind, id)
 }
 
 export const refreshAccess = async (project: Project, resource: ResourceIdentity, context: CallContext): Promise<RefreshOutcome> => {

@@ -3,7 +3,7 @@ import { outboundFetch } from '../cloud/outbound.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
 import { withoutDefaults } from '../cloud/settings.ts'
 import type { CallContext, Config, Provider } from '../contract.ts'
-import { manualRemoval, refreshAccess, relabel, removeResource } from './change.ts'
+import { addLabels, manualRemoval, refreshAccess, relabel, removeResource } from './change.ts'
 import type { Transport } from './client.ts'
 import { defaultRegions, defaultTiming, labelProblem, parseHetznerConfig } from './config.ts'
 import { createServer, placementsOf } from './create.ts'
@@ -73,6 +73,7 @@ export const createHetznerProvider = (transport: Transport = outboundFetch): Pro
     },
 
     refreshAccess: async (resource, given, context) => refreshAccess(await open(given, context), resource, context),
+    addLabels: async (resource, labels, given, context) => addLabels(await open(given, context), resource, labels, context),
     relabel: async (resource, request, given, context) => relabel(await open(given, context), resource, request, context),
   })
 }

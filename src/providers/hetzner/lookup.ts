@@ -17,6 +17,8 @@ export interface Lookups {
   read(kind: Kind, id: number, attempt: string | undefined, context: CallContext): Promise<Item | null>
   /** The latest answer for this id, however old. */
   latest(kind: Kind, id: number): Item | null | undefined
+  /** The names of the addresses that were created or read, by id. They spare a server's read from reading its own address. */
+  addressNames: Map<number, string>
   /** Call after a change. A deleted id is never read again, because Hetzner does not reuse ids. */
   changed(kind: Kind, id: number, isDeleted?: boolean): void
   /** Takes note of the action that deletes a server. */
@@ -75,7 +77,12 @@ export const createLookups = (api: Api): Lookups => {
     if (map.size >= mostRemembered) map.clear()
     map.set(key, value)
   }
-  const remember = (kind: Kind, id: number, item: Item | null): void => keep(known, idOf(kind, id), { item, at: performance.now() })
+  const addressNames = new Map<number, string>()
+  const remember = (kind: Kind, id: number, item: Item | null): void => {
+    keep(known, idOf(kind, id), { item, at: performance.now() })
+    if (kind === 'primary-ip' && item) keep(addressNames, id, item.name)
+    else if (kind === 'primary-ip') addressNames.delete(id)
+  }
   const batchOf = (kind: Kind): Lookup<{ key: string; item: Item | null | undefined }> =>
     batchedLookup(
       async (keys, context) => {
@@ -119,6 +126,7 @@ export const createLookups = (api: Api): Lookups => {
       if (item === undefined) throw new Error(`${idOf(kind, id)} was not read`)
       return item
     },
+    addressNames,
     latest: (kind, id) => known.get(idOf(kind, id))?.item,
     changed: (kind, id, isDeleted) => (isDeleted ? remember(kind, id, null) : void known.delete(idOf(kind, id))),
     deleting: (server, id) => keep(deletions, server, id),

@@ -14,7 +14,7 @@ import type {
 import { byName, pagesOf } from './client.ts'
 import { hetznerError } from './errors.ts'
 import { markerOf, type Project } from './project.ts'
-import { describe, idOf, kinds, nameOf, pathOf, type Item, type Kind } from './resources.ts'
+import { addressesOf, describe, idOf, kinds, nameOf, pathOf, type Item, type Kind } from './resources.ts'
 
 /** Throws for an identity of another project, in which a "not found" would prove nothing. */
 export const locate = (project: Project, { scope, kind: named, nativeId, immutableId }: ResourceIdentity): { kind: Kind; id: number } => {
@@ -25,11 +25,32 @@ export const locate = (project: Project, { scope, kind: named, nativeId, immutab
   return { kind, id }
 }
 
+/** Describes a resource. Of a server's foreign addresses, only those with `auto_delete` are deleted with it. */
+const describeExactly = async (
+  project: Project,
+  kind: Kind,
+  item: Item,
+  location: string,
+  context: CallContext,
+): Promise<ListedResource> => {
+  const found = describe(project, kind, item, location)
+  const { lookups } = project
+  const staying: string[] = []
+  for (const id of addressesOf(item.public_net)) {
+    if (lookups.addressNames.get(id) === item.name) continue
+    const address = await lookups.read('primary-ip', id, found.tags.attempt ?? undefined, context)
+    if (address?.auto_delete === false) staying.push(idOf('primary-ip', id))
+  }
+  if (staying.length === 0) return found
+  const takesAlong = found.takesAlong?.filter((id) => !staying.includes(id)) ?? []
+  return { ...found, takesAlong, leavesBehind: [...(found.leavesBehind ?? []), ...staying] }
+}
+
 export const readResource = async (project: Project, resource: ResourceIdentity, context: CallContext): Promise<ReadOutcome> => {
   const { kind, id } = locate(project, resource)
   const item = await project.lookups.read(kind, id, resource.facts['attempt'], context)
   if (!item) return { kind: 'absent', proof: `Hetzner has no ${kind} with id ${id}`, contradictions: [] }
-  const found = describe(project, kind, item, resource.location)
+  const found = await describeExactly(project, kind, item, resource.location, context)
   if (found.resource.location !== resource.location)
     return { kind: 'replaced', why: `${resource.nativeId} is in ${found.resource.location}` }
   return { kind: 'present', found, contradictions: [] }
@@ -40,7 +61,7 @@ type Attempt = Omit<InspectRequest, 'ref'>
 /** Finds an attempt's resource by its name, whatever its labels are. */
 const byToken = async (project: Project, kind: Kind, attempt: Attempt, context: CallContext): Promise<FoundResource[]> => {
   const item = await byName<Item>(project.api, pathOf(kind), nameOf(attempt.attemptToken), context)
-  return item ? [describe(project, kind, item, attempt.location)] : []
+  return item ? [await describeExactly(project, kind, item, attempt.location, context)] : []
 }
 
 export const findServers = async (

@@ -10,7 +10,7 @@ import type { HetznerConfig } from './config.ts'
 export const kinds = ['server', 'primary-ip', 'ssh-key'] as const
 export type Kind = (typeof kinds)[number]
 
-export const topology: Topology = { order: kinds, companions: [], edges: [['primary-ip', 'server']] }
+export const topology: Topology = { order: kinds, companions: [], edges: [['primary-ip', 'server']], cascadeKinds: ['primary-ip'] }
 
 export const pathOf = (kind: Kind): string => `${kind.replace('-', '_')}s`
 
@@ -37,6 +37,7 @@ export interface Item {
   volumes?: number[]
   assignee_id?: number | null
   auto_delete?: boolean
+  protection?: { delete: boolean }
 }
 
 export interface Action {
@@ -46,12 +47,17 @@ export interface Action {
   error: { code: string; message: string } | null
 }
 
+export const addressesOf = (net: Item['public_net']): number[] => [net?.ipv4?.id, net?.ipv6?.id].filter((id) => id !== undefined)
+
 const noGuard = 'a Hetzner server cannot delete itself without a project token, and is billed even while powered off'
 
 /** A new server is `off` until its start action runs, so only the boot deadline can fail it. */
 const serverDetails = ({ user }: HetznerConfig, { status, public_net: net, volumes = [], labels }: Item): Partial<ListedResource> => ({
-  takesAlong: [net?.ipv4?.id, net?.ipv6?.id].flatMap((id) => (id === undefined ? [] : idOf('primary-ip', id))),
-  reportOnly: volumes.length > 0 ? `volume ${volumes[0]} is attached to it` : null,
+  // A server does not show the `auto_delete` of its addresses. A read by id corrects this for those that Leasehold did not create.
+  takesAlong: addressesOf(net).map((id) => idOf('primary-ip', id)),
+  leavesBehind: volumes.map((id) => `volume-${id}`),
+  ...(status === 'running' || status === 'starting' ? { power: 'running' } : {}),
+  ...(status === 'off' || status === 'stopping' ? { power: 'stopped' } : {}),
   readiness: status === 'running' ? 'ready' : 'starting',
   ...(net?.ipv4 ? { address: { host: net.ipv4.ip, port: 22, user, folder: workFolder(user) } } : {}),
   ...(isDirect(labels) ? { guard: { kind: 'unarmed', why: noGuard } } : {}),
@@ -80,6 +86,8 @@ export const describe = (
     existence: status === 'deleting' ? 'going' : 'exists',
     attachedTo: assignee ? [idOf('server', assignee)] : [],
     reportOnly: null,
+    protection: item.protection?.delete ? 'its delete protection is on' : null,
+    ...(item.auto_delete === undefined ? {} : { outlivesMachine: !item.auto_delete }),
     ...(kind === 'server' ? serverDetails(config, item) : {}),
   }
 }

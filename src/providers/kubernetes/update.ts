@@ -1,6 +1,6 @@
 /** Changes to the labels of a running pod, which its first process reads. */
 import { isDirect } from '../../model/direct/labels.ts'
-import { backstopTags, guardTags, isArmed, supersededTags } from '../cloud/guest-tags.ts'
+import { backstopTags, guardTags, isArmed, orderToWrite, supersededTags } from '../cloud/guest-tags.ts'
 import type { RearmContext, RelabelOutcome, RelabelRequest, ResourceIdentity } from '../contract.ts'
 import type { Cluster } from './client.ts'
 import { readExact } from './read.ts'
@@ -28,8 +28,9 @@ export const rearm = async (
   const { metadata } = await livePod(cluster, identity)
   if (!context.stands()) throw new Error(`the backstop of ${identity.nativeId} was not moved: the caller may no longer own it`)
   if (context.onlyIfArmed && !isArmed(metadata.labels ?? {})) return
-  const removed = Object.fromEntries(supersededTags(metadata.labels ?? {}, context.order).map((key) => [key, null]))
-  await patchMetadata(cluster, identity, { labels: { ...removed, ...backstopTags(lifetimeSeconds, context.order) } })
+  const order = orderToWrite(metadata.labels ?? {}, context)
+  const removed = Object.fromEntries(supersededTags(metadata.labels ?? {}, order).map((key) => [key, null]))
+  await patchMetadata(cluster, identity, { labels: { ...removed, ...backstopTags(lifetimeSeconds, order) } })
 }
 
 export const relabel = async (cluster: Cluster, identity: ResourceIdentity, { labels, nowMs }: RelabelRequest): Promise<RelabelOutcome> => {

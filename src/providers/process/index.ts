@@ -78,6 +78,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
     kinds: [ownerKind],
     writesMac: true,
     writesLabels: true,
+    hasFixedLabels: true,
     // One idempotent call deletes the whole box, so a crash during it needs no review.
     topology: () => oneMember(ownerKind),
 

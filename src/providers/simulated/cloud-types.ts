@@ -63,6 +63,7 @@ export interface ListQuery {
 export interface Listed {
   deadlineAt?: number | null
   endedAt?: number | null
+  isProtected?: boolean
   resource: Resource
   seq: number
   neighbours: Neighbour[]
@@ -98,7 +99,7 @@ export interface Cloud {
   setTags(id: string, tags: Record<string, string> | null): void
   /** Writes these labels and leaves every other tag as it is, in one step. @throws NotFoundError */
   addTags(id: string, labels: Record<string, string>): void
-  /** Moves the deadline; false when it does not run. */
+  /** Moves the deadline; false if the machine has ended. */
   rearm(id: string, lifetimeMs: number): boolean
   stop(id: string): void
   /** Starts a stopped machine. A deadline that has passed meanwhile ends it 15 minutes later. */
@@ -106,7 +107,6 @@ export interface Cloud {
   detach(member: string): void
   /** Deletion protection refuses delete calls. It stops neither a cascade nor the machine's deadline. */
   setProtection(id: string, protection: 'on' | 'off'): void
-  isProtected(id: string): boolean
   /** A holder leaves something on a machine that runs. @throws NotFoundError */
   leave(id: string, item: string): void
   /** What holders left on it. */

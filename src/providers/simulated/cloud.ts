@@ -156,7 +156,13 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
       call((at) => {
         const found = byId(id, at)
         return found
-          ? { resource: describe(found, at), seq: found.seq, neighbours: neighbours([found]).get(found.seq) ?? [], ...timesOf(found) }
+          ? {
+              resource: describe(found, at),
+              seq: found.seq,
+              neighbours: neighbours([found]).get(found.seq) ?? [],
+              ...timesOf(found),
+              isProtected: isProtected(found.seq),
+            }
           : null
       }),
     list: ({ location, kind, after, size, olderThanMs, filter }) =>
@@ -177,10 +183,17 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
         )
         const page = found.slice(0, size)
         const beside = neighbours(page)
+        const guarded = new Set(database.all<{ resource: number }>('select resource from protected').map(({ resource }) => resource))
         const listed = page.map((one) => {
           const around = beside.get(one.seq) ?? []
           const targets = around.filter((peer) => peer.side === 'under').map((peer) => peer.id)
-          return { resource: resourceAt(one, targets, at), seq: one.seq, neighbours: around, ...timesOf(one) }
+          return {
+            resource: resourceAt(one, targets, at),
+            seq: one.seq,
+            neighbours: around,
+            ...timesOf(one),
+            isProtected: guarded.has(one.seq),
+          }
         })
         return { listed, more: found.length > size }
       }),
@@ -241,7 +254,7 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
     rearm: (id, lifetimeMs) =>
       call((at) => {
         const found = byId(id, at)
-        if (found === undefined || found.ending_at !== null || found.stopped_at !== null) return false
+        if (found === undefined || found.ending_at !== null) return false
         // What was made without a deadline never gets one.
         if (found.deadline_at === null) return true
         database.run('update resources set deadline_at = ?, due_at = ? where seq = ?', at + lifetimeMs, at + lifetimeMs, found.seq)
@@ -270,7 +283,6 @@ export const openCloud = (path: string, given?: () => number): Cloud => {
         const change = protection === 'on' ? 'insert or ignore into protected values (?)' : 'delete from protected where resource = ?'
         database.run(change, existing(id, at).seq)
       }),
-    isProtected: (id) => isProtected(parseId(id)?.seq ?? 0),
     leave: (id, item) =>
       call((at) => {
         database.run('insert or replace into contents (machine, item) values (?, ?)', existing(id, at).seq, item)

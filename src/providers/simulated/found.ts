@@ -38,6 +38,7 @@ export const foundOf = (resource: Resource, scope: ScopeId): FoundResource => ({
   providerState: resource.state,
   existence: states[resource.state],
   ...(resource.state === 'pending' ? { readiness: 'starting' as const } : {}),
+  ...(resource.state === 'running' || resource.state === 'stopped' ? { power: resource.state } : {}),
   labels: resource.tags,
   version: String(resource.version),
   ...(resource.tags !== null && isDirect(resource.tags) ? { guard: noGuard } : {}),
@@ -62,7 +63,11 @@ const whyReportOnly = (resource: Resource, neighbours: readonly Neighbour[], set
     : `deleting it deletes ${cascade.kind} ${cascade.id} (cascade option)`
 }
 
-export const listedOf = ({ resource, neighbours, deadlineAt }: Listed, scope: ScopeId, settings: Settings): ListedResource => ({
+export const listedOf = (
+  { resource, neighbours, deadlineAt, isProtected }: Listed,
+  scope: ScopeId,
+  settings: Settings,
+): ListedResource => ({
   ...foundOf(resource, scope),
   ...(deadlineAt ? { backstopAt: deadlineAt } : {}),
   name: resource.name,
@@ -71,10 +76,8 @@ export const listedOf = ({ resource, neighbours, deadlineAt }: Listed, scope: Sc
   attachedTo: resource.attachedTo,
   reportOnly: whyReportOnly(resource, neighbours, settings),
   takesAlong: neighbours.flatMap((peer) => (peer.side === 'above' && peer.onEnd === 'delete' ? [peer.id] : [])),
+  leavesBehind: neighbours
+    .filter((peer) => peer.side === 'above' && peer.onEnd === 'keep' && !sameGroup(resource, peer))
+    .map(({ id }) => id),
+  protection: isProtected ? 'its deletion protection is on' : null,
 })
-
-/** The result of a fresh read, including any current obstacle to deletion. */
-export const readOf = (listed: Listed, scope: ScopeId, settings: Settings): FoundResource => {
-  const { createdAt: _createdAt, backstopAt: _backstopAt, ...found } = listedOf(listed, scope, settings)
-  return found
-}

@@ -13,7 +13,7 @@
  */
 import type { ScopeId } from '../../model/ids.ts'
 import type { Provider } from '../contract.ts'
-import { type Client, type Sleep, realSleep } from './api.ts'
+import { type Client, type Sleep, realSleep, request } from './api.ts'
 import { type SimulatedConfig, parseSimulatedConfig, storedSimulatedConfig } from './config.ts'
 import { createGroup } from './create.ts'
 import { relabelMachine } from './direct.ts'
@@ -22,7 +22,7 @@ import { scopeOf } from './found.ts'
 import { inspectGroup, topologyOf } from './inspect.ts'
 import { findMachines, listResources, mayListCell } from './list.ts'
 import { createOpener } from './opener.ts'
-import { readResource, removeResource } from './read.ts'
+import { named, readResource, removeResource } from './read.ts'
 import { clearMachine, leftoversOf } from './wipe.ts'
 import { defaultLocations, isKind, kinds, ownerKind, providerName } from './words.ts'
 
@@ -85,14 +85,14 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
         return { kind: 'unknown', error: errorText(error) }
       }
     },
-    async create(request, { signal }) {
+    async create(wanted, { signal }) {
       let opened: ReturnType<typeof open>
       try {
-        opened = open(request.config)
+        opened = open(wanted.config)
       } catch (error) {
         return { kind: 'rejected', code: 'account_unavailable', message: errorText(error) }
       }
-      return createGroup(opened.client, opened.scope, request, opened.config, signal)
+      return createGroup(opened.client, opened.scope, wanted, opened.config, signal)
     },
     async find(ref, given, { signal }, attempt) {
       try {
@@ -140,15 +140,22 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
       signal.throwIfAborted()
       if (!stands()) throw new Error(`the expiry of ${resource.nativeId} was not extended: the caller may no longer own it`)
       if (resource.scope !== scope || !client.cloud.rearm(resource.immutableId, lifetimeSeconds * 1000))
-        throw new Error(`cannot extend the expiry of ${resource.nativeId}: the machine is not running`)
+        throw new Error(`cannot extend the expiry of ${resource.nativeId}: the machine has ended`)
     },
-    async relabel(resource, request, given, { signal }) {
+    async relabel(resource, change, given, { signal }) {
       try {
         const { client, scope } = open(given)
-        return await relabelMachine(client, scope, resource, request, signal)
+        return await relabelMachine(client, scope, resource, change, signal)
       } catch (error) {
         return { kind: 'unknown', error: errorText(error) }
       }
+    },
+    async addLabels(resource, labels, given, { signal }) {
+      const { client, scope } = open(given)
+      const target = named(resource, scope)
+      if (typeof target === 'string') throw new Error(target)
+      const call = { operation: 'tag', location: target.location, kind: target.kind, page: null } as const
+      await request(client, call, signal, () => client.cloud.addTags(target.id, labels))
     },
     wipe: {
       async clear(resource, given, wiping) {

@@ -5,12 +5,12 @@ import type { InspectOutcome, InspectRequest } from '../contract.ts'
 import { type Client, CloudError, type Failure, ratedBy, request } from './api.ts'
 import type { Listed, Neighbour } from './cloud.ts'
 import type { SimulatedConfig } from './config.ts'
-import { readOf } from './found.ts'
+import { listedOf } from './found.ts'
 import { pagesOf, readCell } from './list.ts'
 import { type Kind, isKind, kinds, ownerKind, states } from './words.ts'
 
 /** The deletion order is machine, nic, ip, disk: an attached resource follows its target. A machine-only backend requires no companions. */
-export const topologyOf = ({ group }: SimulatedConfig): Topology => {
+export const topologyOf = ({ group, cascade }: SimulatedConfig): Topology => {
   const order = ['machine', 'nic', 'ip', 'disk'] satisfies Kind[]
   if (group === 'machine') return { order, companions: [], disks: ['disk'] }
   return {
@@ -23,6 +23,7 @@ export const topologyOf = ({ group }: SimulatedConfig): Topology => {
     ],
     internal: ['disk'],
     disks: ['disk'],
+    cascadeKinds: cascade === 'auto-delete' ? ['disk', 'ip'] : [],
   }
 }
 
@@ -95,5 +96,5 @@ export const inspectGroup = async (
     if (!(error instanceof CloudError)) throw error
     return { kind: 'incomplete', why: error.message, ...ratedBy(error) }
   }
-  return { kind: 'complete', members: [...found.values()].map((look) => readOf(look, scope, config)) }
+  return { kind: 'complete', members: [...found.values()].map((look) => listedOf(look, scope, config)) }
 }

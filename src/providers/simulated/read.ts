@@ -3,7 +3,7 @@ import type { ScopeId } from '../../model/ids.ts'
 import type { Precondition, ReadOutcome, RemoveOutcome, ResourceIdentity } from '../contract.ts'
 import { type Client, CloudError, ratedBy, request } from './api.ts'
 import type { SimulatedConfig } from './config.ts'
-import { readOf } from './found.ts'
+import { listedOf } from './found.ts'
 import { type Resource, parseId } from './resource.ts'
 import { type Kind, isKind, states } from './words.ts'
 
@@ -54,7 +54,7 @@ export const readResource = async (
           const terminated = { reason: client.cloud.endReason(target.id), ...(look.endedAt ? { at: look.endedAt } : {}) }
           return { kind: 'absent', proof: `${target.id} is ${now.state}`, contradictions: [], terminated }
         }
-        return { kind: 'present', found: readOf(look, scope, config), contradictions: [] }
+        return { kind: 'present', found: listedOf(look, scope, config), contradictions: [] }
       },
     )
   } catch (error) {

@@ -36,6 +36,7 @@ import { setup } from './0031-setup.ts'
 import { limits } from './0032-limits.ts'
 import { backstop } from './0033-backstop.ts'
 import { charges } from './0034-charges.ts'
+import { keeping } from './0035-keeping.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -73,4 +74,5 @@ export const migrations: readonly Migration[] = [
   limits,
   backstop,
   charges,
+  keeping,
 ]

@@ -1,6 +1,7 @@
 /** The tables of create attempts and their removals. */
 import type { Generated } from 'kysely'
 import type { AttemptId, InstanceId, LeaseId, Ref, RemovalId, ScopeId } from '../../model/ids.ts'
+import type { PowerHistory } from '../../model/keeping/record.ts'
 import type { RemovalState } from '../../model/removal/state.ts'
 import type { Due } from './due.ts'
 
@@ -61,6 +62,16 @@ export interface AttemptsTable {
   backstop_at: Generated<number | null>
   /** When its machine ended, by the provider's time if it gave one. Null if it still exists, or ended together with its instance. */
   machine_ended_at: Generated<number | null>
+  /** JSON of `Requested`; null before the first call, or if an older version made it. */
+  requested: Generated<string | null>
+  /** What sweeps and removals saw of its machine as an orphan. */
+  power: Generated<PowerHistory>
+  /** JSON of `Discard`. */
+  discard: Generated<string | null>
+  /** JSON: the identity of its machine, once a sweep has verified that as an orphan. */
+  orphan: Generated<string | null>
+  /** When the backstop's loop next considers its machine; null: never. */
+  watch_at: Generated<number | null>
 }
 /** A machine that an attempt created and that no instance accounts for. Kept forever, because usage is computed from it. */
 export interface OrphanChargesTable {
@@ -113,6 +124,8 @@ export interface RemovalsTable extends Due {
   failed_at: number | null
   retry_at: number | null
   held_by: string | null
+  /** When it was first blocked since its last delete call; null if it has not been. */
+  kept_since: Generated<number | null>
   /** Describes the last block or failure. Read it with `refusalOf`, which knows whether it still applies. */
   refusal: Generated<'protected' | 'blocked' | 'denied' | null>
   /** Verification polls since the delete call was accepted. */

@@ -1,24 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { changedSince, protectedNow, snapshotOf } from '../../../src/model/removal/fresh-protection.ts'
-
-describe('the fresh read before an orphan removal', () => {
-  it.each([
-    ['a keep label that was set since', { labels: { keep: 'true' } }, 'label keep=true'],
-    ['a keep label without a negative value', { labels: { 'team/do-not-delete': 'please' } }, 'label team/do-not-delete=please'],
-    ['unreadable labels', { labels: null }, 'its labels cannot be read, and one of them may protect it'],
-    ['a mark of the provider', { labels: {}, reportOnly: 'a cascade option' }, 'a cascade option'],
-  ])('%s stops it', (_, found, why) => {
-    expect(protectedNow(found)).toBe(why)
-  })
-
-  it.each([
-    ['no labels', { labels: {} }],
-    ['a keep label with a negative value', { labels: { keep: 'false' }, reportOnly: null }],
-    ['a read that shows no labels: the listing did', {}],
-  ])('%s does not', (_, found) => {
-    expect(protectedNow(found)).toBeNull()
-  })
-})
+import { changedSince, snapshotOf } from '../../../src/model/removal/fresh-protection.ts'
 
 describe('the fresh read compared with what the sweep found', () => {
   const resource = { location: 'a', kind: 'disk', nativeId: 'd-1' }

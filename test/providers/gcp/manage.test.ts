@@ -81,15 +81,16 @@ describe('deleting on GCP', () => {
     expect(await result()).toEqual({ kind: 'done' })
   })
 
-  it('keeps a stopped instance, respects deletion protection, and marks one with a kept disk report-only', async () => {
+  it('keeps a stopped instance, respects deletion protection, and reports a disk that would survive it', async () => {
     const { provider, config, make } = await testWorld()
     const { instance, resource } = await make()
+    instance.scheduling.instanceTerminationAction = 'DELETE'
     const destroyedAt = async () => (await provider.read(resource, config, context())).found.resource.facts.destroyedAt
     expect(await destroyedAt()).toBeDefined()
     Object.assign(instance, { status: 'TERMINATED', deletionProtection: true })
     expect(await destroyedAt()).toBeUndefined()
     instance.disks.push({ source: 'zones/us-central1-a/disks/data', autoDelete: false })
-    const found = { existence: 'exists', readiness: 'failed', reportOnly: expect.stringContaining('disk data') }
+    const found = { existence: 'exists', readiness: 'failed', leavesBehind: ['data'], power: 'stopped' }
     expect(await provider.read(resource, config, context())).toMatchObject({ found })
     expect(await provider.remove(resource, config, context())).toEqual({ kind: 'blocked', by: 'its deletion protection' })
   })

@@ -138,18 +138,18 @@ describe('the backstop', () => {
     expect(account.cloud.all().map((one) => one.kind)).toEqual(['disk', 'nic', 'ip'])
   })
 
-  it('is moved by rearm, and not for a machine that does not run', async () => {
+  it('is moved by rearm, and not for a machine that has ended', async () => {
     const { resource } = await account.make({ maximumLifetimeSeconds: 100 })
     await account.provider.rearm?.(resource, 500, account.config, rearming())
     account.advance(499)
     expect(await read(resource)).toBe('running')
     account.advance(1)
     expect(await read(resource)).toBe('absent')
-    await expect(account.provider.rearm?.(resource, 500, account.config, rearming())).rejects.toThrow(/not running/)
+    await expect(account.provider.rearm?.(resource, 500, account.config, rearming())).rejects.toThrow(/has ended/)
     const other = await account.make()
     await expect(
       account.provider.rearm?.({ ...other.resource, scope: 'simulated:x' as never }, 500, account.config, rearming()),
-    ).rejects.toThrow(/not running/)
+    ).rejects.toThrow(/has ended/)
   })
 
   it('can stop the machine instead: it is there, and can be removed', async () => {

@@ -47,7 +47,7 @@ eachStore('the explanation of a vanished machine', (open) => {
     await one.sweep()
     await expectLeftovers(/Will be deleted.*hold add/s)
     await one.advance(graceSeconds + 1)
-    expect(await explained()).toContain('grace period has ended')
+    expect(await explained()).toContain('its waiting time has ended')
     await one.advanceUntil(async () => {
       await one.sweep()
       return one.running().length === 0

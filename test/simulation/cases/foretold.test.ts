@@ -47,7 +47,7 @@ eachStore('explain', (open) => {
     const lease = await one.lease()
     await hold(one, 'lease', lease.id, 12)
     const text = await ask(one, lease.slug)
-    expect(text).toMatch(/^Result: +Will be deleted when the lease expires .* The hold below expires earlier/m)
+    expect(text).toMatch(/^Result: +Will be deleted when the lease expires .* The hold below expires earlier/ms)
     expect(text).not.toContain('leasehold stop')
   })
 
@@ -80,7 +80,7 @@ eachStore('explain', (open) => {
     one.fault('delete', 'ignore', { count: 1 })
     await release(one, lease)
     await one.advance(60)
-    expect(await ask(one, lease.id)).toMatch(/accepted the call at .*12:00:00.* by .*12:05:00.*repeated at about .*12:10:00/)
+    expect(await ask(one, lease.id)).toMatch(/accepted the call at .*12:00:00.* by .*12:05:00.*repeated at about .*12:10:00/s)
     await hold(one, 'lease', lease.id)
     expect(await ask(one, lease.id)).toMatch(/^Result: .*may be deleted anyway/m)
   })
@@ -111,19 +111,19 @@ eachStore('explain', (open) => {
     expect(await ask(one, lease.id)).toMatch(/^Result: +Will be deleted when/m)
   })
 
-  it('names the hold of an orphan and its backstop, and notices the end of the hold before a sweep does', async () => {
+  it('names the hold of an orphan, and notices the end of the hold before a sweep does', async () => {
     const one = await start()
     const key = keyOf((await one.orphan()).cloudID)
     expect((await hold(one, 'resource', keyOf((await one.lease()).cloudID))).warning).toBeUndefined()
     await one.sweep()
     const { id, warning } = await hold(one, 'resource', key)
-    expect(warning).toContain('the backstop of an orphan may still destroy it')
+    expect(warning).toBeUndefined()
     await one.sweep()
     expect(await ask(one, key)).toMatch(
-      new RegExp(`^Result: +Will be destroyed .*backstop.*debugging \\(by root\\).*hold remove ${id}`, 'ms'),
+      new RegExp(`^Result: +Will not be deleted until .*debugging \\(by root\\).*hold remove ${id}`, 'ms'),
     )
     await removeHold(one.engine.context, root, id)
-    expect(await ask(one, key)).toMatch(/will be deleted after a quarantine of 15m.*has ended since/is)
+    expect(await ask(one, key)).toMatch(/will be deleted after a waiting period \(quarantine\) of 15m.*has ended since/is)
   })
 
   it('gives the time of the sweep that deletes an orphan', async () => {

@@ -261,6 +261,8 @@ export const openCases = (): Cases => {
       async orphan(input) {
         const lease = await one.lease(input)
         cloud.rearm(lease.cloudID, 365 * 86_400_000)
+        const recorded = { backstop_at: cloud.look(lease.cloudID).deadlineAt }
+        await store.write(({ db }) => db.updateTable('attempts').set(recorded).where('native_id', '=', lease.cloudID).execute())
         await one.deregister(lease)
         return lease
       },

@@ -77,9 +77,9 @@ eachStore('a machine that vanishes during an active lease', (open) => {
     expect(one.calls.map(({ op }) => op)).toEqual(['list'])
   })
 
-  it('makes no call for a backend without active leases', async () => {
+  it('makes no call for a backend without leased or retained machines', async () => {
     const one = await start()
-    await release(one, (await groupOn(one)).lease, false)
+    await release(one, (await groupOn(one)).lease)
     await one.advance(0)
     one.calls.length = 0
     await check(one)

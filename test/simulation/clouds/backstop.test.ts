@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { addFreeze, addHold, createFleet, createProject } from '../../../src/engine/admin/index.ts'
-import { postponeForRetention } from '../../../src/engine/backstop.ts'
+import { postponeForRetention } from '../../../src/engine/backstop/warnings.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
 import { ann, root } from '../../support/engine.ts'

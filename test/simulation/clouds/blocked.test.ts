@@ -2,12 +2,11 @@
 import { expect, it } from 'vitest'
 import { addFreeze, addHold, closeRemoval, getRemoval, reviewFinding } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
-import { spareStalled } from '../../../src/engine/remove/backstop.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
 import { t0, type Case } from '../cases/support.ts'
 import { findings, release, removalOf } from '../removals/support.ts'
-import { cloudCases, report } from './support.ts'
+import { cloudCases } from './support.ts'
 
 const firesAt = new Date(t0 + 900_000).toISOString()
 const protect = (one: Case) => void (one.hooks.remove = async () => ({ kind: 'blocked', by: 'termination protection' }))
@@ -15,9 +14,16 @@ const attachForeign = (one: Case, id: string) => {
   const [disk] = one.cloud.launch([{ kind: 'disk', location: 'sim-a', name: 'data', tags: {} }]).resources
   one.cloud.attach({ member: disk.id, target: id, onEnd: 'delete' })
 }
+/** A shape that the provider does not allow needs manual review. */
+const addSecondDisk = (one: Case, id: string) => {
+  const { tags, clientToken: token } = one.cloud.get(id)
+  const [disk] = one.cloud.launch([{ kind: 'disk', location: 'sim-a', name: 'second', tags, token }]).resources
+  one.cloud.attach({ member: disk.id, target: id, onEnd: 'keep' })
+}
 const resultOf = async (one: Case, key: string) =>
-  (await explainKey(one.engine.context, root, key, new AbortController().signal)).tree.children.find(({ source }) => source === 'result')
-    .fact
+  (await explainKey(one.engine.context, root, key, new AbortController().signal)).tree.children
+    .flatMap(({ source, fact }) => (source === 'result' || source === 'then' ? [fact] : []))
+    .join(' ')
 
 eachStore('the backstop of a machine whose deletion fails', (open) => {
   const start = cloudCases(open)
@@ -31,7 +37,7 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
 
   it.each([
     ['termination protection', protect, 'removal-needs-person', {}],
-    ['a foreign disk that would be deleted too', attachForeign, 'removal-needs-person', { group: 'full' }],
+    ['a foreign disk that would be deleted too', attachForeign, 'kept', { group: 'full' }],
     ['changed ownership tags', (one, id) => one.cloud.addTags(id, { leasehold_installation: 'other' }), 'contradiction', {}],
   ])('is postponed for days by %s, and a finding opens at once', async (_what, arrange, code, config) => {
     const { one, lease } = await expired(arrange, { config })
@@ -51,8 +57,7 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
     ['failing reads', (one) => one.fault('get', 'error-before')],
   ])('still ends the machine during %s, as explain says', async (_what, arrange) => {
     const { one, lease } = await expired(arrange)
-    expect(await resultOf(one, lease.id)).toContain(`still runs at ${firesAt}, its backstop destroys it`)
-    await spareStalled(one.engine.context)
+    expect(await resultOf(one, lease.id)).toContain(`still runs at ${firesAt}, its backstop`)
     await one.advance(301)
     expect(one.isRunning(lease.cloudID)).toBe(false)
   })
@@ -68,19 +73,17 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
   })
 
   it('is postponed only while a finding is open: one that was resolved by hand opens again', async () => {
-    const { one } = await expired(attachForeign, { config: { group: 'full' } })
+    const { one } = await expired(addSecondDisk, { config: { group: 'full' } })
     const [finding] = await one.open()
     await reviewFinding(one.engine.context, root, finding.id, { action: 'resolve', reason: 'seen' })
     await one.advance(3601)
-    await spareStalled(one.engine.context)
     expect(await findings(one)).toEqual(['removal-needs-person'])
   })
 
   it('fires at the announced time once the removal is closed, and no finding is opened for that', async () => {
-    const { one, lease } = await expired(attachForeign, { config: { group: 'full' } })
+    const { one, lease } = await expired(addSecondDisk, { config: { group: 'full' } })
     const { destroyedAt } = await closeRemoval(one.engine.context, root, (await removalOf(one)).id, { reason: 'theirs' })
     await one.advance((Date.parse(destroyedAt) - (await one.store.now())) / 1000 - 1)
-    await spareStalled(one.engine.context)
     expect(await findings(one)).not.toContain('removal-needs-person')
     expect(one.isRunning(lease.cloudID)).toBe(true)
     await one.advance(2)
@@ -91,7 +94,7 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
     const asked = []
     const rearm = async (_machine, _seconds, _config, { onlyIfArmed }) => void asked.push(onlyIfArmed)
     const { one } = await expired(protect, { traits: { rearm } })
-    await addHold(one.engine.context, root, { targetType: 'lease', targetID: (await one.lease()).id, reason: 'rescue' })
+    await addHold(one.engine.context, root, { targetType: 'lease', targetID: (await one.lease({ ttlSeconds: 600 })).id, reason: 'rescue' })
     expect(asked).toEqual([true, false])
   })
 
@@ -112,7 +115,7 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
     expect((await one.leaseView(lease.id)).destroyedAt).toBe(firesAt)
     expect(await resultOf(one, lease.id)).toContain(`Will be destroyed with its disk at ${firesAt}`)
     expect((await getRemoval(one.engine.context, root, (await removalOf(one)).id)).nextStep).toContain(firesAt)
-    expect((await one.events('finding.opened'))[0].event.message).toContain(firesAt)
+    expect((await one.open()).find(({ code }) => code === 'backstop-due').message).toContain(firesAt)
     await one.advance(301)
     expect(await one.leaseView(lease.id)).not.toHaveProperty('destroyedAt')
   })
@@ -123,14 +126,7 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
   ])('has no time while a cloud that enforces it has the machine stopped (%s)', async (isStopped, warning, destroyedAt) => {
     const one = await start({}, { rearm: undefined })
     const lease = await one.lease({ ttlSeconds: 600 })
-    const facts = { ...JSON.parse((await one.attemptOf(lease)).facts), destroyedAt: firesAt }
-    await one.store.write((tx) =>
-      tx.db
-        .updateTable('attempts')
-        .set({ facts: JSON.stringify(facts) })
-        .execute(),
-    )
-    if (!isStopped) report(one, ({ resource }) => ({ resource: { ...resource, facts } }))
+    if (isStopped) one.cloud.stop(lease.cloudID)
     const hold = await addHold(one.engine.context, root, { targetType: 'lease', targetID: lease.id, reason: 'rescue' })
     expect(hold.warning).toMatch(warning)
     expect((await one.leaseView(lease.id)).destroyedAt).toBe(destroyedAt)

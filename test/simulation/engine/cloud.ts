@@ -43,6 +43,8 @@ export interface Nature {
 
 export interface LyingCloud {
   provider: Provider
+  /** The provider without faults, for reads that must not change the world. */
+  truthful: Provider
   things: Thing[]
   /** Stops all faults and delays. */
   calm(): void
@@ -68,7 +70,8 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
   const hangs = (): Promise<never> => new Promise((_, reject) => hung.push(reject))
   const visibilityMs = nature.visibilitySeconds * 1000
   let lied = 0
-  const lies = (): boolean => !calmed && chance.chance(nature.lies) && ++lied > 0
+  let isTruthful = false
+  const lies = (): boolean => !calmed && !isTruthful && chance.chance(nature.lies) && ++lied > 0
   const backstops = new Map<Thing, NodeJS.Timeout>()
   const arm = (machine: Thing, ms: number): void => {
     clearTimeout(backstops.get(machine))
@@ -289,8 +292,18 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     access: (resource) => ({ kind: 'session', folder: `/nowhere/${resource.nativeId}`, machineID: 'none', bootID: 'none' }),
     doctor: async () => [],
   }
+  /** A call decides whether it lies before its first await. */
+  const truthfully =
+    (call) =>
+    (...given) => {
+      isTruthful = true
+      const answer = call(...given)
+      isTruthful = false
+      return answer
+    }
   return {
     provider,
+    truthful: { ...provider, read: truthfully(provider.read), inspect: provider.inspect && truthfully(provider.inspect) },
     things,
     calm() {
       calmed = true

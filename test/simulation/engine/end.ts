@@ -106,7 +106,7 @@ const wrongTimesIn = (database: World['database']): string =>
     // `held_since` is 0 where no fork was ever made.
     .filter(({ field }) => field !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(field))
     .map(({ name, field }) => {
-      const latest = /due|until|expires|retry|deadline|backstop/.test(field) ? '?3' : '?2'
+      const latest = /due|until|expires|retry|deadline|backstop|watch/.test(field) ? '?3' : '?2'
       // A price that is due at once has the time 0.
       const value = field === 'price_due_at' ? `nullif(${field}, 0)` : field
       return `select '${name}.${field}' as field, ${field} as at from ${name} where ${value} not between ?1 and ${latest}`

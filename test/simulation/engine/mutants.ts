@@ -94,13 +94,13 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I3',
     who: 'does not compare the fence',
-    seed: 15,
+    seed: 101,
     mutant: { store: between(withoutFence) },
   },
   {
     breaks: 'I3',
     who: 'trusts its lock after a stall, without checking it before a call',
-    seed: 928,
+    seed: 690,
     mutant: {
       monotonic: 'stands',
       // Its lock checks and renewals never report a loss. The final write is still fenced.
@@ -143,7 +143,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I10',
     who: 'ignores freezes',
-    seed: 12,
+    seed: 16,
     mutant: overlooks('freeze'),
   },
   { breaks: 'I8', who: 'knows no limits', seed: 138, mutant: { limits: { perSweep: 100, sharePercent: 100, perDay: 10_000 } } },
@@ -166,7 +166,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'I8',
     who: 'treats a pending plan as approved',
-    seed: 49,
+    seed: 14,
     mutant: {
       store: between(async (query, go) => {
         if (!/^select .* from "plans" where .*"state" = /.test(query.sql)) return go(query)

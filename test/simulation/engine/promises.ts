@@ -40,7 +40,7 @@ interface Promised {
 
 const time = String.raw`(\d{4}-[\d-]+T[\d:.]+Z)`
 const notBefore = new RegExp(`^Will not be deleted before ${time}`)
-const deletedAt = new RegExp(`^Will be deleted (?:at|when the lease expires at|if the retry at|by .* That sweep is due at) ${time}`)
+const deletedAt = new RegExp(`^Will be deleted (?:at|when the lease expires at|if the retry at) ${time}`)
 /** A minute, and the second that a pipeline may take to poll. */
 const toleranceMs = 61_000
 /** How long before its record a read may have happened. */
@@ -91,7 +91,7 @@ export const openPromises = ({ chance, cloud, crew, database, watch, mutant, set
   }
 
   const promiseOf = (view: ExplanationView, thing: Thing): Omit<Promised, 'premised'> | null => {
-    const said = view.tree.children.find(({ source }) => source === 'result')?.fact ?? ''
+    const said = view.tree.children.flatMap(({ source, fact }) => (source === 'result' || source === 'then' ? [fact] : [])).join(' ')
     if (/^Will (not|never) be deleted/.test(said)) {
       const until = notBefore.exec(said)?.[1]
       const blocks = view.heldBack.filter(({ what }) => /^(hold|freeze)/.test(what))
@@ -112,9 +112,9 @@ export const openPromises = ({ chance, cloud, crew, database, watch, mutant, set
   const ask = async (thing: Thing): Promise<void> => {
     const own = crew.context()
     if (!own) return
-    const context = { ...own, store: database.store }
+    const context = { ...own, store: database.store, providers: new Map([[providerName, cloud.truthful]]) }
     const key = `${providerName}/${thing.resource.location}/${thing.resource.nativeId}`
-    // A user's token never causes a provider call, so asking does not change the world.
+    // Its reads meet no faults, so asking does not change the world.
     const view = await explainKey(mutant.explain?.(context) ?? context, ann, key, new AbortController().signal).catch((error: unknown) => {
       if ((error as { code?: string }).code !== 'not_found') throw error
     })

@@ -42,11 +42,11 @@ eachStore('interference with a removal', (open) => {
     one.cloud.attach({ member: disk?.id ?? '', target: lease.cloudID, onEnd: 'delete' })
     for (let i = 0; i < 3; i++) {
       await one.advance(300)
-      await removalWhen(one, 'it is looked at', (row) => row.failures >= 2 + i && row.lock_owner === null)
+      await removalWhen(one, 'it is looked at', (row) => row.held_by !== null && row.lock_owner === null)
     }
     expect(removed(one)).toHaveLength(1)
     expect(one.running().toSorted()).toEqual([lease.cloudID, disk?.id ?? ''].toSorted())
-    expect(await findings(one)).toEqual(['contradiction'])
+    expect(await findings(one)).toEqual(['kept'])
     one.cloud.database.run('delete from attachments')
     await one.advanceUntil(() => !one.isRunning(lease.cloudID), 'it goes', 300)
     expect(one.isRunning(disk?.id ?? '')).toBe(true)

@@ -2,27 +2,27 @@
 import { afterEach, expect, it } from 'vitest'
 import { eachStore } from '../../support/stores.ts'
 import { graceSeconds, openCases } from '../cases/support.ts'
-import { chain, groupOn, progress, release, removalOf, removalWhen } from './support.ts'
+import { chain, findings, groupOn, progress, release, removalOf, removalWhen } from './support.ts'
 
 eachStore('a removal whose resource changes right before the call', (open) => {
   const cases = openCases()
   afterEach(() => cases.close())
 
-  it('keeps and reports a member that differs from its binding, and calls nothing gone', async () => {
+  it('keeps and reports a member that has just got a keep label, and calls nothing gone', async () => {
     const one = await cases.open(await open(), { config: { group: 'full' } })
     const { lease, ids } = await groupOn(one)
     one.hooks.remove = async (resource, real) => {
-      if (resource.kind === 'disk') one.cloud.setTags(ids.disk, { ...one.cloud.get(ids.disk)?.tags, owner: 'bob' })
+      if (resource.kind === 'disk') one.cloud.setTags(ids.disk, { ...one.cloud.get(ids.disk)?.tags, DoNotDelete: 'true' })
       return real()
     }
     await release(one, lease)
-    const row = await removalWhen(one, 'it has failed', (now) => now.failures === 1)
-    expect(row.error).toContain(`the labels of disk ${ids.disk} have changed`)
+    const row = await removalWhen(one, 'it is kept', (now) => now.held_by !== null)
+    expect(row.held_by).toBe(`disk ${ids.disk}: label DoNotDelete=true`)
     expect(progress(row)).toEqual([ids.machine, ids.nic, ids.ip])
     expect(one.running()).toEqual([ids.disk])
     expect(one.count('remove', ids.disk)).toBe(1)
     expect((await chain(one)).slice(-2)).toEqual([`intent ${ids.disk}`, 'outcome changed'])
-    expect(await one.told()).toEqual([`contradiction ${ids.disk}`])
+    expect(await findings(one)).toEqual(['kept'])
   })
 
   it('keeps the group and reports it if something was attached to a cascading member', async () => {
@@ -35,11 +35,11 @@ eachStore('a removal whose resource changes right before the call', (open) => {
       return real()
     }
     await release(one, lease)
-    const row = await removalWhen(one, 'it has failed', (now) => now.failures === 1)
-    expect(row.error).toMatch(new RegExp(`nic ${ids.nic} is now deleted together with ${theirs}`))
+    const row = await removalWhen(one, 'it is kept', (now) => now.held_by !== null)
+    expect(row.held_by).toContain(`nic ${ids.nic}: deleting it would also delete ${theirs}`)
     expect(one.running().toSorted()).toEqual([...Object.values(ids), theirs].toSorted())
     expect((await chain(one)).slice(-2)).toEqual([`intent ${ids.machine}`, 'outcome changed'])
-    expect(await one.told()).toEqual([`contradiction ${ids.nic}`])
+    expect(await findings(one)).toEqual(['kept'])
   })
 
   it('keeps and reports a replacement with the same name and tags, and stays open', async () => {

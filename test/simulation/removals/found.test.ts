@@ -219,7 +219,7 @@ eachStore('an orphan group', (open) => {
     expect(one.count('remove')).toBe(1)
     expect(one.running().toSorted()).toEqual([ids.disk, ids.ip, ids.nic].toSorted())
     one.cloud.setTags(ids.disk, tags)
-    await one.advance(60)
+    await one.advance(300)
     await gone(one)
   })
 })

@@ -146,15 +146,15 @@ eachStore('a removal of a group', (open) => {
     await gone(one)
   })
 
-  it('a changed owner label on a later member stop it before the next call, and it resumes when they are restored', async () => {
+  it('a changed ownership tag on a later member stops it before the next call, and it resumes when that is restored', async () => {
     const one = await world()
     let tags: Record<string, string> = {}
     const ids = await afterMachine(one, ({ disk }) => {
       tags = one.cloud.get(disk)?.tags ?? {}
-      one.cloud.setTags(disk, { ...tags, owner: 'bob' })
+      one.cloud.setTags(disk, { ...tags, leasehold_attempt: 'other' })
     })
     const failed = await removalWhen(one, 'it fails', (row) => row.failures === 1)
-    expect(failed.error).toContain(`the labels of disk ${ids.disk} have changed`)
+    expect(failed.error).toContain('is not a valid signature')
     expect(await one.told()).toEqual([`contradiction ${ids.disk}`])
     expect(one.count('remove')).toBe(1)
     one.cloud.setTags(ids.disk, tags)
@@ -167,8 +167,8 @@ eachStore('a removal of a group', (open) => {
     const one = await world()
     const theirs = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'theirs', tags: {} }]).resources[0]?.id ?? ''
     const ids = await afterMachine(one, ({ nic }) => one.cloud.attach({ member: nic, target: theirs, onEnd: 'keep' }))
-    const failed = await removalWhen(one, 'it fails', (row) => row.failures === 1)
-    expect(failed.error).toContain(`nic ${ids.nic} is now attached to ${theirs}`)
+    const kept = await removalWhen(one, 'it is kept', (row) => row.held_by !== null)
+    expect(kept.held_by).toContain(`nic ${ids.nic}: it is attached to ${theirs}`)
     expect(one.count('remove')).toBe(1)
     // Control: an attachment to the already deleted machine does not stop it.
     one.cloud.database.run('delete from attachments where target = ?', Number.parseInt(theirs.slice(2), 16))
@@ -262,8 +262,8 @@ eachStore('a removal of a group', (open) => {
     const theirs = one.cloud.launch([{ kind: 'disk', location: 'sim-a', name: 'data', tags: { team: 'x' } }]).resources[0]?.id ?? ''
     one.cloud.attach({ member: theirs, target: ids.machine, onEnd: 'delete' })
     await release(one, lease)
-    await removalWhen(one, 'it is refused', (row) => row.due_at === null)
-    expect((await removalOf(one)).error).toMatch(new RegExp(`${ids.machine} .* ${theirs}, .*cascade`))
+    await removalWhen(one, 'it is refused', (row) => row.held_by !== null)
+    expect((await removalOf(one)).held_by).toContain(`${ids.machine}: deleting it would also delete ${theirs}`)
     expect(one.count('remove')).toBe(0)
     // Control: a disk that survives the machine's deletion is not at risk.
     one.cloud.attach({ member: theirs, target: ids.machine, onEnd: 'keep' })

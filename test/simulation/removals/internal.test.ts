@@ -18,7 +18,8 @@ eachStore('an untagged disk of a released machine', (open) => {
     const theirs = one.cloud.launch([{ kind: 'machine', location: 'sim-a', name: 'theirs', tags: {} }]).resources[0]?.id ?? ''
     return { one, ids, theirs, release: () => release(one, lease) }
   }
-  const refused = (one: Case) => removalWhen(one, 'it is refused', (row) => row.failures > 0 && row.lock_owner === null)
+  const refused = (one: Case) =>
+    removalWhen(one, 'it is refused', (row) => (row.failures > 0 || row.held_by !== null) && row.lock_owner === null)
 
   it('is deleted with its group, last and by its own call', async () => {
     const { one, ids, theirs, release: go } = await untagged()
@@ -49,7 +50,7 @@ eachStore('an untagged disk of a released machine', (open) => {
     [
       'is also attached to another machine',
       ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }),
-      /not attached only to machine/,
+      /is attached to .*outside its group/,
     ],
     [
       'was made by another request',
@@ -64,7 +65,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       change(world)
       await world.release()
       const row = await refused(world.one)
-      expect(row.error).toMatch(error)
+      expect(row.held_by ?? row.error).toMatch(error)
       expect(row).toMatchObject({ identity: null, progress: '[]' })
       expect(world.one.count('remove')).toBe(0)
       expect(world.one.isRunning(world.ids.disk)).toBe(true)
@@ -72,7 +73,11 @@ eachStore('an untagged disk of a released machine', (open) => {
   )
 
   it.each([
-    ['an attachment', ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }), /now attached to/],
+    [
+      'an attachment',
+      ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }),
+      /is attached to .*outside its group/,
+    ],
     ['an ownership tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { leasehold_ref: 'aaaaaaaaaaaa' }), /had no tags .* has some now/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
     'that got %s between binding and the fresh read before the first call stops the whole removal',
@@ -89,7 +94,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       }
       await world.release()
       const row = await refused(world.one)
-      expect(row.error).toMatch(error)
+      expect(row.held_by ?? row.error).toMatch(error)
       expect(row.identity).toContain(world.ids.disk)
       expect(world.one.count('remove')).toBe(0)
     },
@@ -102,7 +107,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       const tags = one.cloud.get(ids.machine)?.tags ?? {}
       one.hooks.remove = async (resource, real) => {
         const answer = await real()
-        if (resource.kind === 'ip') one.cloud.setTags(ids.disk, exactly ? tags : { ...tags, owner: 'bob' })
+        if (resource.kind === 'ip') one.cloud.setTags(ids.disk, exactly ? tags : { ...tags, leasehold_attempt: 'other' })
         return answer
       }
       await go()
@@ -117,7 +122,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       })
       await one.advanceUntil(async () => (await removalOf(one)).failures >= 3, 'it fails again and again', 301)
       const row = await removalWhen(one, 'it rests', (now) => now.lock_owner === null)
-      expect(row.error).toMatch(/labels of disk .* have changed/)
+      expect(row.error).toMatch(/had no tags .* has some now/)
       expect(one.isRunning(ids.disk)).toBe(true)
       expect((await getRemoval(one.engine.context, root, id)).nextStep).toContain(`removals close ${id}`)
       const closed = await closeRemoval(one.engine.context, approver, id, { reason: 'theirs by now' })

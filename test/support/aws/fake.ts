@@ -138,12 +138,15 @@ export const fakeEc2 = (regionNames: readonly string[], { shutdownMs = 0 } = {})
       case 'DescribeVolumes':
         return page('volumeSet', ({ suffix, memberTags, launchedAt }) => {
           const facts = { volumeId: `vol-${suffix}`, size: 30, status: 'in-use', createTime: new Date(launchedAt).toISOString() }
-          return item({ ...facts, attachmentSet: item({ instanceId: `i-${suffix}`, status: 'attached' }) }, tagSet(memberTags))
+          return item(
+            { ...facts, attachmentSet: item({ instanceId: `i-${suffix}`, status: 'attached', attachTime: facts.createTime }) },
+            tagSet(memberTags),
+          )
         })
       case 'DescribeNetworkInterfaces':
         return page('networkInterfaceSet', ({ suffix, memberTags }) =>
           item(
-            { networkInterfaceId: `eni-${suffix}`, status: 'in-use', attachment: element('instanceId', `i-${suffix}`) },
+            { networkInterfaceId: `eni-${suffix}`, status: 'in-use', attachment: fields({ instanceId: `i-${suffix}`, deviceIndex: 0 }) },
             tagSet(memberTags),
           ),
         )

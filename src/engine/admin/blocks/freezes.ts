@@ -1,18 +1,16 @@
 /** Freeze requests. No removal starts in a frozen scope; `*` freezes all scopes. */
 import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { freezeText } from '../../../model/removal/blocks.ts'
 import type { FreezeView } from '../../../model/wire/status.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { everyScope, freeze, listFreezes as list, unfreeze, type FreezeRow } from '../../../store/holds.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireFull, requireOperator, type Actor } from '../../actor.ts'
-import { freezeWarning } from '../../backstop.ts'
+import { postponeForFreeze } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { auditOperator } from '../../operator-audit.ts'
-import { spareStalled } from '../../remove/backstop.ts'
 import { requireScope, scopesOfProject } from '../access/scopes.ts'
 
 export const freezeView = (row: FreezeRow): FreezeView => ({
@@ -52,7 +50,7 @@ export const addFreeze = async (context: EngineContext, actor: Actor, input: { s
     await auditOperator(tx, actor, { project: actor.project, scope }, { action: 'freeze', scope, reason })
     return frozen
   })
-  const warning = await freezeWarning(context, scope, await spareStalled(context, freezeText(scope)))
+  const warning = await postponeForFreeze(context, scope)
   return { ...freezeView(row), ...(warning === null ? {} : { warning }) }
 }
 

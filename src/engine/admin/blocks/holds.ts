@@ -11,11 +11,10 @@ import { findProject } from '../../../store/projects.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Tx } from '../../../store/store.ts'
 import { requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
-import { postponeForHold } from '../../backstop.ts'
+import { postponeForHold } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveLease } from '../../leases/index.ts'
 import { event, type Target } from '../../record.ts'
-import { spareStalled } from '../../remove/backstop.ts'
 import { ownersOf } from './hold-owner.ts'
 import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -134,9 +133,7 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
     )
     return { row: hold, seen: name === null || exists || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
   })
-  const warning = seen
-    ? await postponeForHold(context, holdView(row), await spareStalled(context, `hold ${row.id}`))
-    : notSeenYet(row.target_id)
+  const warning = seen ? await postponeForHold(context, holdView(row)) : notSeenYet(row.target_id)
   return { ...holdView(row), ...(warning === null ? {} : { warning }) }
 }
 

@@ -18,6 +18,7 @@ import type { Session } from '../../../store/store.ts'
 import { requireGlobalAdmin, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { adoptFleets } from '../../installation/adopt-fleets.ts'
+import { adoptionText, holdMachines, machineText, surveyMachines } from '../../installation/adopt-machines.ts'
 import { forkWithin } from '../../installation/fork.ts'
 import { moveLocalBackends } from '../../installation/local-backends.ts'
 import { freshKey } from '../../keyring.ts'
@@ -68,15 +69,17 @@ const reasonOf = (text: string): string => {
 const notStopped = (what: string): LeaseholdError =>
   new LeaseholdError('not_stopped', `nothing to ${what}: removals are not stopped, and this database shows no sign of being a copy`)
 
-const unconfirmed = (): LeaseholdError =>
+const unconfirmed = (effects: string | null): LeaseholdError =>
   new LeaseholdError(
     'bad_request',
     'confirmation is required: two coordinators with the same identity can delete each other’s resources. Make sure that no coordinator uses the other database, ' +
-      'then confirm with --original-is-stopped ("original": "stopped" in the API). To keep using the other database, fork this one instead',
+      'then confirm with --original-is-stopped ("original": "stopped" in the API). To keep using the other database, fork this one instead' +
+      (effects === null ? '' : `. ${effects}`),
   )
 
 /**
- * Makes this database authoritative at its current location, with an epoch newer than any seen so far.
+ * Makes this database authoritative at its current location, with an epoch newer than any seen so far. The answer, also the one that
+ * asks for confirmation, names the machines that this deletes or holds.
  * @param input.original the operator's confirmation that no coordinator uses the other database, which cannot be checked from here
  * @throws LeaseholdError forbidden, bad_request, not_stopped
  */
@@ -91,11 +94,14 @@ export const adoptInstallation = async (
     place: await readLocation(session),
     marker: await readMark(session),
   }))
+  if ((await context.store.read(listStops)).length === 0) throw notStopped('adopt')
+  const machines = await surveyMachines(context)
+  const effects = adoptionText(machines)
   await context.store.write(async (tx) => {
     const row = await lockInstallation(tx)
     const stops = await endStops(tx)
     if (stops.length === 0) throw notStopped('adopt')
-    if (input.original !== 'stopped') throw unconfirmed()
+    if (input.original !== 'stopped') throw unconfirmed(effects)
     const epoch = Math.max(row.epoch, ...stops.map((stop) => stop.epoch ?? 0)) + 1
     // The marker file may come from a newer state of the database, so move past it.
     const mark = Math.max(row.mark, marker?.mark ?? 0) + 1
@@ -109,6 +115,7 @@ export const adoptInstallation = async (
     )
     const targets = [installationTarget(row.installation_id)]
     await appendEvents(tx, [event(tx, 'installation.adopted', { epoch, reason }, { project: null, actor: actor.name, targets })])
+    await holdMachines(tx, machines)
     const fleets = await adoptFleets(tx, stops)
     const backends = await moveLocalBackends(tx, Math.max(...stops.map((stop) => stop.since_at)))
     const body = {
@@ -119,6 +126,8 @@ export const adoptInstallation = async (
       stops: stops.map(stopView),
       fleets,
       backends,
+      deleted: machines.deleted.map(machineText),
+      held: machines.held.map(({ machine }) => machineText(machine)),
     }
     await auditOperator(
       tx,
@@ -130,7 +139,9 @@ export const adoptInstallation = async (
   })
   context.signals.wake('remove')
   context.signals.wake('provision')
-  return context.store.read((session) => viewOf(session, actor, place))
+  context.signals.wake('backstop')
+  const view = await context.store.read((session) => viewOf(session, actor, place))
+  return effects === null ? view : { ...view, warning: effects }
 }
 
 /**

@@ -42,13 +42,16 @@ const isOutOfReach = sql<boolean>`coalesce(stopped, '') like '%"unreached":%'`
 /** It has failed, or its account is out of reach. */
 const isTroubled = sql<boolean>`(failures > 0 or ${isOutOfReach})`
 
+/** A sweep's removal never runs out of retries. It has that state when it was dropped, which is no failure. */
+const isExhausted = sql<boolean>`(state = 'gave-up' and substr(cause, 1, 7) <> 'orphan.')`
+
 /** Removals that are failing or have exhausted their retries, newest failure first. */
 export const troubledRemovals = async (session: Session, project: string | null): Promise<TroubleView[]> => {
   const rows = await session.db
     .selectFrom('removals')
     .selectAll()
     .where(isInState('open', 'gave-up'))
-    .where((where) => where.or([where('state', '=', 'gave-up'), isTroubled]))
+    .where(sql<boolean>`(${isExhausted} or (state <> 'gave-up' and ${isTroubled}))`)
     .where('opened_at', '>=', await ownSince(session))
     .$if(project !== null, (query) => query.where('project', '=', project as string))
     .orderBy('failed_at', 'desc')
@@ -79,7 +82,7 @@ export const countTroubles = async (
       .selectFrom('removals')
       .select((select) => select.fn.countAll().as('n'))
       .where('opened_at', '>=', since)
-      .$if(condition === 'gave-up', (query) => query.where(isInState('gave-up')))
+      .$if(condition === 'gave-up', (query) => query.where(isInState('gave-up')).where(isExhausted))
       .$if(condition !== 'gave-up', (query) => query.where(isInState('open')).where(isTroubled))
       // Must match `isUnreached` and `failsOn`.
       .$if(condition === 'stuck', (query) =>

@@ -4,7 +4,15 @@ import { isLive } from '../../../model/lease.ts'
 import { contradictedRemovals, resolveReviews } from '../../remove/findings.ts'
 import { readRemaining } from '../../remove/remaining.ts'
 import { isContradicted } from '../../../model/removal/advice.ts'
-import { fingerprintOf, isInOtherAccount, remainingOf, remainingTexts, resourcesOf, stoppedOf } from '../../../model/removal/record.ts'
+import {
+  fingerprintOf,
+  refusalOf,
+  isInOtherAccount,
+  remainingOf,
+  remainingTexts,
+  resourcesOf,
+  stoppedOf,
+} from '../../../model/removal/record.ts'
 import { canWithdraw, isOrphanCause, isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement, missingText, type Acknowledged, type Seen } from '../../../model/removal/stopped.ts'
 import { isLeftByFork } from '../../../model/stop.ts'
@@ -140,11 +148,12 @@ const requireIdle = async (tx: Tx, row: RemovalRow): Promise<void> => {
   const contradicted = (await contradictedRemovals(tx, [row])).has(row.id)
   if (!isOverRemoval(row.state) && isContradicted({ failures: row.failures, contradicted })) return
   if (canWithdraw({ cause: row.cause, state: row.state, startedAt: row.started_at, heldBy: row.held_by })) return
+  if (refusalOf(row) === 'protected') return
   if (row.state === 'gave-up' || isInOtherAccount(row) || (!isOverRemoval(row.state) && (row.due_at === null || left))) return
   const why = isOverRemoval(row.state) ? `is ${row.state}` : 'is still being retried'
   throw new LeaseholdError(
     'removal_not_stopped',
-    `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its credentials reach another account or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
+    `removal ${row.id} ${why}. A removal can be closed if its retries are exhausted, its ownership evidence conflicts, its credentials reach another account, something at the provider keeps it or it needs manual review; a sweep's removal also while it is blocked or has made no call`,
   )
 }
 

@@ -2,7 +2,7 @@
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { contradictedRemovals } from '../../remove/findings.ts'
 import { manualSteps } from '../../remove/remaining.ts'
-import { backstopText } from '../../../model/backstop.ts'
+import { backstopText } from '../../../model/keeping/backstop.ts'
 import { isStuck, operatorAdvice, type RemovalStatus } from '../../../model/removal/advice.ts'
 import { isSameMember, type Member } from '../../../model/removal/identity.ts'
 import {
@@ -117,8 +117,8 @@ const view = (context: EngineContext, row: RemovalRow, related: Related, now: nu
   const { lease, attempt } = related
   const standing = standingOf(context, row, related)
   const machine = remainingOf(row, recordedMachine(attempt)).find((one) => one.immutableId === attempt?.immutable_id)
-  // Closing a removal ends the postponement.
-  const postponedTo = row.state === 'closed' && attempt?.backstop === 'moved' ? (attempt.backstop_at ?? 0) : 0
+  // Closing a removal ends the postponement, unless a sign or hold keeps the machine.
+  const postponedTo = row.state === 'closed' && row.kept_since === null && attempt?.backstop === 'moved' ? (attempt.backstop_at ?? 0) : 0
   const destroyedAt = postponedTo > now ? postponedTo : fixedBackstopAt(attempt)
   const warning = machine && destroyedAt !== null ? [backstopText(machine.nativeId, iso(destroyedAt))] : []
   return {

@@ -1,0 +1,42 @@
+/** `leasehold discard ID`: deletes a box, disk or address although a label or flag at the provider keeps it. */
+import type { Command } from 'commander'
+import { discardRefusal, type KeepingView } from '../model/wire/keeping.ts'
+import { printable } from './output/text.ts'
+import { act, type Cli } from './support/cli.ts'
+import { confirm } from './support/confirm.ts'
+import { usageError } from './support/errors.ts'
+import { segment } from './support/http.ts'
+import { examples, withConnection, withJson } from './support/options.ts'
+
+interface Answer {
+  keeping: KeepingView
+}
+
+const question = ({ members, signs }: KeepingView): string =>
+  printable(`this deletes ${members.join(', ')}, kept by ${signs.map(({ text }) => text).join('; ')}`)
+
+const outcome = ({ name, instanceID, isOrphan }: KeepingView): string =>
+  isOrphan
+    ? `Approved the deletion of ${printable(name)} for a day. Sweeps in delete mode will delete it after a quarantine.\n`
+    : `Approved the deletion of ${printable(name)}. Follow it with "leasehold explain ${instanceID}", or in direct mode run "leasehold cleanup".\n`
+
+export const define = (command: Command, cli: Cli): void => {
+  command
+    .argument('<id>', 'a lease, slug, box record, removal, finding or provider/location/native-id')
+    .option('--reason <text>', 'reason for the audit log (required)')
+    .option('--yes', 'skip the confirmation')
+  withJson(withConnection(command))
+  examples(command, 'discard brave-otter --reason "the data was copied"', 'discard lh_0a1b2c3d4e5f --reason "no longer needed" --yes')
+  act(command, async (flags, key = '') => {
+    const { reason } = flags
+    if (typeof reason !== 'string') throw usageError('--reason TEXT is required')
+    const { client } = await cli.session(flags)
+    const path = `/v1/keeping/${segment(key)}`
+    const { keeping } = await cli.waiting(flags, 'Reading the resources', client.get<Answer>(path))
+    const refusal = discardRefusal(keeping)
+    if (refusal !== null) throw usageError(refusal)
+    await confirm(cli, flags, question(keeping), 'deleted')
+    const { body } = await client.call<Answer>('POST', `${path}/discard`, { body: { fingerprint: keeping.fingerprint, reason } })
+    cli.show(flags, body.keeping, outcome)
+  })
+}

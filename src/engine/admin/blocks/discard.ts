@@ -1,0 +1,108 @@
+/** An approver's decision to delete a group although labels or flags at the provider keep it. */
+import { redact } from '../../../lib/redact.ts'
+import { sha256 } from '../../../lib/sha256.ts'
+import { LeaseholdError } from '../../../model/errors.ts'
+import type { Discard } from '../../../model/keeping/record.ts'
+import { findSigns } from '../../../model/keeping/rule.ts'
+import { isDiscardable, remedies, signKey, signText, type Sign } from '../../../model/keeping/signs.ts'
+import { identityKey, named } from '../../../model/removal/identity.ts'
+import { approvalMs } from '../../../model/sweep/plans.ts'
+import { discardRefusal, type KeepingView } from '../../../model/wire/keeping.ts'
+import { updateAttempt } from '../../../store/attempts.ts'
+import { wakeRow } from '../../../store/due.ts'
+import { appendEvents } from '../../../store/events.ts'
+import { requireApprover, seesProject, type Actor } from '../../actor.ts'
+import type { EngineContext } from '../../context.ts'
+import { resolveEndedSlug, resolveKey, type Named } from '../../explain/resolve.ts'
+import { readKeeping } from '../../keeping/read.ts'
+import { findGroup } from '../../groups/subject.ts'
+import { isInUse, type Watched } from '../../groups/watched.ts'
+import { auditOperator } from '../../operator-audit.ts'
+import { event, leaseTarget } from '../../record.ts'
+
+const refOf = (found: Named): { ref: string | undefined; attemptId: string | null } => {
+  if (found.kind === 'owner') return { ref: found.ref, attemptId: found.attemptId ?? null }
+  if (found.kind !== 'finding') return { ref: undefined, attemptId: null }
+  return { ref: found.row.ref ?? (JSON.parse(found.row.evidence) as { ref?: string }).ref, attemptId: found.row.attempt_id }
+}
+
+const resolveGroup = async (context: EngineContext, actor: Actor, key: string): Promise<Watched> => {
+  const now = await context.store.now()
+  const { ref, attemptId } = await context.store.read(async (session) => {
+    const found = await resolveKey(session, actor, key, now)
+    return refOf(found.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : found)
+  })
+  const group = ref === undefined ? undefined : await findGroup(context, ref, attemptId)
+  if (group && seesProject(actor, group.attempt.project)) return group
+  throw new LeaseholdError('not_found', `"${key}" names no box or resource that still exists; "leasehold findings" lists what is kept`)
+}
+
+const readSigns = async (context: EngineContext, group: Watched, signal: AbortSignal): Promise<{ signs: Sign[]; view: KeepingView }> => {
+  const { attempt, instance, standing } = group
+  const keeping = await readKeeping(context, { ...group, readsProtection: true }, signal)
+  if ('error' in keeping) throw new LeaseholdError('backend_unavailable', `could not read ${attempt.ref} at its provider: ${keeping.error}`)
+  const signs = findSigns({ ...keeping, discard: null })
+  const resources = keeping.members.map(({ resource }) => resource)
+  const view = {
+    instanceID: attempt.instance_id,
+    name: instance?.name ?? attempt.ref,
+    members: resources.map(named),
+    signs: signs.map((sign) => ({
+      code: sign.code,
+      text: redact(signText(sign)),
+      remedy: remedies[sign.code],
+      discardable: isDiscardable(sign.code),
+    })),
+    fingerprint: sha256(JSON.stringify([attempt.id, resources.map(identityKey).toSorted(), signs.map(signKey).toSorted()])),
+    isOrphan: standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up'),
+  }
+  return { signs, view }
+}
+
+/** @throws LeaseholdError forbidden, not_found, backend_unavailable */
+export const getKeeping = async (context: EngineContext, actor: Actor, key: string, signal: AbortSignal): Promise<KeepingView> => {
+  requireApprover(actor)
+  return (await readSigns(context, await resolveGroup(context, actor, key), signal)).view
+}
+
+/**
+ * Overrides exactly the signs that the fingerprint names, for a day. The removal path still verifies ownership and obeys any other sign.
+ * @throws LeaseholdError forbidden, not_found, bad_request, backend_unavailable, removal_changed
+ */
+export const discardKept = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  input: { fingerprint: string; reason: string },
+  signal: AbortSignal,
+): Promise<KeepingView> => {
+  requireApprover(actor)
+  const reason = input.reason.trim()
+  if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
+  const group = await resolveGroup(context, actor, key)
+  const { attempt, lease, removal } = group
+  if (lease && !removal && isInUse(group))
+    throw new LeaseholdError('bad_request', `lease ${lease.id} still has this box; end it first with "leasehold stop ${lease.id}"`)
+  const { signs, view } = await readSigns(context, group, signal)
+  const refusal = discardRefusal(view)
+  if (refusal !== null) throw new LeaseholdError('bad_request', refusal)
+  if (input.fingerprint !== view.fingerprint)
+    throw new LeaseholdError(
+      'removal_changed',
+      `${view.name} or what keeps it has changed since that fingerprint was shown; review it again`,
+    )
+  const texts = view.signs.map(({ text }) => text)
+  await context.store.write(async (tx) => {
+    const discard: Discard = { signs: signs.map(signKey), until: tx.now + approvalMs }
+    await updateAttempt(tx, attempt.id, { discard: JSON.stringify(discard) })
+    if (removal) await wakeRow(tx, 'removals', removal.row.id)
+    const about = { project: attempt.project, scope: attempt.scope, ref: attempt.ref, ...(removal ? { removalId: removal.row.id } : {}) }
+    await auditOperator(tx, actor, about, { action: 'discard', members: view.members, signs: texts, fingerprint: view.fingerprint, reason })
+    const targets = [...(lease ? [leaseTarget(lease)] : []), { type: 'instance', id: attempt.instance_id, name: view.name }]
+    await appendEvents(tx, [
+      event(tx, 'keeping.discarded', { signs: texts.join('; '), reason }, { project: attempt.project, actor: actor.name, targets }),
+    ])
+  })
+  context.signals.wake('remove')
+  return view
+}

@@ -1,0 +1,199 @@
+/** One look at a machine: reads its group, asks the keep rule, and postpones its backstop if the answer says so. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { iso } from '../../lib/iso-time.ts'
+import { errorText } from '../../lib/redact.ts'
+import { absenceCountsFrom } from '../../model/absence.ts'
+import { retainSeconds } from '../../model/clocks.ts'
+import {
+  backstopText,
+  hasMoved,
+  isLaterThanRecorded,
+  keptLookMs,
+  lookAheadMs,
+  nextLookAt,
+  postponesBackstop,
+  retryLookAt,
+  retryLookMs,
+} from '../../model/keeping/backstop.ts'
+import { hasSavedLabel, savedLabel } from '../../model/keeping/explicit-label.ts'
+import { nextPowerHistory } from '../../model/keeping/record.ts'
+import { findSigns } from '../../model/keeping/rule.ts'
+import type { Sign } from '../../model/keeping/signs.ts'
+import { isLive } from '../../model/lease.ts'
+import { hasStopped, isUnderReview } from '../../model/removal/backstop.ts'
+import { isSameMember } from '../../model/removal/identity.ts'
+import { signOn } from '../../model/removal/kept.ts'
+import type { CallContext, FoundResource, ResourceIdentity } from '../../providers/contract.ts'
+import { recordMembers, updateAttempt } from '../../store/attempts.ts'
+import type { Tx } from '../../store/store.ts'
+import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
+import type { EngineContext } from '../context.ts'
+import { readMachine } from '../leases/check-machine.ts'
+import { rearm } from '../rearm.ts'
+import { leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
+import { reopenReview } from '../remove/findings.ts'
+import { backstopDestroys, holdBackstopSeconds, recordedDeadline } from '../keeping/deadline.ts'
+import { recordMachineGone } from '../keeping/machine-gone.ts'
+import { keepingOf, readKeeping, type Keeping } from '../keeping/read.ts'
+import { isInUse, type Watched } from '../groups/watched.ts'
+
+/** A kept machine whose backstop destroys it, and did not move. */
+export interface Unmoved {
+  name: string
+  /** Null: the machine is stopped, so it has no backstop. */
+  at: number | null
+  retried: boolean
+}
+
+export interface Looked {
+  /** When to look again; null: never. */
+  nextAt: number | null
+  unmoved: Unmoved | null
+}
+
+interface Look extends Watched {
+  context: EngineContext
+  machine: ResourceIdentity
+  signal: AbortSignal
+  now: number
+}
+
+const call = <T>({ provider, signal }: Look, what: string, send: (context: CallContext) => Promise<T>): Promise<T> =>
+  withDeadline(what, provider.callDeadlineSeconds * 1000, signal, (inner) => send({ signal: inner }))
+
+const targetOf = ({ attempt, instance }: Watched): Target => ({
+  type: 'instance',
+  id: attempt.instance_id,
+  name: instance?.name ?? attempt.ref,
+})
+
+/** The flag vanishes with the machine, which its backstop may end before any removal has read it. */
+const labelSaved = async (look: Look, { members }: Keeping, signs: readonly Sign[]): Promise<void> => {
+  const { context, provider, attempt, config } = look
+  for (const { resource, labels, tags } of members) {
+    if (signOn(signs, resource)?.code !== 'saved' || hasSavedLabel(labels) || tags.attempt !== attempt.token) continue
+    await context.store.write((tx) => recordMembers(tx, attempt.id, [resource], { cascade: true, isSaved: true }))
+    try {
+      const outcome = await call(look, `labelling ${resource.nativeId}`, async (inner) =>
+        provider.addLabels?.(resource, savedLabel, config, inner),
+      )
+      if (provider.addLabels === undefined || outcome?.rate?.throttled === true) continue
+      await context.store.write((tx) => recordMembers(tx, attempt.id, [resource], { cascade: true, isSaved: true, labelledAt: tx.now }))
+    } catch (error) {
+      rethrowIfDeferred(error)
+      context.log.warn({ member: resource.nativeId, error: errorText(error) }, 'could not label a saved resource')
+    }
+  }
+}
+
+/** @returns whether the machine now shows a postponed deadline, or has no backstop to postpone */
+const postpone = async (look: Look, before: FoundResource | undefined): Promise<'moved' | 'failed' | 'impossible'> => {
+  const { context, provider, machine, config, attempt, lease, now } = look
+  const seconds = lease && isLive(lease.state) && !look.removal ? holdBackstopSeconds(provider) : retainSeconds
+  const wanted = now + seconds * 1000
+  if (provider.rearm === undefined) return 'impossible'
+  if (before?.backstopAt !== undefined && before.backstopAt >= wanted) return 'moved'
+  const lock = { id: attempt.id, fence: 0, signal: look.signal }
+  // Whoever removed the backstop of a box that nobody leases may have taken the box over.
+  const table = isInUse(look) && !look.removal ? 'leases' : 'removals'
+  const box = { provider, identity: machine, config, instanceId: attempt.instance_id, madeAt: attempt.opened_at, lock, table } as const
+  const moved = await rearm(context, { ...box, outranks: true }, seconds)
+  if (moved !== 'moved') return 'failed'
+  if (before?.backstopAt === undefined) return 'moved'
+  const read = await call(look, `reading ${machine.nativeId}`, (inner) => provider.read(machine, config, inner)).catch(
+    undefinedUnlessDeferred,
+  )
+  const after = read?.kind === 'present' ? read.found.backstopAt : undefined
+  return hasMoved({ before: before.backstopAt, after, wanted }) ? 'moved' : 'failed'
+}
+
+const recordUnmoved = async (tx: Tx, look: Look, unmoved: Unmoved): Promise<void> => {
+  const { attempt, lease } = look
+  await updateAttempt(tx, attempt.id, { backstop: unmoved.at === null ? 'off' : 'fixed', backstop_at: unmoved.at })
+  if (unmoved.at === null) return resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
+  await reportFinding(tx, {
+    code: 'backstop-due',
+    project: attempt.project,
+    scope: attempt.scope,
+    target: targetOf(look),
+    alsoTargets: lease ? [leaseTarget(lease)] : [],
+    message: `${targetOf(look).name} is being kept, but ${backstopText(unmoved.name, iso(unmoved.at))}. Copy any data that you need before then`,
+    evidence: { ref: attempt.ref, destroyedAt: iso(unmoved.at) },
+  })
+}
+
+const clearUnmoved = async ({ context, attempt }: Look, backstop: 'moved' | null): Promise<void> => {
+  if (attempt.backstop !== 'fixed') return
+  await context.store.write(async (tx) => {
+    await updateAttempt(tx, attempt.id, { backstop })
+    await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
+  })
+}
+
+/** The checks of leased and pooled machines, the removals and the sweeps notice an absence themselves. A blocked removal makes no reads. */
+const noticeAbsence = async (look: Look): Promise<Looked> => {
+  const { context, provider, attempt, machine, removal, now } = look
+  const { read, endedAt } = await readMachine(look, machine, look.signal)
+  const countsFrom = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds)
+  if (read !== 'terminated' && (read !== 'not-found' || now < countsFrom)) return { nextAt: now + retryLookMs * 10, unmoved: null }
+  await context.store.write(async (tx) => {
+    await updateAttempt(tx, attempt.id, { orphan: null })
+    await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
+    if (removal?.row.kept_since != null && attempt.machine_ended_at === null) await recordMachineGone(tx, attempt, machine, endedAt)
+  })
+  return { nextAt: null, unmoved: null }
+}
+
+const lookAt = async (look: Look): Promise<Looked> => {
+  const { context, provider, attempt, machine, removal, now } = look
+  const read = await readKeeping(context, { ...look, readsProtection: true }, look.signal)
+  const found = 'error' in read ? undefined : read.members.find(({ resource }) => isSameMember(resource, machine))
+  if (!('error' in read) && found?.existence !== 'exists') return noticeAbsence(look)
+  // Without a read, the records alone decide.
+  const keeping = 'error' in read ? await keepingOf(context, look, [{ ...unread, resource: machine }]) : read
+  const signs = findSigns(keeping)
+  if (found) await labelSaved(look, keeping, signs)
+  const power = look.standing === 'own' ? attempt.power : nextPowerHistory(attempt.power, found?.power)
+  if (power !== attempt.power) await context.store.write((tx) => updateAttempt(tx, attempt.id, { power }))
+  if (removal && hasStopped(removal.facts.removal)) await context.store.write((tx) => reopenReview(tx, removal.row))
+
+  const deadline = recordedDeadline(provider, look)
+  const earliest = Math.min(deadline ?? Infinity, found?.backstopAt ?? Infinity)
+  if (!postponesBackstop(signs, { ...keeping, isUnderReview: removal !== undefined && isUnderReview(removal.facts.removal) })) {
+    if (found) await clearUnmoved(look, null)
+    const nextAt = Math.min(...[deadline, found?.backstopAt].map((at) => (at == null ? now + keptLookMs * 24 : nextLookAt(at, now))))
+    return { nextAt: found || removal?.row.kept_since == null ? nextAt : Math.min(nextAt, now + keptLookMs), unmoved: null }
+  }
+  const outcome = provider.backstop === 'none' || earliest === Infinity ? 'moved' : await postpone(look, found)
+  const nextAt = outcome === 'failed' ? retryLookAt(earliest, now) : now + keptLookMs
+  if (outcome === 'moved' || !backstopDestroys(provider, attempt)) {
+    await clearUnmoved(look, 'moved')
+    return { nextAt, unmoved: null }
+  }
+  // After a restore, a deadline that is later than the recorded one is the only trace of a retention. Recording it would erase that.
+  const shownAt = found?.backstopAt ?? now
+  if (outcome === 'failed' && deadline !== null && isLaterThanRecorded(shownAt, deadline) && now < shownAt - lookAheadMs)
+    return { nextAt: Math.min(nextLookAt(shownAt, now), now + keptLookMs), unmoved: null }
+  // A cloud that enforces the backstop itself clears it while the machine is stopped.
+  const isOff = outcome === 'impossible' && found?.power === 'stopped'
+  const at = outcome === 'failed' ? (found?.backstopAt ?? deadline) : (deadline ?? found?.backstopAt)
+  const unmoved = { name: machine.nativeId, at: isOff ? null : (at ?? null), retried: outcome === 'failed' }
+  // A stopped orphan is postponed only as a precaution.
+  if (signs.length > 0 || removal) await context.store.write((tx) => recordUnmoved(tx, look, unmoved))
+  return { nextAt, unmoved }
+}
+
+/** Stands for a machine that could not be read. */
+const unread = {
+  tags: { ref: null, installation: null, attempt: null, mac: null },
+  fixedAttemptToken: null,
+  providerState: 'unknown',
+  existence: 'exists',
+} as const
+
+/** @throws WaitsForBudget */
+export const lookAtMachine = async (context: EngineContext, watched: Watched, signal: AbortSignal): Promise<Looked> => {
+  const { machine } = watched
+  if (machine === null) return { nextAt: null, unmoved: null }
+  return lookAt({ ...watched, context, machine, signal, now: await context.store.now() })
+}

@@ -1,0 +1,113 @@
+/** Postpones backstops at once for a hold, freeze or retention, and warns of those that will destroy a machine anyway. */
+import { eachBounded } from '../../lib/bounded.ts'
+import { counted } from '../../lib/counted.ts'
+import { iso } from '../../lib/iso-time.ts'
+import { lookAheadMs } from '../../model/keeping/backstop.ts'
+import { holdAmong } from '../../model/removal/blocks.ts'
+import type { HoldView, LeaseView } from '../../model/wire/index.ts'
+import { attemptsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { findingsAbout } from '../../store/findings.ts'
+import { everyScope } from '../../store/holds.ts'
+import { leaseById } from '../../store/leases.ts'
+import type { Session } from '../../store/store.ts'
+import { watchedAttempts, watchNow } from '../../store/watch.ts'
+import type { EngineContext } from '../context.ts'
+import { backstopAt, recordedDeadline } from '../keeping/deadline.ts'
+import { lookAtMachine, type Unmoved } from './look.ts'
+import { concurrentLooks } from './watch.ts'
+import { isInUse, loadWatched, type Watched } from '../groups/watched.ts'
+
+const timeoutMs = 20_000
+
+/** Says when the first of these machines will be destroyed; null if there are none. */
+const unmovedWarning = (unmoved: readonly Unmoved[]): string | null => {
+  const [first, ...others] = unmoved.toSorted((a, b) => (a.at ?? Infinity) - (b.at ?? Infinity))
+  if (first === undefined) return null
+  if (first.at === null) return `${first.name} is stopped, so it has no backstop. Starting it sets one that cannot be postponed`
+  const which = others.length === 0 ? first.name : `${first.name} and ${counted(others.length, 'other machine', 'other machines')}`
+  const unless = first.retried ? ', unless a retry by the coordinator succeeds first' : ''
+  return `the backstop of ${which} could not be postponed: ${first.name} and its disk will be destroyed at ${iso(first.at)}${unless}. Copy any data that you need before then`
+}
+
+/** By the records alone. */
+const unmovedOf = (one: Watched): Unmoved[] => {
+  const at = backstopAt(one.provider, one)
+  const name = one.machine?.nativeId ?? `the machine of ${one.lease?.id ?? one.attempt.ref}`
+  return at === null ? [] : [{ name, at, retried: one.provider.rearm !== undefined }]
+}
+
+/** The loop repeats each look, so a crash or a timeout here loses nothing. */
+const postponeNow = async (context: EngineContext, machines: readonly Watched[]): Promise<Unmoved[]> => {
+  const ids = machines.map(({ attempt }) => attempt.id)
+  if (ids.length > 0) await context.store.write((tx) => watchNow(tx, ids))
+  const signal = AbortSignal.timeout(timeoutMs)
+  const unmoved = await eachBounded(machines, concurrentLooks, async (one): Promise<Unmoved[]> => {
+    if (one.provider.backstop === 'none') return []
+    // The loop postpones it once its create has finished.
+    if (one.machine === null) return one.provider.rearm === undefined ? unmovedOf(one) : []
+    const looked = await lookAtMachine(context, one, signal).catch(() => null)
+    return looked === null ? unmovedOf(one) : [looked.unmoved ?? []].flat()
+  })
+  return unmoved.flat()
+}
+
+/** The cloud's own limit on a direct machine, which neither a hold nor `keep` lifts. */
+const limitWarning = (machines: readonly Watched[]): string | null => {
+  const each = machines.flatMap(({ attempt }) => {
+    const at = identityOf(attempt)?.facts['destroyedAt']
+    return at === undefined ? [] : [`${attempt.native_id} and its disk will be destroyed at ${at}`]
+  })
+  if (each.length === 0) return null
+  return `the cloud's lifetime limit cannot be lifted: ${each.join(', ')}. Copy any data that you need before then`
+}
+
+/** A guard obeys only its machine's labels, which a hold does not change. */
+const guardWarning = (machines: readonly Watched[]): string | null => {
+  const each = machines.flatMap(({ lease, attempt, provider }) => {
+    if (lease?.keep !== 0 || lease.release_deletes === 0 || provider.backstop !== 'destroys') return []
+    return [`${attempt.native_id ?? lease.slug} of ${lease.id} after ${iso(lease.expires_at)}`]
+  })
+  if (each.length === 0) return null
+  return `a hold does not stop the guard, which will destroy ${each.join(', ')}, with the disk. Keep a machine with "leasehold stop ID --retain"`
+}
+
+/** The machines that exist or are being created. */
+const machinesAmong = async (context: EngineContext, select: (session: Session) => Promise<AttemptRow[]>): Promise<Watched[]> => {
+  const watched = await loadWatched(context, await context.store.read(select), await context.store.now())
+  return watched.filter(({ machine, attempt }) => machine !== null || attempt.outcome === 'open')
+}
+
+const attemptsOfLease = async (session: Session, id: string): Promise<AttemptRow[]> => {
+  const lease = await leaseById(session, id)
+  return lease ? attemptsOf(session, [lease.instance_id]) : []
+}
+
+/** A freeze postpones at once only the backstops of machines that are being deleted or about to be due. The loop sees to the others. */
+export const postponeForFreeze = async (context: EngineContext, scope: string): Promise<string | null> => {
+  const machines = await machinesAmong(context, (session) => watchedAttempts(session, scope === everyScope ? null : scope))
+  if (context.direct) return limitWarning(machines.filter(isInUse))
+  const soon = (await context.store.now()) + 2 * lookAheadMs
+  const isUrgent = (one: Watched): boolean => one.removal !== undefined || (recordedDeadline(one.provider, one) ?? Infinity) < soon
+  const fixed = machines.filter((one) => !isUrgent(one) && one.provider.rearm === undefined)
+  return unmovedWarning([...(await postponeNow(context, machines.filter(isUrgent))), ...fixed.flatMap(unmovedOf)])
+}
+
+export const postponeForHold = async (context: EngineContext, { id, targetType, targetID }: HoldView): Promise<string | null> => {
+  const candidates = await machinesAmong(context, (session) => {
+    if (targetType === 'lease') return attemptsOfLease(session, targetID)
+    return targetType === 'instance' ? attemptsOf(session, [targetID]) : watchedAttempts(session, targetType === 'scope' ? targetID : null)
+  })
+  // A sweep's finding knows the members of an orphan, which its attempt may not have recorded.
+  const findings = targetType === 'resource' ? await context.store.read((session) => findingsAbout(session, 'resource', targetID)) : []
+  const holds = [{ id, targetType, targetId: targetID }]
+  const held = candidates.filter(({ target, attempt }) => holdAmong(holds, target) ?? findings.some((row) => row.attempt_id === attempt.id))
+  if (!context.direct) return unmovedWarning(await postponeNow(context, held))
+  const live = held.filter(isInUse)
+  return [guardWarning(live), limitWarning(live)].filter((warning) => warning !== null).join('; ') || null
+}
+
+export const postponeForRetention = async (context: EngineContext, { id, releaseDeletesServer }: LeaseView): Promise<string | null> => {
+  if (releaseDeletesServer !== false) return null
+  const machines = await machinesAmong(context, (session) => attemptsOfLease(session, id))
+  return context.direct ? limitWarning(machines) : unmovedWarning(await postponeNow(context, machines))
+}

@@ -1,0 +1,108 @@
+/**
+ * The backstop's loop. It considers every machine that an attempt is known to have created, whatever the state of its records. It reads a
+ * machine shortly before its backstop is due, and hourly while something keeps it. Other machines cost no provider call.
+ */
+import { eachBounded } from '../../lib/bounded.ts'
+import { errorText } from '../../lib/redact.ts'
+import { keptLookMs, lookAheadMs, nextLookAt, retryLookMs } from '../../model/keeping/backstop.ts'
+import { isUnderReview } from '../../model/removal/backstop.ts'
+import { blockedBy, holdAmong } from '../../model/removal/blocks.ts'
+import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
+import { claimWatches, dueWatches, rescheduleWatches, watchOlderAttempts } from '../../store/watch.ts'
+import { admit } from '../budget/admit.ts'
+import { WaitsForBudget } from '../budget/deferral.ts'
+import type { EngineContext } from '../context.ts'
+import { periodic, type Periodic } from '../periodic.ts'
+import { recordedDeadline } from '../keeping/deadline.ts'
+import { lookAtMachine } from './look.ts'
+import { isInUse, loadWatched, type Watched } from '../groups/watched.ts'
+
+const pageSize = 500
+export const concurrentLooks = 50
+/** If this replica dies, another takes over its machines after this long. */
+const claimMs = 60_000
+const creatingRecheckMs = 120_000
+
+/** Whether the records alone show that something keeps the machine, or may. */
+const mayBeKept = (one: Watched, { holds }: Obstacles): boolean => {
+  const { removal, lease, attempt, target } = one
+  if (removal) return removal.row.held_by !== null || removal.facts.block !== null || isUnderReview(removal.facts.removal)
+  return attempt.orphan !== null || holdAmong(holds, target) !== undefined || (isInUse(one) && lease?.release_deletes === 0)
+}
+
+/** @returns when to consider the machine again without reading it now; `read` if it must be read */
+const skipUntil = (one: Watched, obstacles: Obstacles, now: number): number | null | 'read' => {
+  const { attempt, provider, machine, removal } = one
+  if (machine === null) return attempt.outcome === 'open' || (removal && attempt.native_id === null) ? now + creatingRecheckMs : null
+  if (mayBeKept(one, obstacles)) return 'read'
+  const deadline = recordedDeadline(provider, one)
+  if (deadline === null) return now + keptLookMs * 24
+  // The provider has accepted the machine's deletion, or nobody can have set a sign at the provider.
+  const needsNoRead =
+    removal?.row.state === 'verifying' || (provider.hasFixedLabels && blockedBy(one.target, [], obstacles.frozenScopes) === null)
+  return now < deadline - lookAheadMs || needsNoRead ? nextLookAt(deadline, now) : 'read'
+}
+
+export interface BackstopLoop extends Periodic {
+  /** Considers the machines that are due. @returns whether there were any */
+  run(): Promise<boolean>
+}
+
+export const createBackstopLoop = (context: EngineContext): BackstopLoop => {
+  const { store, log } = context
+  const report = (error: unknown): void => {
+    if (!task.signal.aborted) log.warn({ error: errorText(error) }, 'could not check the backstops of machines')
+  }
+  // Runs overlap, so that a provider that hangs delays no other. Claims keep them apart.
+  const task: Periodic = periodic({ everyMs: 5_000, work: () => run(), onError: report })
+  let olderDueAt = -Infinity
+
+  const consider = async (one: Watched, obstacles: Obstacles, now: number): Promise<number | null> => {
+    const until = skipUntil(one, obstacles, now)
+    if (until !== 'read') return until
+    try {
+      await admit(context, one.provider, one.attempt, 'removalRead')
+      return (await lookAtMachine(context, one, task.signal)).nextAt
+    } catch (error) {
+      if (error instanceof WaitsForBudget) return error.until
+      report(error)
+      return now + retryLookMs
+    }
+  }
+
+  /** @returns how many were due */
+  const runPage = async (): Promise<number> => {
+    const now = await store.now()
+    const skipped = context.skipped?.() ?? []
+    const due = await store.read((session) => dueWatches(session, now, pageSize, skipped))
+    if (due.length === 0) return 0
+    const dueIds = due.map(({ id }) => id)
+    const claimed = await store.write((tx) => claimWatches(tx, dueIds, now + claimMs))
+    const attempts = due.filter(({ id }) => claimed.has(id))
+    const watched = await loadWatched(context, attempts, now)
+    const obstacles = await store.read((session) => readObstacles(session, now))
+    // An attempt without a backend or provider is considered again in case that returns.
+    const next = new Map<string, number | null>(attempts.map(({ id }) => [id, now + keptLookMs]))
+    await eachBounded(watched, concurrentLooks, async (one) => next.set(one.attempt.id, await consider(one, obstacles, now)))
+    await store.write((tx) => rescheduleWatches(tx, next, now + claimMs))
+    return due.length
+  }
+
+  const run = async (): Promise<boolean> => {
+    const now = await store.now()
+    if (now >= olderDueAt) {
+      await store.write(watchOlderAttempts)
+      olderDueAt = now + keptLookMs
+    }
+    let count = await runPage()
+    const worked = count > 0
+    while (count === pageSize && !task.signal.aborted) count = await runPage()
+    return worked
+  }
+  const start = (): void => {
+    task.start()
+    const stopListening = context.signals.onWake('backstop', () => void task.tick())
+    task.signal.addEventListener('abort', stopListening)
+  }
+  return { ...task, start, run }
+}

@@ -1,0 +1,95 @@
+/** What adopting a restored database does to machines. The backup may predate a retention, hold or extension, which only the machine shows. */
+import { eachBounded } from '../../lib/bounded.ts'
+import { withDeadline } from '../../lib/deadline.ts'
+import { uuidv7Hex } from '../../lib/ids.ts'
+import { iso } from '../../lib/iso-time.ts'
+import { errorText } from '../../lib/redact.ts'
+import { isLaterThanRecorded } from '../../model/keeping/backstop.ts'
+import { isLive } from '../../model/lease.ts'
+import { holdAmong } from '../../model/removal/blocks.ts'
+import { appendEvents } from '../../store/events.ts'
+import { insertHold } from '../../store/holds.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import type { Tx } from '../../store/store.ts'
+import { watchedAttempts, watchNow } from '../../store/watch.ts'
+import type { EngineContext } from '../context.ts'
+import { recordedDeadline } from '../keeping/deadline.ts'
+import { loadWatched, type Watched } from '../groups/watched.ts'
+import { event, systemActor } from '../record.ts'
+
+const atOnce = 50
+const readMs = 30_000
+
+export interface AdoptedMachines {
+  /** Their lease has ended or expired by the records, so they are deleted once deletions resume. */
+  deleted: Watched[]
+  held: { machine: Watched; why: string }[]
+}
+
+export const machineText = ({ machine, lease, instance }: Watched): string => `${machine?.nativeId} (${lease?.slug ?? instance?.name})`
+
+/** Why the machine gets a hold; null if it does not. A machine that cannot be read may have been kept too. */
+const whyHeld = async (one: Watched, signal: AbortSignal): Promise<string | null> => {
+  const { provider, machine, config } = one
+  const recorded = recordedDeadline(provider, one)
+  if (machine === null || recorded === null || provider.rearm === undefined || provider.hasFixedLabels) return null
+  const read = await withDeadline(`reading ${machine.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    provider.read(machine, config, { signal: inner }),
+  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }) as const)
+  if (read.kind === 'unknown') return `its backstop could not be read: ${read.error}`
+  const deadline = read.kind === 'present' ? read.found.backstopAt : undefined
+  return deadline !== undefined && isLaterThanRecorded(deadline, recorded)
+    ? `its backstop is set for ${iso(deadline)}, later than recorded`
+    : null
+}
+
+/** Idle boxes of fleets are left to `adoptFleets`: their backstop moves all the time. */
+export const surveyMachines = async (context: EngineContext): Promise<AdoptedMachines> => {
+  const now = await context.store.now()
+  const { holds } = await context.store.read((session) => readObstacles(session, now))
+  const watched = await loadWatched(context, await context.store.read((session) => watchedAttempts(session, null)), now)
+  const unkept = watched.filter(
+    ({ machine, instance, lease, target }) =>
+      machine && instance?.state !== 'idle' && lease?.release_deletes !== 0 && !holdAmong(holds, target),
+  )
+  const signal = AbortSignal.timeout(readMs)
+  const surveyed = await eachBounded(unkept, atOnce, async (machine) => ({ machine, why: await whyHeld(machine, signal) }))
+  const isEnding = ({ removal, lease }: Watched): boolean =>
+    removal !== undefined || (lease !== undefined && isLive(lease.state) && lease.expires_at <= now)
+  return {
+    deleted: surveyed.flatMap(({ machine, why }) => (why === null && isEnding(machine) ? [machine] : [])),
+    held: surveyed.flatMap(({ machine, why }) => (why === null ? [] : [{ machine, why }])),
+  }
+}
+
+export const holdMachines = async (tx: Tx, { held }: AdoptedMachines): Promise<void> => {
+  for (const { machine, why } of held) {
+    const { instance_id: instanceId, project, ref } = machine.attempt
+    const id = `hd_${uuidv7Hex(tx.now)}`
+    const reason = `it may have been kept after this database's backup: ${why}`
+    await insertHold(tx, { id, target_type: 'instance', target_id: instanceId, project, reason, created_by: systemActor, until_at: null })
+    const targets = [
+      { type: 'hold', id, name: id },
+      { type: 'instance', id: instanceId, name: machine.instance?.name ?? ref },
+    ]
+    await appendEvents(tx, [event(tx, 'hold.added', { reason, until: null }, { project, targets })])
+  }
+  // No backstop could be postponed during the stop.
+  const attemptIds = (await watchedAttempts(tx, null)).map(({ id }) => id)
+  await watchNow(tx, attemptIds)
+}
+
+const mostNamed = 20
+
+const listText = (texts: readonly string[]): string =>
+  texts.slice(0, mostNamed).join(', ') + (texts.length > mostNamed ? ` and ${texts.length - mostNamed} more` : '')
+
+/** Null if the adoption deletes and holds nothing. */
+export const adoptionText = ({ deleted, held }: AdoptedMachines): string | null => {
+  const heldTexts = held.map(({ machine, why }) => `${machineText(machine)}, because ${why}`)
+  const parts = [
+    ...(deleted.length === 0 ? [] : [`Adoption deletes ${listText(deleted.map(machineText))}.`]),
+    ...(held.length === 0 ? [] : [`Adoption holds ${listText(heldTexts)}; see "leasehold hold list".`]),
+  ]
+  return parts.length === 0 ? null : parts.join(' ')
+}

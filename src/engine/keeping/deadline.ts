@@ -1,0 +1,48 @@
+/** When a machine's backstop fires, as far as the database knows. */
+import { hardEnd, retainSeconds } from '../../model/clocks.ts'
+import { holdAmong } from '../../model/removal/blocks.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import type { Provider } from '../../providers/contract.ts'
+import { companionsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import type { InstanceRow } from '../../store/instances.ts'
+import type { LeaseRow } from '../../store/leases.ts'
+import { readObstacles } from '../../store/obstacles.ts'
+import type { Session } from '../../store/store.ts'
+import { leaseFacts } from '../facts.ts'
+import { backstopSeconds } from '../rearm.ts'
+
+interface Records {
+  attempt: AttemptRow | undefined
+  instance?: InstanceRow | null | undefined
+  lease?: LeaseRow | null | undefined
+}
+
+/** The margin keeps this later than the backstop of a lease with the longest TTL. */
+export const holdBackstopSeconds = (provider: Provider): number => retainSeconds + backstopSeconds(provider)
+
+/** In ms; null if the machine has no backstop, or the time is unknown. */
+export const recordedDeadline = (provider: Provider, { attempt, instance, lease }: Records): number | null => {
+  if (provider.backstop === 'none' || instance?.host_zone != null) return null
+  if (provider.rearm !== undefined && attempt?.backstop_at != null) return attempt.backstop_at
+  // Without `rearm`, a fleet's box keeps the backstop that it was created with, whichever lease has it.
+  const end = (lease && provider.rearm ? null : instance?.dead_at) ?? (lease ? hardEnd(leaseFacts(lease)) : null)
+  return end === null ? null : end + backstopSeconds(provider) * 1000
+}
+
+export const backstopDestroys = (provider: Provider, attempt: AttemptRow | undefined): boolean =>
+  provider.backstop === 'destroys' && (attempt && identityOf(attempt))?.facts['backstop'] !== 'stops'
+
+/** When the backstop destroys the machine unless it is postponed, in ms; null if it does not, or the time is unknown. */
+export const backstopAt = (provider: Provider, records: Records): number | null =>
+  backstopDestroys(provider, records.attempt) ? recordedDeadline(provider, records) : null
+
+export const isOnHold = async (
+  session: Session,
+  { lease, attempt }: { lease: LeaseRow; attempt: AttemptRow },
+  now: number,
+): Promise<boolean> => {
+  const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
+  const resourceKeys = members.map(({ location, nativeId }) => resourceKey(lease.provider, location, nativeId))
+  const target = { resourceKeys, instanceId: lease.instance_id, leaseId: lease.id, project: lease.project, scope: attempt.scope }
+  return holdAmong((await readObstacles(session, now)).holds, target) !== undefined
+}

@@ -1,0 +1,87 @@
+/** Records what a sweep sees of orphans for the keep rule and the backstop's loop: their machine, whether it runs, and saved labels. */
+import { eachBounded } from '../../lib/bounded.ts'
+import { withDeadline } from '../../lib/deadline.ts'
+import type { AttemptId, ScopeId } from '../../model/ids.ts'
+import { keptLookMs, nextLookAt, postponesBackstop } from '../../model/keeping/backstop.ts'
+import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
+import { nextPowerHistory, type Power, type PowerHistory } from '../../model/keeping/record.ts'
+import { isSameMember } from '../../model/removal/identity.ts'
+import type { AttemptEvidence } from '../../model/sweep/evidence.ts'
+import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
+import { isVerifiedManaged } from '../../model/sweep/verdict-case.ts'
+import { signsOfGroup, type SignBasis } from '../../model/sweep/verdict-protection.ts'
+import type { ResourceIdentity } from '../../providers/contract.ts'
+import { recordMembers, updateAttempt } from '../../store/attempts.ts'
+import type { Tx } from '../../store/store.ts'
+import { watchWithin } from '../../store/watch.ts'
+import { undefinedUnlessDeferred } from '../budget/deferral.ts'
+import type { Classified } from './classify.ts'
+import type { SweepWork } from './load.ts'
+
+const atOnce = 8
+
+const attemptOf = ({ group, evidence }: Classified): AttemptEvidence | undefined =>
+  evidence?.attempts.find((one) => one.token === group.token)
+
+const isOrphanedMachine = ({ group, verdict }: Classified): boolean =>
+  group.owner !== null && (verdict.kind === 'orphan' || verdict.kind === 'protected' || verdict.reason === 'inFlight.removal-open')
+
+const readPower = async ({ provider, config }: SweepWork, { group }: Classified, signal: AbortSignal): Promise<Power | undefined> => {
+  if (group.owner === null) return undefined
+  const identity = identityOf(group.owner)
+  const read = await withDeadline(`reading ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) =>
+    provider.read(identity, config, { signal: inner }),
+  ).catch(undefinedUnlessDeferred)
+  return read?.kind === 'present' ? read.found.power : undefined
+}
+
+/** Adds the power state where a listing does not show it. If that read fails, the removal's own read still sees a restart. */
+export const withPower = async (work: SweepWork, classified: Classified[], signal: AbortSignal): Promise<Classified[]> => {
+  if (!work.provider.powerNeedsRead) return classified
+  return eachBounded(classified, atOnce, async (one) => {
+    const power = isOrphanedMachine(one) ? await readPower(work, one, signal) : undefined
+    return power === undefined ? one : { ...one, power }
+  })
+}
+
+export const powerHistoryOf = (one: Classified): PowerHistory =>
+  nextPowerHistory(attemptOf(one)?.keeping?.power ?? null, one.power ?? one.group.owner?.power)
+
+const identityOf = ({ resource }: ObservedResource): ResourceIdentity => ({ facts: {}, ...resource, scope: resource.scope as ScopeId })
+
+const mayBePostponed = ({ group, evidence, verdict }: Classified, basis: SignBasis): boolean => {
+  const facts = { members: group.members, standing: 'orphan', isUnderReview: false } as const
+  return verdict.reason === 'protected.hold' || postponesBackstop(signsOfGroup(group, evidence, basis), facts)
+}
+
+const recordMachine = async (tx: Tx, one: Classified, attempt: AttemptEvidence, basis: SignBasis): Promise<void> => {
+  const { owner } = one.group
+  const id = attempt.id as AttemptId
+  const power = powerHistoryOf(one)
+  if (owner !== null && !attempt.isOrphaned && isVerifiedManaged(one.verdict)) {
+    const watchAt = owner.backstopAt === undefined ? {} : { watch_at: nextLookAt(owner.backstopAt, tx.now) }
+    await updateAttempt(tx, id, { orphan: JSON.stringify(identityOf(owner)), ...watchAt })
+  }
+  if (power !== (attempt.keeping?.power ?? null)) await updateAttempt(tx, id, { power })
+  // The loop reads a machine only near its deadline, unless it is told that something keeps it.
+  if (power !== null || (one.verdict.kind === 'protected' && mayBePostponed(one, basis))) await watchWithin(tx, id, keptLookMs)
+}
+
+/** Once the label has been seen, removing it lifts the sign. */
+const recordLabels = async (tx: Tx, { group, verdict }: Classified, attempt: AttemptEvidence): Promise<void> => {
+  if (verdict.reason !== 'protected.saved') return
+  const recorded = attempt.keeping?.companions.filter(({ labelledAt }) => labelledAt !== undefined) ?? []
+  const labelled = group.members.filter(
+    ({ labels, resource }) => hasSavedLabel(labels) && !recorded.some((one) => isSameMember(one.resource, resource)),
+  )
+  await recordMembers(tx, attempt.id as AttemptId, labelled.map(identityOf), { cascade: true, isSaved: true, labelledAt: tx.now })
+}
+
+export const recordSightings = async (tx: Tx, { provider, config }: SweepWork, classified: readonly Classified[]): Promise<void> => {
+  const basis = { ownerKind: provider.ownerKind, topology: provider.topology?.(config), now: tx.now }
+  for (const one of classified) {
+    const attempt = attemptOf(one)
+    if (attempt && isOrphanedMachine(one)) await recordMachine(tx, one, attempt, basis)
+    else if (attempt) await recordLabels(tx, one, attempt)
+  }
+}

@@ -1,0 +1,48 @@
+/** When a machine's backstop is postponed, and when the coordinator looks for a reason to do that. */
+import type { KeepingFacts } from './rule.ts'
+import { signsWith, type Sign } from './signs.ts'
+
+/**
+ * An outage or a missing permission postpones nothing, because the backstop exists for those. Nor does a doubt, or a saved member, which
+ * survives the machine. A stopped orphan is postponed in advance: starting it is a sign, and its old deadline would end it minutes later.
+ * @param isUnderReview the provider refused its deletion, its ownership is in dispute, or its removal waits for an operator
+ */
+export const postponesBackstop = (
+  signs: readonly Sign[],
+  { members, standing, isUnderReview }: Pick<KeepingFacts, 'members' | 'standing'> & { isUnderReview: boolean },
+): boolean =>
+  isUnderReview ||
+  signsWith(signs, 'group', 'approval').length > 0 ||
+  (standing !== 'own' && members.some(({ power }) => power === 'stopped'))
+
+/** Half of the usual time between a lease's TTL and its backstop, so that a box that is deleted on time costs no read. */
+export const lookAheadMs = 150_000
+/** A machine acts on its backstop a few minutes late. One that is seen after that has none. */
+export const firesWithinMs = 600_000
+export const retryLookMs = 30_000
+export const keptLookMs = 3_600_000
+
+/** A failed postponement is retried sooner as the deadline nears. */
+export const retryLookAt = (deadline: number, now: number): number =>
+  now + (deadline > now ? Math.min(retryLookMs, Math.max(1000, Math.floor((deadline - now) / 32))) : retryLookMs)
+
+/** When to read a machine without a sign again: every minute around its deadline, and after that hourly. */
+export const nextLookAt = (deadline: number, now: number): number => {
+  if (now < deadline - lookAheadMs) return deadline - lookAheadMs
+  return now + (now < deadline + firesWithinMs ? 60_000 : keptLookMs)
+}
+
+/**
+ * Whether a read after the write shows a postponed deadline. The machine's tags carry the writer's wall clock, which may differ from the
+ * database's, so any later deadline counts.
+ */
+export const hasMoved = (deadlines: { before: number; after: number | undefined; wanted: number }): boolean =>
+  deadlines.after !== undefined && (deadlines.after > deadlines.before || deadlines.after >= deadlines.wanted - firesWithinMs)
+
+/** After a restore: someone retained, held or extended the box since the backup, if its deadline is later than the recorded one. */
+export const isLaterThanRecorded = (deadline: number | undefined, recorded: number): boolean =>
+  deadline !== undefined && deadline > recorded + lookAheadMs
+
+/** How every view announces a backstop that nothing postpones. A stopped machine does not reach its backstop. */
+export const backstopText = (machine: string, at: string): string =>
+  `the backstop is not being postponed: ${machine} and its disk will be destroyed at ${at}, if it keeps running`

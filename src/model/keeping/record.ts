@@ -1,0 +1,71 @@
+/** What a create attempt records for the keep rule. */
+import type { Identity } from '../removal/identity.ts'
+import { explicitKeepLabels, plainKey } from './explicit-label.ts'
+
+/** What Leasehold asked for when it created a group. A sign is a difference from this. */
+export interface Requested {
+  /** The `plainKey` of each explicit keep label that a lease, fleet or backend asked for. `all`: nobody can add a label later. */
+  keepLabels: readonly string[] | 'all'
+  /** The kinds of disks and addresses that were set to be deleted with the machine. */
+  cascadeKinds: readonly string[]
+}
+
+export interface RequestFacts {
+  /** Of the lease or fleet. */
+  labels: Readonly<Record<string, string>>
+  /** The backend's settings. */
+  config: Readonly<Record<string, unknown>>
+  hasFixedLabels: boolean
+  cascadeKinds: readonly string[]
+}
+
+export const requestedOf = ({ labels, config, hasFixedLabels, cascadeKinds }: RequestFacts): Requested => {
+  const tags = (config['tags'] ?? {}) as Record<string, string>
+  // A lease's label replaces the backend's tag with the same key, whatever its case.
+  const merged = [...Object.entries(tags), ...Object.entries(labels)].map(([key, value]): [string, string] => [key.toLowerCase(), value])
+  return { keepLabels: hasFixedLabels ? 'all' : explicitKeepLabels(Object.fromEntries(merged)).map(plainKey), cascadeKinds }
+}
+
+/** A member other than the machine, whose id is recorded. */
+export interface RecordedCompanion<R extends Identity = Identity> {
+  resource: R
+  /** It is known to have been set to be deleted with the machine. */
+  cascade: boolean
+  /** Leasehold has tried to write the saved label on it. */
+  isSaved?: true
+  /** When the saved label was first known to be on it, in ms. */
+  labelledAt?: number
+}
+
+export type Power = 'running' | 'stopped'
+/** Of an orphan's machine. `restarted`: it was seen stopped, and later running. */
+export type PowerHistory = 'stopped' | 'restarted' | null
+
+export const nextPowerHistory = (before: PowerHistory, seen: Power | undefined): PowerHistory => {
+  if (before === null) return seen === 'stopped' ? 'stopped' : null
+  return seen === 'running' ? 'restarted' : before
+}
+
+/** An operator's decision to delete a group despite these signs. */
+export interface Discard {
+  /** The `signKey` of each. */
+  signs: readonly string[]
+  /** In ms. Like a plan's approval it expires, so that it cannot apply to a sign that someone sets again much later. */
+  until: number
+}
+
+export interface KeepingRecord {
+  requested: Requested
+  companions: readonly RecordedCompanion[]
+  power: PowerHistory
+  discard: Discard | null
+}
+
+/** The native ids of the companions that count as saved if they are found without their machine. */
+export const possibleSurvivors = ({
+  requested,
+  companions,
+}: Pick<KeepingRecord, 'companions'> & { requested: Requested | null }): string[] =>
+  companions
+    .filter(({ resource, cascade, isSaved }) => isSaved || (cascade && requested?.cascadeKinds.includes(resource.kind)))
+    .map(({ resource }) => resource.nativeId)

@@ -1,0 +1,29 @@
+/** What keeps a group from being deleted, from a fresh read. */
+export interface SignView {
+  code: string
+  text: string
+  /** How to lift it. */
+  remedy: string
+  /** A discard overrides it. */
+  discardable: boolean
+}
+
+export interface KeepingView {
+  /** The box record's id. */
+  instanceID: string
+  name: string
+  /** Each existing member, as `KIND NATIVE-ID`. */
+  members: string[]
+  signs: SignView[]
+  /** Identifies exactly these members and signs. */
+  fingerprint: string
+  /** A sweep deletes the group, in `delete` mode and after a quarantine. Otherwise its removal does, at once. */
+  isOrphan: boolean
+}
+
+/** Why a discard cannot delete the group; null if it can. */
+export const discardRefusal = ({ name, signs }: KeepingView): string | null => {
+  if (signs.length === 0) return `nothing keeps ${name}, so there is nothing to discard; "leasehold explain" shows when it will be deleted`
+  const firm = signs.find(({ discardable }) => !discardable)
+  return firm ? `${name} is kept by ${firm.text}, which a discard does not override. First ${firm.remedy}` : null
+}

@@ -1,0 +1,74 @@
+/** The queue of the backstop's loop: the attempts whose machine may exist, by `watch_at`. */
+import { sql } from 'kysely'
+import type { AttemptRow } from './attempts.ts'
+import { among, updateEach } from './bulk.ts'
+import type { Session, Tx } from './store.ts'
+
+/** @param skipped backends that only other replicas can reach, as `project/name` */
+export const dueWatches = ({ db }: Session, now: number, limit: number, skipped: readonly string[]): Promise<AttemptRow[]> =>
+  db
+    .selectFrom('attempts')
+    .selectAll()
+    .where('watch_at', 'is not', null)
+    .where('watch_at', '<=', now)
+    .$if(skipped.length > 0, (query) => query.where(sql`project || '/' || backend`, 'not in', skipped))
+    .orderBy('watch_at')
+    .limit(limit)
+    .execute()
+
+/** Every attempt whose machine may exist, in one account or in all. */
+export const watchedAttempts = ({ db }: Session, scope: string | null): Promise<AttemptRow[]> =>
+  db
+    .selectFrom('attempts')
+    .selectAll()
+    .where('watch_at', 'is not', null)
+    .$if(scope !== null, (query) => query.where('scope', '=', scope as AttemptRow['scope']))
+    .execute()
+
+/** Takes the due ones among these attempts until `until`. @returns the ids that no other replica has taken */
+export const claimWatches = async (tx: Tx, ids: readonly string[], until: number): Promise<Set<string>> => {
+  const { rows } = await sql<{ id: string }>`update attempts set watch_at = ${until}
+    where id in ${among(tx, ids)} and watch_at <= ${tx.now} returning id`.execute(tx.db)
+  return new Set(rows.map(({ id }) => id))
+}
+
+/**
+ * Ends a claim. An attempt that was made due again meanwhile stays due.
+ * @param next by attempt id
+ */
+export const rescheduleWatches = async (tx: Tx, next: ReadonlyMap<string, number | null>, claimedUntil: number): Promise<void> => {
+  const { rows } = await sql<{ id: string }>`update attempts set watch_at = watch_at
+    where id in ${among(tx, [...next.keys()])} and watch_at = ${claimedUntil} returning id`.execute(tx.db)
+  const columns = [
+    ['id', 'text'],
+    ['watch_at', 'bigint'],
+  ] as const
+  await updateEach(
+    tx,
+    'attempts',
+    columns,
+    rows.map(({ id }) => [id, next.get(id) ?? null]),
+  )
+}
+
+export const watchNow = async (tx: Tx, attemptIds: readonly string[]): Promise<void> => {
+  if (attemptIds.length === 0) return
+  await sql`update attempts set watch_at = ${tx.now} where id in ${among(tx, attemptIds)}`.execute(tx.db)
+}
+
+/** Makes the attempt due, unless it will be within this time. */
+export const watchWithin = async (tx: Tx, attemptId: string, ms: number): Promise<void> => {
+  await sql`update attempts set watch_at = ${tx.now} where id = ${attemptId} and (watch_at is null or watch_at > ${tx.now + ms})`.execute(
+    tx.db,
+  )
+}
+
+export const watchInstance = async (tx: Tx, instanceId: string): Promise<void> => {
+  await sql`update attempts set watch_at = ${tx.now} where instance_id = ${instanceId} and outcome = 'bound'`.execute(tx.db)
+}
+
+/** Older versions do not queue their attempts. */
+export const watchOlderAttempts = async (tx: Tx): Promise<void> => {
+  await sql`update attempts set watch_at = ${tx.now} where outcome = 'bound' and watch_at is null and requested is null
+    and native_id is not null and machine_ended_at is null`.execute(tx.db)
+}

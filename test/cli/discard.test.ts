@@ -1,0 +1,28 @@
+/** Keeping a direct box at its provider, and `leasehold discard`. */
+import { expect, it } from 'vitest'
+import { directWorld } from './direct-world.ts'
+
+it('deletes a labelled box that stop and cleanup leave, after a confirmation', async () => {
+  const world = directWorld()
+  const { id, cloudID } = await world.warmup()
+  world.cloud.addTags(cloudID, { DoNotDelete: 'true' })
+  const stopped = await world.run(`stop ${id}`)
+  expect(stopped.status).not.toBe(0)
+  expect(stopped.err).toContain(`leasehold discard ${id}`)
+  expect(await world.cleanup()).toMatchObject({ status: 0, reasons: ['held'] })
+  expect(await world.run(`discard ${id} --yes`)).toMatchObject({ status: 2, err: expect.stringContaining('--reason') })
+  expect(await world.run(`discard ${id} --reason copied`)).toMatchObject({ status: 2, err: expect.stringContaining('DoNotDelete') })
+  await world.cleanup()
+  expect(world.machines()).toEqual([cloudID])
+  expect(await world.run(`discard ${id} --reason copied --yes`)).toMatchObject({ status: 0 })
+  await world.cleanup()
+  expect(world.machines()).toEqual([])
+})
+
+it.each([
+  ['--keep', true],
+  ['', false],
+])('warmup %s says that a direct box never expires: %s', async (flag, isKept) => {
+  const { out } = await directWorld().run(`warmup --provider simulated ${flag}`.trim())
+  expect(/expires:?\s+never/.test(out)).toBe(isKept)
+})
