@@ -39,7 +39,7 @@ it('needs the SDK only for a backend, and says how to install it', async () => {
   expect((await box.cli(addBackend('gcp', gcp.settings), { env })).err).toContain('npm install --global google-auth-library')
 })
 
-it('needs no settings for doctor and a first lease, and deletes a boot disk that outlives its instance', async () => {
+it('needs no settings for doctor and a first lease, and keeps a boot disk whose autoDelete was turned off', async () => {
   expect(await cli('doctor --provider gcp')).toMatchObject({
     status: 0,
     out: expect.stringContaining('permissions on projects/test-project'),
@@ -47,8 +47,8 @@ it('needs no settings for doctor and a first lease, and deletes a boot disk that
   expect(await warmup()).toMatchObject({ status: 0 })
   const [instance] = gcp.instances.values()
   instance.disks[0].autoDelete = false
-  expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
-  expect([gcp.instances.size, gcp.disks.size]).toEqual([0, 0])
+  expect(await cli(`stop ${id}`)).toMatchObject({ status: 7, err: expect.stringContaining('set not to be deleted') })
+  await expect.poll(() => [gcp.instances.size, gcp.disks.size]).toEqual([0, 1])
 })
 
 it('falls back to the next zone, and says that a machine without a service account has no guard', async () => {

@@ -65,7 +65,7 @@ it('deletes an expired server from a fresh machine with --adopt-expired, unless 
   expect([server.labels.expires_at, fake.left()]).toEqual(['1500000000', [0, 0, 0]])
 })
 
-it('falls back over types and locations, also after a failed action, and deletes an IP that outlives its server', async () => {
+it('falls back over types and locations, also after a failed action, and keeps an IP whose auto_delete was turned off', async () => {
   await setUp('brokered')
   cloud.inject((call) => isCreate(call) && call.body.location === 'nbg1' && refusal(412, 'resource_unavailable'))
   fake.actionError = (command, { server_type }) =>
@@ -74,8 +74,8 @@ it('falls back over types and locations, also after a failed action, and deletes
   await expect.poll(fake.left).toEqual([1, 1, 1])
   expect([...fake.servers.values()]).toMatchObject([{ server_type: { name: 'cpx22' }, location: { name: 'fsn1' } }])
   for (const ip of fake.primary_ips.values()) ip.auto_delete = false
-  expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
-  await expect.poll(fake.left).toEqual([0, 0, 0])
+  expect(await cli(`stop ${id}`)).toMatchObject({ status: 7, err: expect.stringContaining('set not to be deleted') })
+  await expect.poll(fake.left).toEqual([0, 1, 0])
 })
 
 it('gives one error for an exhausted limit, and leaves nothing', async () => {
