@@ -7,7 +7,7 @@ import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { withAws } from '../support/aws/suite.ts'
 import { drain } from '../support/drain.ts'
 import { ann, root } from '../support/engine.ts'
-import { aws, azure, gcp, simulated } from './clouds.ts'
+import { aws, azure, gcp, hetzner, simulated } from './clouds.ts'
 
 const never = new AbortController().signal
 const short = { ttlSeconds: 600, idleTimeoutSeconds: 600 }
@@ -21,6 +21,12 @@ const answer = async (e, key, source = 'result') =>
 const reportOnly = (e) => {
   const settings = e.engine.context.sweepSettings
   e.engine.context.sweepSettings = (name) => ({ ...settings(name), mode: { value: 'report', origin: 'test' } })
+}
+/** Makes the box an orphan like that of a lost response, of which no id was recorded. */
+const forgetCreate = async (e, { lease }) => {
+  await e.abandon(lease)
+  const unrecorded = { outcome: 'absent', kind: null, native_id: null, immutable_id: null, facts: null, members: null }
+  await e.store.write(({ db }) => db.updateTable('attempts').set(unrecorded).execute())
 }
 
 describe('a label that Leasehold set', () => {
@@ -58,6 +64,34 @@ describe('a saved disk', () => {
     expect(e.leftovers()).toEqual(isOff ? [box.member] : [])
   })
 
+  it.each([true, false])('of an orphan that only a sweep has seen outlives a manual deletion (flag off: %s)', async (isOff) => {
+    const e = await gcp()
+    const box = await e.box()
+    await forgetCreate(e, box)
+    await e.sweep()
+    if (isOff) box.turnFlagOff()
+    box.deleteMachine()
+    await e.sweep(3)
+    expect(e.leftovers()).toEqual(isOff ? [box.member] : [])
+  })
+
+  it('is labelled again if its label was removed while its machine existed', async () => {
+    const e = await simulated()
+    const box = await e.box()
+    box.turnFlagOff()
+    const hold = await holdLease(e, box.lease)
+    expect(box.memberLabels()).toHaveProperty('keep-from-leasehold')
+    box.unlabelMember('keep-from-leasehold')
+    box.deleteMachine()
+    await removeHold(e.engine.context, root, hold.id)
+    await e.pass(60, 2)
+    expect(e.leftovers()).toEqual([box.member])
+    expect(box.memberLabels()).toHaveProperty('keep-from-leasehold')
+    box.unlabelMember('keep-from-leasehold')
+    await e.pass(30, 5)
+    expect(e.leftovers()).toEqual([])
+  })
+
   it('keeps its machine from deletion until it can be labelled, and survives the backstop meanwhile', async () => {
     const e = await simulated()
     const box = await e.box(short)
@@ -79,6 +113,21 @@ describe('a saved disk', () => {
     await e.pass(2)
     expect([(await e.view(box.lease.id)).cleanup.state, await codes(e)]).toEqual(['gone', []])
   })
+})
+
+it.each([
+  ['Leasehold', true],
+  ['a person', true],
+  ['a person', false],
+])('an address on hetzner whose server %s deletes stays only if it was unassigned (%s)', async (who, isUnassigned) => {
+  const e = await hetzner()
+  const box = await e.box()
+  if (isUnassigned) box.detachMember()
+  if (who === 'a person') box.deleteMachine()
+  await e.pass(1)
+  await e.end(box.lease.id)
+  await e.pass(30, 2)
+  expect(e.leftovers()).toEqual(isUnassigned ? [box.member] : [])
 })
 
 withAws("a volume with a copy of an instance's tags", () => {

@@ -240,6 +240,14 @@ export const hetzner = async (settings = {}) => {
       attachForeign: () => foreign(true),
       attachForeignWithoutCascade: () => foreign(false),
       turnFlagOff: () => set(address, 'auto_delete', false),
+      detachMember() {
+        address.assignee_id = null
+        server.public_net.ipv4 = null
+      },
+      deleteMachine() {
+        servers.delete(server.id)
+        if (address.assignee_id !== null && address.auto_delete) addresses.delete(address.id)
+      },
       stop: () => set(server, 'status', 'off'),
       start: () => set(server, 'status', 'running'),
     }

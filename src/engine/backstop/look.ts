@@ -67,18 +67,17 @@ const targetOf = ({ attempt, instance }: Watched): Target => ({
   name: instance?.name ?? attempt.ref,
 })
 
-/** The flag vanishes with the machine, which its backstop may end before any removal has read it. */
+/**
+ * The flag vanishes with the machine, which its backstop may end before any removal has read it. The label is not recorded as seen: if it
+ * is removed while the flag is still off, that lifts nothing.
+ */
 const labelSaved = async (look: Look, { members }: Keeping, signs: readonly Sign[]): Promise<void> => {
   const { context, provider, attempt, config } = look
   for (const { resource, labels, tags } of members) {
     if (signOn(signs, resource)?.code !== 'saved' || hasSavedLabel(labels) || tags.attempt !== attempt.token) continue
     await context.store.write((tx) => recordMembers(tx, attempt.id, [resource], { cascade: true, isSaved: true }))
     try {
-      const outcome = await call(look, `labelling ${resource.nativeId}`, async (inner) =>
-        provider.addLabels?.(resource, savedLabel, config, inner),
-      )
-      if (provider.addLabels === undefined || outcome?.rate?.throttled === true) continue
-      await context.store.write((tx) => recordMembers(tx, attempt.id, [resource], { cascade: true, isSaved: true, labelledAt: tx.now }))
+      await call(look, `labelling ${resource.nativeId}`, async (inner) => provider.addLabels?.(resource, savedLabel, config, inner))
     } catch (error) {
       rethrowIfDeferred(error)
       context.log.warn({ member: resource.nativeId, error: errorText(error) }, 'could not label a saved resource')

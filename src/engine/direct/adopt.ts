@@ -10,6 +10,7 @@ import { authorityOf } from '../../model/direct/claim.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { LeaseId } from '../../model/ids.ts'
+import { wasInCascade } from '../../model/keeping/launch.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { remainsFact } from '../../model/removal/parse.ts'
 import { adoptedFact, identityColumns, recordMembers, updateAttempt } from '../../store/attempts.ts'
@@ -116,7 +117,7 @@ const fromProvider = async (
   }
   const kinds = provider.topology?.(config).cascadeKinds ?? []
   const cascades = [box.head, ...box.others].filter(
-    (one) => one.fixedAttemptToken === verdict.attemptToken && kinds.includes(one.resource.kind),
+    (one) => one.fixedAttemptToken === verdict.attemptToken && wasInCascade(one, kinds, !isRemains),
   )
   const facts = isRemains ? { ...resource.facts, [remainsFact]: 'true' } : resource.facts
   return { evidence, unrecorded: { ...verdict, resource: { ...resource, facts }, cascades: cascades.map((one) => one.resource) } }

@@ -54,6 +54,16 @@ const mayBePostponed = ({ group, evidence, verdict }: Classified, basis: SignBas
   return verdict.reason === 'protected.hold' || postponesBackstop(signsOfGroup(group, evidence, basis), facts)
 }
 
+/** A create whose response was lost recorded no members. Without a record, a disk that survives its machine would pass for a leftover. */
+const recordCascades = (tx: Tx, { group }: Classified, { id, keeping }: AttemptEvidence, { topology }: SignBasis): Promise<void> => {
+  const kinds = keeping?.requested?.cascadeKinds ?? topology?.cascadeKinds ?? []
+  const recorded = keeping?.companions.filter(({ cascade }) => cascade) ?? []
+  const added = group.members.filter(
+    ({ resource }) => kinds.includes(resource.kind) && !recorded.some((one) => isSameMember(one.resource, resource)),
+  )
+  return recordMembers(tx, id as AttemptId, added.map(identityOf), { cascade: true })
+}
+
 const recordMachine = async (tx: Tx, one: Classified, attempt: AttemptEvidence, basis: SignBasis): Promise<void> => {
   const { owner } = one.group
   const id = attempt.id as AttemptId
@@ -61,6 +71,7 @@ const recordMachine = async (tx: Tx, one: Classified, attempt: AttemptEvidence, 
   if (owner !== null && !attempt.isOrphaned && isVerifiedManaged(one.verdict)) {
     const watchAt = owner.backstopAt === undefined ? {} : { watch_at: nextLookAt(owner.backstopAt, tx.now) }
     await updateAttempt(tx, id, { orphan: JSON.stringify(identityOf(owner)), ...watchAt })
+    await recordCascades(tx, one, attempt, basis)
   }
   if (power !== (attempt.keeping?.power ?? null)) await updateAttempt(tx, id, { power })
   // The loop reads a machine only near its deadline, unless it is told that something keeps it.

@@ -1,4 +1,5 @@
 /** Decides what `cleanup` does with a lease that has a valid claim. Dry runs and real runs use the same function. */
+import { wasInCascade } from '../keeping/launch.ts'
 import { findSigns, type ReadMember } from '../keeping/rule.ts'
 import { signsWith, signText, type SignCode } from '../keeping/signs.ts'
 import { isReady, type Claim } from './claim-file.ts'
@@ -71,7 +72,8 @@ const decideRemains = (labels: Readonly<Record<string, string>> | null, creating
 /** The expiry rules and the keep rule for a box without a local claim. Its user was never asked, so it is kept like an orphan. */
 export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatingMs }: UnclaimedGroup, nowMs: number): CleanupVerdict => {
   const labels = head.labels ?? null
-  const decision = head.resource.kind === ownerKind ? decideDirect(labels, nowMs) : decideRemains(labels, creatingMs, nowMs)
+  const hasMachine = head.resource.kind === ownerKind
+  const decision = hasMachine ? decideDirect(labels, nowMs) : decideRemains(labels, creatingMs, nowMs)
   if (decision.action === 'skip') return decision
   const members = [head, ...others]
   const signs = findSigns({
@@ -79,7 +81,7 @@ export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatin
     goneIds: [],
     ownerKind,
     requested: { keepLabels: [], cascadeKinds },
-    companions: members.map(({ resource }) => ({ resource, cascade: cascadeKinds.includes(resource.kind) })),
+    companions: members.map((member) => ({ resource: member.resource, cascade: wasInCascade(member, cascadeKinds, hasMachine) })),
     power: null,
     discard: null,
     block: null,

@@ -38,6 +38,16 @@ export const isLaunchedWith = (
   return isAtLaunch(member.attachedAt) && (member.createdAt == null || isAtLaunch(member.createdAt))
 }
 
+/**
+ * Whether a member that is found without any record was set to be deleted with its machine. One that shows its flag as on, and has no
+ * machine, may be left from a create that never made one.
+ */
+export const wasInCascade = (
+  { resource, outlivesMachine }: { resource: Identity; outlivesMachine?: boolean },
+  cascadeKinds: readonly string[],
+  hasMachine: boolean,
+): boolean => cascadeKinds.includes(resource.kind) && (hasMachine || outlivesMachine !== false)
+
 /** Leaves out the resources that a provider returned with a group only because they are attached and have its tags. */
 export const withoutCopies = <M extends Launched & { fixedAttemptToken: string | null }>(
   group: readonly M[],

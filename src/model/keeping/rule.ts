@@ -73,11 +73,10 @@ const savedSign = (facts: KeepingFacts, member: ReadMember): Sign | null => {
   const saved = sign('saved', member, 'it was set not to be deleted with its machine')
   if (hasOwnSavedLabel(facts, member)) return saved
   if (!facts.requested.cascadeKinds.includes(member.resource.kind)) return null
-  const machine = machineOf(facts)
-  if (machine?.existence === 'exists') return member.outlivesMachine === false ? null : saved
+  if (machineOf(facts)?.existence === 'exists') return saved
   const record = recordOf(facts, member)
   if (record?.labelledAt !== undefined) return facts.now < record.labelledAt + labelSettleMs || member.labels === null ? saved : null
-  if (member.outlivesMachine !== undefined) return member.outlivesMachine ? saved : null
+  if (member.outlivesMachine === true) return saved
   return record?.cascade === true ? sign('survived', member, 'it was not deleted with its machine') : null
 }
 

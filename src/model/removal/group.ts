@@ -35,8 +35,10 @@ export interface GroupFacts {
   acknowledged: ReadonlyMap<string, string>
   /** The members that stay by the keep rule. */
   saved?: ReadonlySet<string>
-  /** The members that have had the saved label. Whoever wanted one may delete it. */
+  /** The members that have been saved. Whoever wanted one may delete it. */
   labelled?: ReadonlySet<string>
+  /** The kinds that detaching saves. The keep rule decides about such a member, so that a discard can delete it. */
+  cascadeKinds?: readonly string[]
   /** The member whose deletion is being verified. */
   underWay?: string | undefined
   /** One for each remaining member. */
@@ -87,11 +89,12 @@ export const groupFacts = (
     members.filter((member) => isMissing(one, member)).map((member) => [nameOf(member), `${one.by}: ${one.reason}`] as const),
   )
   const wasLabelled = (member: Member): boolean =>
-    removal.attempt.companions.some((one) => one.labelledAt !== undefined && isSameMember(one.resource, member))
+    removal.attempt.companions.some((one) => one.isSaved === true && isSameMember(one.resource, member))
   const saved = new Set(members.filter((one) => isSaved(one) && !answered.has(identityKey(one))).map(nameOf))
   return {
     saved,
     labelled: new Set(members.filter(wasLabelled).map(nameOf)),
+    cascadeKinds: removal.attempt.requested.cascadeKinds,
     members: withBaseline(members, removal.baseline),
     progress,
     answered: new Set(members.filter((one) => answered.has(identityKey(one))).map(nameOf)),
