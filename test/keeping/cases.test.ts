@@ -249,6 +249,34 @@ describe('a discard', () => {
     await expect(discard(e, box.lease.id)).rejects.toThrow('a discard does not override')
   })
 
+  it('is refused for a saved disk while another machine uses it', async () => {
+    const e = await simulated()
+    const [box, other] = [await e.box(), await e.box()]
+    box.turnFlagOff()
+    await e.end(box.lease.id)
+    await e.pass(2)
+    e.cloud.attach({ member: box.member, target: other.machine, onEnd: 'keep' })
+    await expect(discard(e, box.lease.id)).rejects.toThrow(`it is attached to ${other.machine}`)
+    e.cloud.detach(box.member)
+    await discard(e, box.lease.id)
+    await e.pass(2)
+    expect(e.exists(box.member)).toBe(false)
+  })
+
+  it('deletes a disk that was detached after the removal began', async () => {
+    const e = await simulated()
+    const box = await e.box()
+    e.cloud.addFault({ operation: 'delete', effect: 'denied', count: 1, lengthMs: null, page: null, location: null, kind: null })
+    await e.end(box.lease.id)
+    await e.pass(1)
+    e.cloud.detach(box.member)
+    box.labelMachine('DoNotDelete', 'true')
+    await e.pass(6)
+    await discard(e, box.lease.id)
+    await e.pass(4)
+    expect(e.leftovers()).toEqual([])
+  })
+
   it('lets sweeps delete a labelled orphan', async () => {
     const e = await simulated()
     const box = await e.box()

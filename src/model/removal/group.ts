@@ -179,12 +179,12 @@ const hasBoundLabels = (member: BoundMember, read: MemberRead & { kind: 'present
 
 /**
  * How a member differs from its baseline; null if it does not. It may lose an attachment only to a member that is in the progress. Its
- * cascade is left to the keep rule.
+ * cascade, and the detaching of a disk or address that was in one, are left to the keep rule.
  */
 export const memberChange = (
   member: BoundMember,
   read: MemberRead & { kind: 'present' },
-  facts: Pick<GroupFacts, 'members' | 'progress'>,
+  facts: Pick<GroupFacts, 'members' | 'progress' | 'cascadeKinds'>,
 ): string | null => {
   if (!hasBoundLabels(member, read, facts.members)) return `the labels of ${named(member)} have changed`
   const { attachedTo: before } = member
@@ -192,6 +192,7 @@ export const memberChange = (
   if (now === undefined || before === null) return null
   const added = now.find((id) => !before.includes(id))
   if (added !== undefined) return `${named(member)} is now attached to ${added}`
+  if (facts.cascadeKinds?.includes(member.kind)) return null
   const isGone = (id: string): boolean => facts.members.some((one) => one.nativeId === id && facts.progress.includes(nameIn(facts)(one)))
   const lost = before.find((id) => !now.includes(id) && !isGone(id))
   return lost === undefined ? null : `${named(member)} is no longer attached to ${lost}`
@@ -232,7 +233,7 @@ export const judgeGroup = (facts: GroupFacts): GroupJudgement => {
   const progress = [...facts.progress, ...leaving.map(({ member }) => nameOf(member))]
   const ending = seen.filter(({ member }) => !facts.saved?.has(nameOf(member)))
   for (const { member, read } of ending) {
-    const why = read.kind === 'present' ? memberChange(member, read, { members: facts.members, progress }) : null
+    const why = read.kind === 'present' ? memberChange(member, read, { ...facts, progress }) : null
     if (why !== null) return { kind: 'changed', member, why }
   }
   const [next] = ending

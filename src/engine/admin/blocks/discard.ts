@@ -41,7 +41,10 @@ const readSigns = async (context: EngineContext, group: Watched, signal: AbortSi
   const { attempt, instance, standing } = group
   const keeping = await readKeeping(context, { ...group, readsProtection: true }, signal)
   if ('error' in keeping) throw new LeaseholdError('backend_unavailable', `could not read ${attempt.ref} at its provider: ${keeping.error}`)
-  const signs = findSigns({ ...keeping, discard: null })
+  const shown = findSigns({ ...keeping, discard: null })
+  // A saved member has further signs once it is to be deleted, such as its attachment to another machine.
+  const uncovered = findSigns({ ...keeping, discard: { signs: shown.map(signKey), until: Infinity } })
+  const signs = [...new Map([...shown, ...uncovered].map((sign) => [`${sign.code} ${signKey(sign)}`, sign])).values()]
   const resources = keeping.members.map(({ resource }) => resource)
   const view = {
     instanceID: attempt.instance_id,
