@@ -130,6 +130,10 @@ type Identity = NonNullable<ReturnType<typeof identityOf>>
 
 export const recordedMachine = (attempt: AttemptRow | undefined): Identity | null => (attempt ? identityOf(attempt) : null)
 
+/** The machine that the create recorded, or else the one that a sweep verified as its orphan. */
+export const knownMachine = (attempt: AttemptRow): Identity | null =>
+  identityOf(attempt) ?? (JSON.parse(attempt.orphan ?? 'null') as Identity | null)
+
 export type RecordedMember = RecordedCompanion<Identity>
 
 export const recordedMembers = ({ members }: Pick<AttemptRow, 'members'>): RecordedMember[] =>

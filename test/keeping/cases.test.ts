@@ -325,6 +325,20 @@ describe('the backstop', () => {
     expect([e.leftovers(), box.memberLabels()['keep-from-leasehold']]).toEqual([[box.member], 'saved'])
   })
 
+  it('is postponed in time although one read missed the machine', async () => {
+    const e = await simulated()
+    reportOnly(e)
+    const box = await e.box(short)
+    await e.abandon(box.lease)
+    box.labelMachine('DoNotDelete', 'true')
+    await e.pass(12)
+    const provider = e.engine.context.providers.get('simulated')
+    const stale = [{ kind: 'complete', members: [] }]
+    e.engine.context.providers.set('simulated', { ...provider, inspect: async (...given) => stale.pop() ?? provider.inspect(...given) })
+    await e.pass(10)
+    expect([stale, e.exists(box.machine)]).toEqual([[], true])
+  })
+
   it('is written on a stopped machine, which then survives a late start', async () => {
     const e = await simulated()
     const box = await e.box(short)
@@ -368,6 +382,14 @@ describe('the backstop', () => {
     const box = await e.box({ ...short, machine: { spot } })
     expect([...e.world.gcp.instances.values()][0].scheduling.instanceTerminationAction).toBe(action)
     expect((await holdLease(e, box.lease)).warning).toEqual(warning)
+  })
+
+  it.each([false, true])('of a GCP orphan without a recorded id warns only if it is spot (%s)', async (spot) => {
+    const e = await gcp()
+    const box = await e.box({ machine: { spot } })
+    await forgetCreate(e, box)
+    await e.sweep()
+    expect((await holdLease(e, box.lease)).warning).toEqual(spot ? expect.stringContaining('will be destroyed at') : undefined)
   })
 
   it.each([true, false])('that is later than a restored database recorded (%s) makes the adoption hold its machine', async (isLater) => {

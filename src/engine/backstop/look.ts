@@ -134,7 +134,11 @@ const noticeAbsence = async (look: Look): Promise<Looked> => {
   const { context, provider, attempt, machine, removal, now } = look
   const { read, endedAt } = await readMachine(look, machine, look.signal)
   const countsFrom = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: null }, provider.visibilitySeconds)
-  if (read !== 'terminated' && (read !== 'not-found' || now < countsFrom)) return { nextAt: now + retryLookMs * 10, unmoved: null }
+  if (read !== 'terminated' && (read !== 'not-found' || now < countsFrom)) {
+    // The machine may still exist, so the next look must come before its backstop.
+    const dueAt = nextLookAt(recordedDeadline(provider, look) ?? Infinity, now)
+    return { nextAt: Math.min(dueAt, now + retryLookMs * 10), unmoved: null }
+  }
   await context.store.write(async (tx) => {
     await updateAttempt(tx, attempt.id, { orphan: null })
     await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')

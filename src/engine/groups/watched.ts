@@ -5,7 +5,7 @@ import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Facts } from '../../model/removal/steps.ts'
 import type { Config, Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { companionsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, knownMachine, type AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import { leasesByIds, type LeaseRow } from '../../store/leases.ts'
 import { unfinishedRemovalsOf, type RemovalRow } from '../../store/removals.ts'
@@ -29,7 +29,7 @@ export const isInUse = ({ lease, instance, attempt }: Watched): boolean =>
 
 const machineOf = (attempt: AttemptRow, facts: Facts | undefined): ResourceIdentity | null => {
   if (facts) return attempt.machine_ended_at === null || facts.removal.kind === 'orphan' ? remainingMachine(facts) : null
-  if (attempt.orphan !== null) return identityOf(attempt) ?? (JSON.parse(attempt.orphan) as ResourceIdentity)
+  if (attempt.orphan !== null) return knownMachine(attempt)
   return attempt.outcome === 'absent' || attempt.machine_ended_at !== null ? null : identityOf(attempt)
 }
 

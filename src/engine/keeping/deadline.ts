@@ -3,7 +3,7 @@ import { hardEnd, retainSeconds } from '../../model/clocks.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Provider } from '../../providers/contract.ts'
-import { companionsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, knownMachine, type AttemptRow } from '../../store/attempts.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
@@ -30,7 +30,7 @@ export const recordedDeadline = (provider: Provider, { attempt, instance, lease 
 }
 
 export const backstopDestroys = (provider: Provider, attempt: AttemptRow | undefined): boolean =>
-  provider.backstop === 'destroys' && (attempt && identityOf(attempt))?.facts['backstop'] !== 'stops'
+  provider.backstop === 'destroys' && (attempt && knownMachine(attempt))?.facts['backstop'] !== 'stops'
 
 /** When the backstop destroys the machine unless it is postponed, in ms; null if it does not, or the time is unknown. */
 export const backstopAt = (provider: Provider, records: Records): number | null =>
