@@ -186,9 +186,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     await until(() => world.cloud.faults()[0]!.struck > 1, "the removal's own read")
     world.cloud.addTags(lease.cloudID, { keep: 'true' })
     world.cloud.clearFaults()
-    expect((await cleaning).decisions).toMatchObject([
-      { reason: 'expired', outcome: 'failed', error: expect.stringContaining('keep label') },
-    ])
+    expect((await cleaning).decisions).toMatchObject([{ reason: 'held', why: expect.stringContaining('keep') }])
     expect([(await world.cleanup()).reasons, world.machines()]).toEqual([['keep'], [lease.cloudID]])
     await world.json(`stop ${lease.id}`)
     expect(world.cloud.all()).toEqual([])

@@ -76,10 +76,10 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
       await addFreeze(w.engine.context, root, { reason: 'provider outage' })
       return key
     },
-    /^Will not be deleted until .*no end time.*12:16:00/,
+    /^Will not be deleted until .*no end time.*12:(1[6-9]|2\d):/,
     /freeze --lift/,
   ],
-  ['an orphan in quarantine', sweptOrphan, /^Will be deleted .* after .*12:16:00 UTC \(in 15m\)/, /hold add process\/here\//],
+  ['an orphan in quarantine', sweptOrphan, /^Will be deleted at .*12:(1[6-9]|2\d):.* by the sweep/, /hold add process\/here\//],
   [
     'an orphan in report mode',
     (w) => {
@@ -127,7 +127,7 @@ eachStore('the short answer', (open) => {
     const w = await world({ mode: 'delete' })
     const view = await ask(w, await arrange(w))
     const text = explanationText(cli, view, false)
-    expect(/^Result: +(.*)/m.exec(text)?.[1]).toMatch(result)
+    expect([...text.matchAll(/^(?:Result|Then): +(.*)/gm)].map(([, line]) => line).join(' ')).toMatch(result)
     const steps = /^Next:(.*)^Evidence:/ms.exec(text)?.[1] ?? ''
     expect(steps).toMatch(next)
     expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(10)

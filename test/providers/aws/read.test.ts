@@ -56,12 +56,12 @@ withAws('reading and changing EC2 resources', () => {
     expect(hidden).toBe(-1)
   })
 
-  it('marks an instance report-only if it has a volume that would outlive it, and not for its own cascades', async () => {
+  it('reports the volumes that would outlive an instance, apart from its own cascades', async () => {
     const { resource } = await world.make()
-    expect((await read(resource)).found).toMatchObject({ reportOnly: null, takesAlong: [expect.any(String), expect.any(String)] })
+    expect((await read(resource)).found).toMatchObject({ leavesBehind: [], takesAlong: [expect.any(String), expect.any(String)] })
     const { VolumeId } = await world.ec2.createVolume({ AvailabilityZone: 'us-east-1a', Size: 1 })
     await world.ec2.attachVolume({ VolumeId, InstanceId: resource.nativeId, Device: '/dev/sdf' })
-    expect((await read(resource)).found.reportOnly).toContain(VolumeId)
+    expect((await read(resource)).found.leavesBehind).toEqual([VolumeId])
   })
 
   it('shares requests between concurrent reads, and one missing id fails no other', async () => {
