@@ -143,12 +143,13 @@ export const companionsOf = (attempt: Pick<AttemptRow, 'members'>): Identity[] =
 
 /** @param fallback for an attempt that an older version made, which did not record its request */
 export const keepingRecordOf = <Fallback>(
-  attempt: Pick<AttemptRow, 'members' | 'requested' | 'power' | 'discard'>,
+  attempt: Pick<AttemptRow, 'members' | 'requested' | 'power' | 'discard'> & { access?: string | null },
   fallback: () => Fallback,
-): Pick<KeepingRecord, 'power' | 'discard'> & { requested: Requested | Fallback; companions: RecordedMember[] } => ({
+): Pick<KeepingRecord, 'power' | 'discard' | 'hasBooted'> & { requested: Requested | Fallback; companions: RecordedMember[] } => ({
   requested: attempt.requested === null ? fallback() : (JSON.parse(attempt.requested) as Requested),
   companions: recordedMembers(attempt),
   power: attempt.power,
+  hasBooted: attempt.access != null,
   discard: JSON.parse(attempt.discard ?? 'null') as Discard | null,
 })
 

@@ -407,6 +407,33 @@ describe('the backstop', () => {
   })
 })
 
+it.each([true, false])('keeps the unrecorded disk of a booted machine that someone deleted, if its flag was off (%s)', async (isOff) => {
+  const e = await gcp()
+  const box = await e.box()
+  await e.store.write(({ db }) => db.updateTable('attempts').set({ members: null }).execute())
+  if (isOff) box.turnFlagOff()
+  box.deleteMachine()
+  await e.pass(90, 3)
+  await e.sweep(3)
+  expect(e.leftovers()).toEqual(isOff ? [box.member] : [])
+})
+
+withAws('a rollback on aws', () => {
+  it('resumes when termination protection is lifted, also after its usual retries would have ended', async () => {
+    const e = await aws()
+    reportOnly(e)
+    const box = await e.box()
+    const lift = await box.protect()
+    await e.end(box.lease.id)
+    await e.store.write(({ db }) => db.updateTable('removals').set({ cause: 'create-interrupted' }).execute())
+    await e.pass(24, 6)
+    expect([await e.exists(box.machine), await codes(e)]).toEqual([true, expect.arrayContaining(['kept'])])
+    await lift()
+    await e.pass(30, 3)
+    expect(await e.leftovers()).toEqual([])
+  })
+})
+
 withAws('the backstop on aws', () => {
   it('is postponed for a stopped orphan with termination protection', async () => {
     const e = await aws()

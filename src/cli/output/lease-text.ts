@@ -163,7 +163,7 @@ export const blockedText = (lease: LeaseView, direct: boolean): string =>
 
 const keptText = (lease: LeaseView, direct: boolean): string =>
   `lease ${lease.id} is ${lease.state}, and its resources are kept by ${lease.cleanup.heldBy}.${remainingText(lease)} ` +
-  `Once that is undone, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes them. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
+  `"leasehold explain ${lease.id}" shows how to lift that; ${direct ? '"leasehold cleanup"' : 'the coordinator'} then deletes them. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
 
 const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +

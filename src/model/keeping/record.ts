@@ -59,6 +59,8 @@ export interface KeepingRecord {
   companions: readonly RecordedCompanion[]
   power: PowerHistory
   discard: Discard | null
+  /** Its machine was seen ready. */
+  hasBooted?: boolean
 }
 
 /** The native ids of the companions that count as saved if they are found without their machine. */

@@ -77,7 +77,8 @@ const savedSign = (facts: KeepingFacts, member: ReadMember): Sign | null => {
   const record = recordOf(facts, member)
   if (record?.labelledAt !== undefined) return facts.now < record.labelledAt + labelSettleMs || member.labels === null ? saved : null
   if (member.outlivesMachine === true) return saved
-  return record?.cascade === true ? sign('survived', member, 'it was not deleted with its machine') : null
+  // A failed read at boot leaves a member unrecorded. A machine that booted had its launch disks.
+  return (record?.cascade ?? facts.hasBooted) === true ? sign('survived', member, 'it was not deleted with its machine') : null
 }
 
 const keepLabelSigns = (facts: KeepingFacts, member: ReadMember): Sign[] => {

@@ -1,4 +1,5 @@
 /** The parts of the state machine that follow a delete call: its response, the verification, and the checks of an exhausted removal. */
+import { signText } from '../keeping/signs.ts'
 import { needsBinding } from './bind.ts'
 import { isSameMember, named, type Member } from './identity.ts'
 import type { MemberState, Present, ReadResult } from './member-state.ts'
@@ -57,6 +58,11 @@ export const afterRefusal = (facts: Facts, member: Member, refusal: Refusal): St
   // A member may still appear to be in use by one that was deleted a moment ago.
   const mayBeStale = progress.length > 0 && tries < quickTries && (refusal.kind === 'blocked' || refusal.kind === 'retryLater')
   if (mayBeStale) return { kind: 'wait', reason: 'quick-retry', why, afterMs: 15_000 }
+  // These retries would end after 15 minutes, and a protection may be lifted much later.
+  if (refusal.kind === 'blocked' && facts.removal.kind === 'unleased') {
+    const sign = { code: 'protection', member: { kind: member.kind, nativeId: member.nativeId }, detail: refusal.by } as const
+    return { kind: 'wait', reason: 'blocked', why: signText(sign), refusal: 'protected', signs: [sign] }
+  }
   return { ...fail(facts, why), ...(refusal.kind === 'blocked' || refusal.kind === 'denied' ? { refusal: refusal.kind } : {}) }
 }
 
