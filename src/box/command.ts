@@ -21,6 +21,8 @@ export interface CommandOptions {
   timeoutMs?: number | undefined
   /** Terminates the command. */
   signal?: AbortSignal
+  /** Called before the command is terminated. */
+  onTerminate?: () => void
 }
 
 export interface CommandResult extends CommandEnd {
@@ -98,7 +100,9 @@ export const startCommand = (connection: Connection, options: CommandOptions): C
     const first = await Promise.race([command.ended, cut.promise])
     clearTimeout(timer)
     signal?.removeEventListener('abort', abort)
-    return typeof first === 'string' ? { ...(await terminate(command)), endedBy: first } : { ...first, endedBy: null }
+    if (typeof first !== 'string') return { ...first, endedBy: null }
+    options.onTerminate?.()
+    return { ...(await terminate(command)), endedBy: first }
   }
   return { ...command, result: wait() }
 }

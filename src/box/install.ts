@@ -60,8 +60,10 @@ export const installIfChanged = async (
   const name = JSON.stringify(Array.isArray(run) ? run.join(' ') : run)
   const record = isProcessBox(access) ? join(access.folder, 'home', recordFolder) : recordFolder
   const output = keepTail(mostOutputBytes)
+  let hasStarted = false
   const stdout = new Writable({
     write(chunk: Buffer, _encoding, done) {
+      hasStarted = true
       if (chunk.includes('\n')) reporter.info(`installing dependencies with ${name}`)
       done()
     },
@@ -79,7 +81,8 @@ export const installIfChanged = async (
   signal.throwIfAborted()
   if (state === 'unknown' || outputLost) throw new BoxError('connection_lost', `the result of the install ${name} is unknown: ${problem}`)
   if (status === 0) return
-  const why = `the install ${name} failed with status ${status}${problem === null ? '' : ` (${problem})`}`
+  const outcome = hasStarted ? `failed with status ${status}` : 'was not started'
+  const why = `the install ${name} ${outcome}${problem === null ? '' : ` (${problem})`}`
   const text = stripVTControlCharacters(output.text()).trimEnd()
   throw new BoxError('install_failed', text === '' ? why : `${why}:\n${output.isCut() ? '...' : ''}${text}`, { why, status })
 }

@@ -6,17 +6,26 @@ import { isMapping } from '../lib/mapping.ts'
 import { nearest } from '../lib/nearest.ts'
 import { unsettable } from '../lib/shell-variables.ts'
 import type { MachineSpec } from '../model/machine.ts'
-import type { OpenOptions } from './api.ts'
+import type { OpenOptions, SyncOptions } from './api.ts'
+
+/** Also finds an option that lacks its unit or its parent, such as `ttl` or `image`. */
+const meantOption = (unknown: string, known: string[]): string | null => {
+  if (known.includes('machine') && Object.hasOwn(machineTypes, unknown)) return `machine.${unknown}`
+  return known.find((key) => key.startsWith(unknown)) ?? nearest(unknown, known)
+}
 
 /** A misspelt option, such as a timeout, must not be ignored. */
 export const checkKeys = (options: unknown, known: string[]): void => {
-  if (!isMapping(options)) throw invalidInput('the options must be an object')
+  const listed = `the options are ${[...new Set(known)].join(', ')}`
+  if (!isMapping(options)) throw invalidInput(`expected an object of options; ${listed}`)
   const unknown = Object.keys(options).find((key) => !known.includes(key))
-  if (unknown === undefined) return
-  const near = nearest(unknown, known)
-  throw invalidInput(
-    `unknown option "${unknown}"; ${near === null ? `the options are ${[...new Set(known)].join(', ')}` : `did you mean ${near}?`}`,
-  )
+  if (unknown !== undefined) {
+    const meant = meantOption(unknown, known)
+    throw invalidInput(`unknown option "${unknown}"; ${meant === null ? listed : `did you mean ${meant}?`}`)
+  }
+  const { signal } = options
+  if (signal !== undefined && !(signal instanceof AbortSignal))
+    throw invalidInput('signal must be an AbortSignal, such as controller.signal')
 }
 
 const isText = (value: unknown): value is string =>
@@ -90,6 +99,13 @@ export const checkRequest = (options: OpenOptions): LeaseRequest => {
   if (machine === undefined) return request
   checkKeys(machine, Object.keys(machineTypes))
   return { ...request, machine: typed(machine, machineTypes, 'machine.') }
+}
+
+/** A string such as 'false' must not count as `trust`. */
+export const checkSyncOptions = (options: SyncOptions): void => {
+  checkKeys(options, ['exclude', 'git', 'install', 'env', 'trust', 'signal'])
+  typed(options, { git: 'boolean', install: 'boolean', trust: 'boolean' })
+  for (const pattern of [options.exclude ?? []].flat()) checkPath('each pattern of exclude', pattern)
 }
 
 export const checkBytes = (name: string, content: string | Uint8Array): Uint8Array => {

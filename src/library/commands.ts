@@ -18,7 +18,7 @@ const askMs = 5000
 
 const enterScript = `cd -- "$1" || exit ${failedStatus}\nshift\n${lookUpCommand}exec "$@"`
 
-type Checked = Pick<CommandOptions, 'words' | 'variables' | 'timeoutMs'>
+type Checked = Pick<CommandOptions, 'words' | 'variables' | 'timeoutMs' | 'onTerminate'>
 
 const checked = (command: readonly string[], { cwd, env, timeoutMs }: SpawnOptions): Checked => ({
   words: [...(cwd === undefined ? [] : ['/bin/sh', '-c', enterScript, 'leasehold', checkPath('cwd', cwd)]), ...checkWords(command)],
@@ -65,23 +65,34 @@ export const exec = async (use: Use, words: readonly string[], options: ExecOpti
   return { ...exit, stdout: out.text(), stderr: err.text(), truncated: out.isCut() || err.isCut() }
 }
 
-/** Like a `PassThrough`, except that its writer is not blocked after its reader has left or `drop` was called. */
-const openOutput = (): { writer: Writable; reader: Readable; drop: () => void } => {
+/** How much unread output of a terminated command is kept. */
+const mostUnreadBytes = 10e6
+
+/**
+ * Like a `PassThrough`, except that its writer is not blocked after its reader has left or `unblock` was called. A command whose output
+ * is blocked cannot be terminated: Docker finishes no other command in the container, including the one that sends the signal.
+ */
+const openOutput = (onDrop: () => void): { writer: Writable; reader: Readable; unblock: () => void } => {
   let waiting: (() => void) | null = null
+  let isUnblocked = false
   let isDropping = false
   const resume = (): void => {
     const done = waiting
     waiting = null
     done?.()
   }
-  const drop = (): void => {
-    isDropping = true
+  const unblock = (): void => {
+    isUnblocked = true
     resume()
   }
-  const reader = new Readable({ read: resume }).on('close', drop)
+  const reader = new Readable({ read: resume }).on('close', unblock)
   const writer = new Writable({
     write(chunk: Buffer, _encoding, done) {
-      if (isDropping || chunk.length === 0 || reader.push(chunk)) done()
+      if (!isDropping && reader.readableLength > mostUnreadBytes) {
+        isDropping = true
+        onDrop()
+      }
+      if (isDropping || reader.destroyed || chunk.length === 0 || reader.push(chunk) || isUnblocked) done()
       else waiting = done
     },
     final(done) {
@@ -89,19 +100,23 @@ const openOutput = (): { writer: Writable; reader: Readable; drop: () => void } 
       done()
     },
   })
-  return { writer, reader, drop }
+  // An abandoned command may write after the end, which must not crash the caller.
+  writer.on('error', () => {})
+  return { writer, reader, unblock }
 }
 
 export const spawn = async (use: Use, words: readonly string[], options: SpawnOptions = {}): Promise<BoxProcess> => {
   checkKeys(options, spawnKeys)
   const command = checked(words, options)
-  const [stdin, out, err] = [new PassThrough(), openOutput(), openOutput()]
+  const onDrop = (): void =>
+    use.context.reporter.warn(`dropped the rest of a terminated command's output, because ${mostUnreadBytes / 1e6} MB of it were unread`)
+  const [stdin, out, err] = [new PassThrough(), openOutput(onDrop), openOutput(onDrop)]
+  const onTerminate = (): void => [out, err].forEach(({ unblock }) => unblock())
   const killing = new AbortController()
   const started = Promise.withResolvers<void>()
   const running = use.call(options.signal, 'start_failed', (signal) => {
     started.resolve()
-    signal.addEventListener('abort', () => [out, err].forEach(({ drop }) => drop()))
-    return run(use, command, { stdin, stdout: out.writer, stderr: err.writer }, signal, killing.signal)
+    return run(use, { ...command, onTerminate }, { stdin, stdout: out.writer, stderr: err.writer }, signal, killing.signal)
   })
   const exited = running.finally(() => {
     // Input that arrives later is discarded, so that its writer finishes.

@@ -16,7 +16,7 @@ import { isApproved } from '../cli/support/approvals.ts'
 import type { Cli } from '../cli/support/cli.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import type { Abortable, Box, SyncOptions } from './api.ts'
-import { checkBytes, checkKeys, checkNumber, checkPath, checkVariables } from './checks.ts'
+import { checkBytes, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
 import type { Use } from './use.ts'
 
 const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<Copied>): Promise<void> => {
@@ -29,7 +29,7 @@ const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<C
 }
 
 const sync = async (use: Use, cli: Cli, given: string, options: SyncOptions): Promise<void> => {
-  checkKeys(options, ['exclude', 'git', 'install', 'env', 'trust', 'signal'])
+  checkSyncOptions(options)
   const { connection } = use
   const folder = resolve(checkPath('the folder', given))
   if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) throw invalidInput(`${folder} is not a folder on this machine`)
@@ -85,6 +85,10 @@ export const filesOf = (use: Use, cli: Cli): Pick<Box, 'readFile' | 'writeFile' 
     if (!existsSync(local)) throw new BoxError('file_not_found', `${source}: no such file or folder on this machine`)
     await copy(use, options, (how) => copyIn(how, local, checkPath('the folder', folder)))
   },
-  download: (source, folder = '.', options = {}) =>
-    copy(use, options, (how) => copyOut(how, checkPath('the source', source), resolve(checkPath('the folder', folder)))),
+  async download(source, folder = '.', options = {}) {
+    const local = resolve(checkPath('the folder', folder))
+    if (existsSync(local) && !statSync(local).isDirectory())
+      throw invalidInput(`${local} is not a folder on this machine; name the folder to download into`)
+    await copy(use, options, (how) => copyOut(how, checkPath('the source', source), local))
+  },
 })

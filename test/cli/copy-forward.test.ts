@@ -1,7 +1,7 @@
 /** The scripts of `cp` and `tunnel`, with a folder of this machine as the box. */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -173,4 +173,10 @@ it('renews the lease during a tunnel, ends with it, and names a local port that 
 
 it('finds no way to forward in a box without these programs', async () => {
   expect(await findRelay(boxWith())).toBeNull()
+})
+
+it('does not forward with bash in a box without tee', async () => {
+  const box = boxWith('bash')
+  rmSync(join(root, 'bin', 'tee'))
+  expect(await findRelay(box)).toBeNull()
 })

@@ -66,8 +66,18 @@ it.each([
   [() => openBox({ ...world.options, ttlSeconds: '10m' }), 'ttlSeconds must be of type number'],
   [() => openBox({ ...world.options, machine: { imag: 'node' } }), 'did you mean image?'],
   [() => openBox({ ...world.options, labels: { a: 1 } }), 'labels.a must be'],
-  [() => openBox({ ...world.options, image: 'node' }), 'unknown option "image"'],
+  [() => openBox({ ...world.options, image: 'node' }), 'did you mean machine.image?'],
+  [() => openBox({ ...world.options, ttl: '1h' }), 'did you mean ttlSeconds?'],
+  [() => box.exec(['true'], { signal: new AbortController() }), 'signal must be an AbortSignal'],
+  [() => box.readFile('file', 'utf8'), 'the options are maxBytes, signal'],
+  [() => box.sync(world.folder, { trust: 'false' }), 'trust must be of type boolean'],
+  [() => box.sync(world.folder, { exclude: [1] }), 'each pattern of exclude must be'],
+  [() => box.download('file', import.meta.filename), 'is not a folder on this machine'],
 ])('refuses bad input: %#', (call, text) => expect(call()).rejects.toMatchObject(refusal('invalid_input', text)))
+
+it.each(['missing', 'missing/file', '*.missing'])('reports the download of %s as file_not_found', (path) =>
+  expect(box.download(path, join(world.root, 'out'))).rejects.toMatchObject({ code: 'file_not_found' }),
+)
 
 it('starts nothing with an aborted signal', async () => {
   const [signal, file] = [AbortSignal.abort(new Error('early')), join(world.root, 'touched')]
@@ -101,6 +111,9 @@ it('installs before a job only with approval, which the library shares, and runs
   await expect(box.sync(world.folder)).rejects.toMatchObject({ code: 'approval_needed' })
   expect(await cli(`${job} --trust`)).toMatchObject({ status: 125, err: expect.stringContaining('status 3:\nleasehold: broken\n') })
   world.write({ '.leasehold.yml': config('echo install >> log', 'misspelt') })
-  expect(await cli(`${job} --trust`)).toMatchObject({ status: 125, err: expect.stringContaining('misspelt is not a file in the box') })
+  expect(await cli(`${job} --trust`)).toMatchObject({
+    status: 125,
+    err: expect.stringMatching(/was not started:\n.*misspelt is not a file in the box/),
+  })
   expect([log(), (await cli(`${job} --trust --no-install`)).status, log()]).toEqual(['', 0, 'job'])
 })

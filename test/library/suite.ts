@@ -86,6 +86,15 @@ export const worksFromCode = (mode, prepare, { hasConnection = true, deleted = t
       expect(await Promise.all(['aborted', 'killed', 'late'].map((name) => survivors(box, name)))).toEqual([0, 0, 0])
     })
 
+    it('kills a command, and times one out, whose output is not being read', async () => {
+      const killed = await box.spawn(['yes'])
+      await once(killed.stdout, 'readable')
+      const late = await box.spawn(['yes'], { timeoutMs: 1000 })
+      expect(await late.exited).toMatchObject({ timedOut: true })
+      expect(await killed.kill()).toEqual({ exitCode: 143, timedOut: false })
+      expect(String(killed.stdout.read(4))).toBe('y\ny\n')
+    })
+
     it.runIf(hasConnection)('reports a cut connection as an error, repeats nothing, and connects again', async () => {
       const command = await box.spawn(sh('echo once >> runs; echo ready; until [ -e go ]; do sleep 0.1; done'))
       await once(command.stdout, 'data')

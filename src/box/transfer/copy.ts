@@ -7,6 +7,7 @@ import { basename, dirname, join, posix } from 'node:path'
 import { pipeline, Readable } from 'node:stream'
 import { counted } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
+import { BoxError } from '../errors.ts'
 import { runScript, type Shell } from '../script.ts'
 import { batched, endOfArchive, fileEntry, folderEntry, textEntry } from './archive.ts'
 import { chooseCompression, compressionFunctions, compressor, listCompressors } from './compression.ts'
@@ -98,7 +99,7 @@ export const copyIn = async ({ box, sharesFiles, intoFolder }: Copy, source: str
   const { path, kind, compression } = await resolveOnBox(box, destination, nameOf(source), intoFolder ? 'into' : '')
   const isFolder = statSync(source).isDirectory()
   if (kind === 'other') throw notReplaced(path)
-  if (kind === (isFolder ? 'file' : 'folder')) throw new Error(`${path} is ${isFolder ? 'not a folder' : 'a folder'}`)
+  if (kind === (isFolder ? 'file' : 'folder')) throw new Error(`${path.replace('/./', '/')} is ${isFolder ? 'not a folder' : 'a folder'}`)
   // An existing folder may be a file system of its own, so the files are staged inside it.
   const [folder, top] = kind === 'folder' || path.endsWith('/.') ? [path, '.'] : [posix.dirname(path), posix.basename(path)]
   if (sharesFiles && isSame(source, join(folder, top))) return alreadyThere(source)
@@ -153,13 +154,13 @@ export const copyOut = async ({ box, sharesFiles, intoFolder }: Copy, source: st
   const isPattern = patternAt !== -1
   const name = isPattern ? source.slice(patternAt).replace(/\/+$/, '') : nameOf(source)
   const parent = await resolveOnBox(box, isPattern ? source.slice(0, patternAt) : name === '.' ? source : posix.dirname(source))
-  if (parent.kind !== 'folder') throw new Error(`${parent.path} is not a folder in the box`)
+  if (parent.kind !== 'folder') throw new BoxError('file_not_found', `${parent.path} is not a folder in the box`)
   const goesInside = intoFolder || name === '.' || isPattern || statSync(destination, { throwIfNoEntry: false })?.isDirectory()
   const target = goesInside ? join(destination, isPattern ? '.' : name) : destination
   if (sharesFiles && isSame(join(parent.path, isPattern ? '.' : name), target)) return alreadyThere(source)
   const fetchInto = async (folder: string): Promise<Copied> => {
-    const { files, missing, warnings } = await download({ ...box, folder: parent.path }, [name], folder, { caller: 'cp' })
-    if (missing.length > 0) throw new Error([...missing, ...warnings].join('; '))
+    const { files, missing, warnings, hasMatch } = await download({ ...box, folder: parent.path }, [name], folder, { caller: 'cp' })
+    if (missing.length > 0) throw new BoxError(hasMatch ? 'transfer_failed' : 'file_not_found', [...missing, ...warnings].join('; '))
     return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings }
   }
   const real = isPattern || name === '.' ? target : throughLink(target)

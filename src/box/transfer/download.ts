@@ -93,7 +93,7 @@ export const download = async (
   requests: readonly string[],
   folder: string,
   { caller = '--download', sharesFiles = false }: { caller?: '--download' | 'cp'; sharesFiles?: boolean } = {},
-): Promise<Transferred & { files: number; missing: string[]; unsaved: string[] }> => {
+): Promise<Transferred & { files: number; missing: string[]; unsaved: string[]; hasMatch: boolean }> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
   const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map() }
@@ -141,6 +141,7 @@ export const download = async (
     summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}${inPlace.size === 0 ? '' : `; ${counted(inPlace.size, 'path is', 'paths are')} already there`}`,
     warnings: skipped.length === 0 ? [] : [`${caller} skipped or only partly saved: ${someOf(skipped)}`],
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
+    hasMatch: requested.length > 0,
     unsaved: requests.filter((request) => whyMissing(request, requested, saved).length > 0),
   }
 }

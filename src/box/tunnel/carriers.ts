@@ -54,7 +54,7 @@ const carryByScript = async (connection: Connection, reporter: Reporter, signal:
   if (relay === null)
     throw new BoxError(
       'tunnel_failed',
-      `cannot forward ports of this ${connection.lease.provider} box: it has no perl, bash or BusyBox nc. Use an image with one of them`,
+      `cannot forward ports of this ${connection.lease.provider} box: it needs perl, or else tee, wc and cat with bash or BusyBox nc. Use an image that has them`,
     )
   let checkedAt = performance.now()
   const login = shared(() => connection.reconnect(signal).then(() => void (checkedAt = performance.now())))

@@ -58,6 +58,7 @@ exit ${refusedStatus}`,
 export type Relay = keyof typeof relays
 
 const findScript = `if perl -MIO::Socket::IP -e 1; then printf perl
+elif ! { command -v tee && command -v wc && command -v cat; } > /dev/null; then :
 elif command -v bash > /dev/null; then printf bash
 elif busybox nc --help 2>&1 | grep -q ' PROG'; then printf busybox; fi 2> /dev/null`
 
