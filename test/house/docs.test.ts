@@ -155,8 +155,8 @@ describe('the documents', () => {
     expect(promise).toMatch(/Docker daemon are\s+not/)
   })
 
-  it('are all listed in the README', () => {
-    const listed = new Set(linksIn('README.md', read('README.md')).map(({ path }) => path))
+  it('are all listed in the manual's index', () => {
+    const listed = new Set(['docs/README.md', ...linksIn('docs/README.md', read('docs/README.md')).map(({ path }) => path)])
     expect(documents.filter((file) => file.startsWith('docs/') && !listed.has(file))).toEqual([])
   })
 
