@@ -5,6 +5,7 @@
  * An abort never interrupts a mutating call: the call is awaited, and no further one starts.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { errorText } from '../../lib/redact.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { runExec } from '../../lib/docker/exec.ts'
 import { exportLines, unsettable } from '../../lib/shell-variables.ts'
@@ -18,7 +19,7 @@ import { reportedScript } from './direct-scripts.ts'
 import { furnish } from './furnish.ts'
 import { guardVolumeOf, isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
 import { type Box, lookAt, madeWith, resourceOf } from './look.ts'
-import { errorText, note, tag } from './words.ts'
+import { note, tag } from './words.ts'
 
 const stepMs = 25_000
 const step = (): AbortSignal => AbortSignal.timeout(stepMs)

@@ -3,6 +3,7 @@
  * their own. The guard can read it there, the Engine can read it when the container has stopped, and it works with a read-only root. A command that empties its
  * working folder does not touch it.
  */
+import { errorText } from '../../lib/redact.ts'
 import { segment } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { runExec } from '../../lib/docker/exec.ts'
@@ -13,7 +14,7 @@ import type { Api } from './api.ts'
 import { endingStatus, relabelScript } from './direct-scripts.ts'
 import { type Box, labelsIn, stateOf } from './look.ts'
 import { tarEntries } from './tar.ts'
-import { errorText, guardFolder, note } from './words.ts'
+import { guardFolder, note } from './words.ts'
 
 type Sight = Pick<FoundResource, 'labels' | 'guard'>
 

@@ -1,9 +1,9 @@
+import { errorText } from '../../lib/redact.ts'
 import { addressText } from '../../lib/docker/address.ts'
 import { EngineUnreachable } from '../../lib/docker/errors.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import type { Api, EngineInfo } from './api.ts'
 import type { DockerConfig } from './config.ts'
-import { errorText } from './words.ts'
 
 const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
 

@@ -8,6 +8,7 @@
  *
  * It publishes no ports and does not use Swarm. A box is not a sandbox against anyone who may use the Engine.
  */
+import { errorText } from '../../lib/redact.ts'
 import { addressText } from '../../lib/docker/address.ts'
 import { EngineUnreachable } from '../../lib/docker/errors.ts'
 import type { InstallationId } from '../../model/ids.ts'
@@ -27,7 +28,7 @@ import { pullIfMissing } from './pull.ts'
 import { removeBox } from './remove.ts'
 import { scopeNow } from './scope.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
-import { engineLocation, errorText, ownerKind, providerName } from './words.ts'
+import { engineLocation, ownerKind, providerName } from './words.ts'
 
 export interface DockerProviderOptions {
   /** If set, requests of another installation are refused. */

@@ -2,13 +2,14 @@
  * Lists an Engine's containers, networks and volumes with a ref, as boxes. The single cell is complete if all three queries succeed and the
  * Engine is still the same.
  */
+import { errorText } from '../../lib/redact.ts'
 import { type ScopeId, isInstallationId } from '../../model/ids.ts'
 import type { Coverage, FindOutcome, ListingItem } from '../contract.ts'
 import type { Api } from './api.ts'
 import { directSight } from './direct.ts'
 import { type Look, type Stray, contradictionOf, foundOf, listedOf, lookAt } from './look.ts'
 import { scopeNow } from './scope.ts'
-import { engineLocation, errorText, ownerKind, tag } from './words.ts'
+import { engineLocation, ownerKind, tag } from './words.ts'
 
 const pageSize = 100
 

@@ -1,11 +1,11 @@
 /** Pulls a missing image, with the credentials that Docker has stored for the user that runs Leasehold. */
 import { createInterface } from 'node:readline'
+import { errorText } from '../../lib/redact.ts'
 import { EngineError } from '../../lib/docker/errors.ts'
 import { loginsFrom } from '../../lib/docker/logins.ts'
 import { registryOf } from '../../lib/docker/registry.ts'
 import type { PrepareContext, PrepareOutcome } from '../contract.ts'
 import type { Api } from './api.ts'
-import { errorText } from './words.ts'
 
 interface PullMessage {
   id?: string

@@ -2,12 +2,13 @@
  * Deletes a box: container, network, then volume, each by its identity after a fresh read. Absent parts are skipped, so it can be repeated
  * from any point.
  */
+import { errorText } from '../../lib/redact.ts'
 import { EngineError, isStatus } from '../../lib/docker/errors.ts'
 import type { RemoveOutcome } from '../contract.ts'
 import { type Api, orNull } from './api.ts'
 import { agree, firstVolumeOf, parsePartName } from './identity.ts'
 import { type Box, madeWith } from './look.ts'
-import { errorText, note } from './words.ts'
+import { note } from './words.ts'
 
 type Ended = RemoveOutcome | null
 

@@ -6,6 +6,7 @@
  * unchanged are its programs trusted to report the in-memory files, which the Engine cannot see.
  */
 import type { IncomingMessage } from 'node:http'
+import { errorText } from '../../lib/redact.ts'
 import { runExec } from '../../lib/docker/exec.ts'
 import type { LeftoverOutcome, WipeContext, WipeOutcome } from '../contract.ts'
 import type { Api, Container } from './api.ts'
@@ -13,7 +14,7 @@ import { furnish } from './furnish.ts'
 import type { Box } from './look.ts'
 import { emptyScript, memoryScript } from './scripts.ts'
 import { tarEntries } from './tar.ts'
-import { errorText, note, privateFolder } from './words.ts'
+import { note, privateFolder } from './words.ts'
 
 const mostShown = 20
 const lost = 'the caller may no longer own the box'

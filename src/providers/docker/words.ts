@@ -49,6 +49,3 @@ export const states = {
 } as const satisfies Record<string, FoundResource['existence']>
 export type BoxState = keyof typeof states
 export const isBoxState = (text: string): text is BoxState => Object.hasOwn(states, text)
-
-/** A one-line error message. */
-export const errorText = (error: unknown): string => (error instanceof Error ? error.message : String(error))

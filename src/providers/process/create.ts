@@ -6,6 +6,7 @@ import { closeSync, openSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { errorText } from '../../lib/redact.ts'
 import { bootId, pidNamespaceInode, uptimeSeconds } from '../../lib/host.ts'
 import { exportLines, unsettable } from '../../lib/shell-variables.ts'
 import { guardFiles } from '../../model/direct/guard-files.ts'
@@ -27,7 +28,7 @@ import {
 } from './folder.ts'
 import { initStateOf, inspectAll, resourceOf } from './inspect.ts'
 import { enterScript, guardedScript, initScript } from './scripts.ts'
-import { errorText, tag } from './words.ts'
+import { tag } from './words.ts'
 
 export interface CreateSetting {
   dataFolder: string

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { errorText } from '../../lib/redact.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { type Namespaces, unsupportedHere } from './capability.ts'
 import type { ProcessConfig } from './config.ts'
 import { boxesFolder } from './folder.ts'
 import { checkKillMode } from './systemd.ts'
 import { readTable } from './table.ts'
-import { errorText } from './words.ts'
 
 const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
 

@@ -10,6 +10,7 @@
  *
  * A box is a unit of cleanup, not a sandbox: it has no limits on memory, files or network, and runs as the coordinator's user.
  */
+import { errorText } from '../../lib/redact.ts'
 import type { InstallationId, ScopeId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
 import type { Access } from '../../model/wire/index.ts'
@@ -29,7 +30,7 @@ import { findBoxes, readBoxOf } from './look.ts'
 import { ensureMachineId } from './machine.ts'
 import { removeBox } from './remove.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
-import { errorText, localLocation, ownerKind, providerName } from './words.ts'
+import { localLocation, ownerKind, providerName } from './words.ts'
 
 export interface ProcessProviderOptions {
   /** Boxes live in `<dataFolder>/boxes`. */

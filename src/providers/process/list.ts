@@ -3,6 +3,7 @@
  * it, so it is complete, or it says why not.
  */
 import { readdir } from 'node:fs/promises'
+import { errorText } from '../../lib/redact.ts'
 import { processEnvironment } from '../../lib/host.ts'
 import { type ScopeId, isInstallationId } from '../../model/ids.ts'
 import type { Contradiction, Coverage, FoundResource, ListedResource, ListingItem } from '../contract.ts'
@@ -10,7 +11,7 @@ import { type Box, boxesFolder, readBox } from './folder.ts'
 import { parseNativeId, seenFromElsewhere } from './identity.ts'
 import { type BoxState, type Inspection, contradictionsOf, foundOf, inspectAll, mistaken } from './inspect.ts'
 import type { ProcessTable } from './table.ts'
-import { errorCode, errorText, localLocation, ownerKind, tag } from './words.ts'
+import { errorCode, localLocation, ownerKind, tag } from './words.ts'
 
 const pageSize = 100
 

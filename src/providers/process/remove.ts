@@ -3,13 +3,14 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { errorText } from '../../lib/redact.ts'
 import { innermostPid, processAlive, processStat } from '../../lib/host.ts'
 import type { RemoveOutcome } from '../contract.ts'
 import { BoxUnreachableError, spawnInNamespace } from './enter.ts'
 import { type Box, deleteFolder, isOwnFolder, takeClaim } from './folder.ts'
 import { type Inspection, initStateOf, inspect, inspectAll } from './inspect.ts'
 import { type ProcessTable, readWholeTable } from './table.ts'
-import { errorCode, errorText } from './words.ts'
+import { errorCode } from './words.ts'
 
 const pollMs = 5
 const slowPollMs = 50

@@ -1,8 +1,9 @@
 /** One pass over `/proc`: each process's box and ref. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { errorText } from '../../lib/redact.ts'
 import { coalesce } from '../../lib/coalesce.ts'
 import { type ProcessStat, isDenial, kernelThreads, listPids, pidNamespaceInode, processEnvironment, processStat } from '../../lib/host.ts'
-import { errorText, tag } from './words.ts'
+import { tag } from './words.ts'
 
 export interface TableEntry extends ProcessStat {
   /** Null where it may not be read. */

@@ -18,6 +18,3 @@ export type BoxMode = 'namespace' | 'session'
 
 /** `Error.code` of a Node error. */
 export const errorCode = (error: unknown): string | undefined => (error as NodeJS.ErrnoException | null)?.code
-
-/** A one-line error message. */
-export const errorText = (error: unknown): string => (error instanceof Error ? error.message : String(error))

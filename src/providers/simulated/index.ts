@@ -11,6 +11,7 @@
  *
  * Nothing runs on a simulated machine, so it cannot be entered.
  */
+import { errorText } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Provider } from '../contract.ts'
 import { type Client, type Sleep, realSleep, request } from './api.ts'
@@ -36,8 +37,6 @@ export interface SimulatedProviderOptions {
 }
 
 const callDeadlineSeconds = 30
-
-const errorText = (error: unknown): string => (error instanceof Error ? error.message : String(error))
 
 export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: SimulatedProviderOptions): Provider => {
   const opener = createOpener(now)
