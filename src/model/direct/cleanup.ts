@@ -1,6 +1,7 @@
 /** Decides what `cleanup` does with a lease that has a valid claim. Dry runs and real runs use the same function. */
 import { wasInCascade } from '../keeping/launch.ts'
-import { findSigns, type ReadMember } from '../keeping/rule.ts'
+import type { ReadMember } from '../keeping/member.ts'
+import { findSigns } from '../keeping/rule.ts'
 import { signsWith, signText, type SignCode } from '../keeping/signs.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'

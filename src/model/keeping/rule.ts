@@ -4,25 +4,11 @@
  */
 import { expiryLabel } from '../expiry-label.ts'
 import { keepLabel } from '../keep.ts'
-import { isSameMember, type Identity } from '../removal/identity.ts'
+import { isSameMember } from '../removal/identity.ts'
 import { explicitKeepLabels, hasSavedLabel, plainKey, withoutSavedLabel } from './explicit-label.ts'
-import { nextPowerHistory, type KeepingRecord, type Power, type RecordedCompanion } from './record.ts'
+import type { ReadMember } from './member.ts'
+import { nextPowerHistory, type KeepingRecord, type RecordedCompanion } from './record.ts'
 import { isDiscardable, signKey, type Sign, type SignCode } from './signs.ts'
-
-/** A member as a read or listing shows it. The provider contract's `FoundResource` explains the fields. */
-export interface ReadMember {
-  resource: Identity
-  existence: 'exists' | 'going' | 'gone'
-  labels?: Readonly<Record<string, string>> | null
-  createdAt?: number | null
-  attachedTo?: readonly string[]
-  takesAlong?: readonly string[]
-  leavesBehind?: readonly string[]
-  outlivesMachine?: boolean
-  protection?: string | null
-  reportOnly?: string | null
-  power?: Power
-}
 
 export interface KeepingFacts extends KeepingRecord {
   /** Every member that still exists, freshly read. */

@@ -1,5 +1,5 @@
 /** Whether a fresh read proves that a resource is the one that a create attempt made: by its tags and by an immutable attribute (I6). */
-import type { ReadMember } from '../keeping/rule.ts'
+import type { ReadMember } from '../keeping/member.ts'
 import { named, sameResource, type Identity, type Member } from './identity.ts'
 
 /** What removals use of the provider contract's `FoundResource`. */

@@ -1,6 +1,6 @@
 /** A resource as a provider lists it. `ListedResource` of the provider contract fits this type. */
 
-import type { ReadMember } from '../keeping/rule.ts'
+import type { ReadMember } from '../keeping/member.ts'
 
 export interface ObservedResource extends ReadMember {
   resource: { scope: string; location: string; kind: string; nativeId: string; immutableId: string }

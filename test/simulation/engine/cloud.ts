@@ -303,7 +303,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     }
   return {
     provider,
-    truthful: { ...provider, read: truthfully(provider.read), inspect: provider.inspect && truthfully(provider.inspect) },
+    truthful: { ...provider, read: truthfully(read), inspect: provider.inspect && truthfully(({ attemptToken }) => inspect(attemptToken)) },
     things,
     calm() {
       calmed = true
