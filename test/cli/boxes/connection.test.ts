@@ -94,7 +94,9 @@ describe.runIf(hasSshd)('run over SSH', () => {
     const real = setTimeout
     const timers = vi.spyOn(globalThis, 'setTimeout').mockImplementation((call, ms, ...rest) => real(call, ms === 5000 ? 1 : ms, ...rest))
     onTestFinished(() => timers.mockRestore())
-    expect([await run(words), ssh.connections]).toEqual([{ status: 0, err: 'ran\n' }, 2])
+    expect(await run(words)).toEqual({ status: 0, err: 'ran\n' })
+    // The abandoned check may log in by itself, if it starts only after the stalled connection was dropped.
+    expect([2, 3]).toContain(ssh.connections)
   })
 
   it.each([[[]], [['--download', 'out']]])('keeps the box and downloads nothing when the connection is lost, with %j', async (flags) => {
