@@ -211,9 +211,14 @@ export const unlockRemoval = (tx: Tx, id: string, dueAt: number | null, error?: 
  * Checking a hold costs no provider call, but checking a sign at the provider does, so that check backs off.
  * @param endsAt when the block expires; null if it does not
  */
-export const markBlocked = (tx: Tx, row: RemovalRow, { why, refusal = null }: Cause, endsAt: number | null): Promise<RemovalRow> => {
+export const markBlocked = (
+  tx: Tx,
+  row: RemovalRow,
+  { why, refusal = null, signs }: Cause & { signs?: readonly unknown[] },
+  endsAt: number | null,
+): Promise<RemovalRow> => {
   const since = row.kept_since ?? tx.now
-  const afterMs = refusal === 'protected' ? keptRecheckMs(tx.now - since) : blockedRecheckMs
+  const afterMs = signs?.length ? keptRecheckMs(tx.now - since) : blockedRecheckMs
   const values = { ...unlocked(Math.min(tx.now + afterMs, endsAt ?? Infinity)), held_by: why, kept_since: since, refusal }
   return setAndReturn(tx, row, values)
 }

@@ -348,7 +348,8 @@ eachStore('the removal of a box', (_open, database) => {
       expect(row.error).toMatch(new RegExp(`version ${version} is not supported`))
       expect((await getLease(context, ann, leases[i as 0 | 1].id)).cleanup.state).toBe('failed')
     }
-    expect(provider.calls.slice(calls).map(({ op }) => op)).toEqual(['rearm', 'rearm'])
+    // The freeze has already postponed both backstops.
+    expect([provider.calls.slice(calls), provider.count('rearm')]).toEqual([[], 2])
     expect((await findings(store)).map((one) => one.code)).toEqual(['removal-needs-person', 'removal-needs-person'])
     expect(provider.boxes.size).toBe(2)
     // It stays due, so a replica that knows the version can resume it.

@@ -72,7 +72,7 @@ withAws('AWS in a company account', () => {
         return { status: 200, body: (await forward()).body.replaceAll(/(?<=<deleteOnTermination>)false/gi, 'true') }
       })
       await e.end(lease.id)
-      expect((await e.when(lease.id, ({ cleanup }) => cleanup.error)).cleanup.error).toContain(NetworkInterfaceId)
+      expect((await e.when(lease.id, ({ cleanup }) => cleanup.heldBy)).cleanup.heldBy).toContain(NetworkInterfaceId)
       expect(w.sent('TerminateInstances')).toEqual([])
     })
   })
