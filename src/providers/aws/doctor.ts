@@ -138,8 +138,15 @@ const checkRegion = async (ec2: Ec2, installation: string, context: CallContext)
   const tags = withBackendTags(config, { Name: 'doctor', owner: 'doctor', [ownerTag.ref]: 'doctor' })
   const retag = (id: (prefix: string) => string) => ({ Resources: [id('i')], Tags: tagList({ leasehold_doctor: 'true' }) })
   const key = { KeyName: 'leasehold-doctor', PublicKeyMaterial: Buffer.from(sampleKey), TagSpecifications: [tagged('key-pair', tags)] }
+  /** The policy allows this read on any instance, so only a denial matters. */
+  const readProtection = async (): Promise<void> => {
+    const input = { InstanceId: placeholder('i'), Attribute: 'disableApiTermination' }
+    const refusal = await refusalOf(ec2, 'DescribeInstanceAttribute', input, context)
+    if (refusal?.failure === 'denied') throw refusal
+  }
   const runs = [
     dryRun('DescribeRegions', () => ({})),
+    readProtection(),
     dryRun('ImportKeyPair', () => key),
     dryRun('CreateTags', retag),
     dryRun('DeleteTags', retag),
