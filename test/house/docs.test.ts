@@ -155,7 +155,7 @@ describe('the documents', () => {
     expect(promise).toMatch(/Docker daemon are\s+not/)
   })
 
-  it('are all listed in the manual's index', () => {
+  it('are all listed in the index of the manual', () => {
     const listed = new Set(['docs/README.md', ...linksIn('docs/README.md', read('docs/README.md')).map(({ path }) => path)])
     expect(documents.filter((file) => file.startsWith('docs/') && !listed.has(file))).toEqual([])
   })
