@@ -4,7 +4,7 @@
  */
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
-import { keptLookMs, lookAheadMs, nextLookAt, retryLookMs } from '../../model/keeping/backstop.ts'
+import { keptLookMs, lastLookMs, lookAheadMs, nextLookAt, retryLookMs } from '../../model/keeping/backstop.ts'
 import { isUnderReview } from '../../model/removal/backstop.ts'
 import { blockedBy, holdAmong } from '../../model/removal/blocks.ts'
 import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
@@ -37,6 +37,7 @@ const skipUntil = (one: Watched, obstacles: Obstacles, now: number): number | nu
   if (mayBeKept(one, obstacles)) return 'read'
   const deadline = recordedDeadline(provider, one)
   if (deadline === null) return now + keptLookMs * 24
+  if (removal?.row.failures === 0 && now < deadline - lastLookMs) return deadline - lastLookMs
   // The provider has accepted the machine's deletion, or nobody can have set a sign at the provider.
   const needsNoRead =
     removal?.row.state === 'verifying' || (provider.hasFixedLabels && blockedBy(one.target, [], obstacles.frozenScopes) === null)

@@ -17,6 +17,8 @@ export const postponesBackstop = (
 
 /** Half of the usual time between a lease's TTL and its backstop, so that a box that is deleted on time costs no read. */
 export const lookAheadMs = 150_000
+/** For a machine whose removal is running without failures. That reads the group itself, and will probably delete it first. */
+export const lastLookMs = 30_000
 /** A machine acts on its backstop a few minutes late. One that is seen after that has none. */
 export const firesWithinMs = 600_000
 export const retryLookMs = 30_000
