@@ -50,7 +50,7 @@ export const awsExpiry = async (database: BenchDatabase): Promise<Row[]> => {
       bench: 'aws expiry',
       database: database.name,
       what: `${count} instances expire at once; each has two members that no cascade deletes`,
-      target: '2 deletes and 0.5 reads a machine, 2% throttled',
+      target: '2 deletes and 0.6 reads a machine, 2% throttled',
       figures: {
         deletesPerMachine: sent(/^(Terminate|Delete)/) / count,
         readsPerMachine: sent(/^(Describe|Get)/) / count,
