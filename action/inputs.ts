@@ -6,7 +6,7 @@ import { readTransfer } from '../src/cli/transfer/options.ts'
 import { messageOf } from '../src/client/errors.ts'
 import type { LeaseRequest } from '../src/client/public.ts'
 import { parseDuration } from '../src/lib/duration.ts'
-import { normaliseMachine } from '../src/model/machine.ts'
+import { normaliseMachine } from '../src/model/provision/machine.ts'
 import { childEnvironment, input } from './runner.ts'
 
 const invalid = (name: string, problem: string): never => {

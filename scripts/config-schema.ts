@@ -1,5 +1,5 @@
 /** The JSON Schema of `leasehold.yml`, for editors. `scripts/docs.ts` writes it. */
-import { largestFleet } from '../src/model/fleet.ts'
+import { largestFleet } from '../src/model/fleet/index.ts'
 import { targetTypes } from '../src/model/notify/targets.ts'
 import { oidcSchema } from '../src/model/oidc/schema.ts'
 import { logLevels, settingNames, type SettingName, type Settings } from '../src/model/settings/config.ts'

@@ -1,7 +1,7 @@
 /** One command in a lease's box: connect, sync, run, download. The lease is renewed throughout, and never released here. */
 import { messageOf } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
-import type { Install } from '../model/repo-defaults.ts'
+import type { Install } from '../model/repo/defaults.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { type Command, type CommandOptions, type CommandResult, gitVariables, startCommand, statusesOfDeadBox } from './command.ts'
 import { type Connection, connectUnchecked } from './connection.ts'

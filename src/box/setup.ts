@@ -5,7 +5,7 @@ import { stripVTControlCharacters } from 'node:util'
 import { messageOf } from '../client/errors.ts'
 import { collect } from '../lib/remote/marked.ts'
 import type { Open } from '../lib/remote/transport.ts'
-import { awaitSetup } from '../model/setup.ts'
+import { awaitSetup } from '../model/provision/setup.ts'
 import type { Reporter } from './context.ts'
 import { BoxError } from './errors.ts'
 

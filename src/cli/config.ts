@@ -2,7 +2,7 @@
 import { Option, type Command } from 'commander'
 import { isMapping, parseMapping } from '../lib/mapping.ts'
 import type { InstallationId } from '../model/ids.ts'
-import { warningOf } from '../model/limit-gaps.ts'
+import { warningOf } from '../model/lease/limit-gaps.ts'
 import { unknownVariables, unknownVariableText } from '../model/settings/environment.ts'
 import { environmentOf, settingNames, shownValue } from '../model/settings/config.ts'
 import { ineffectiveSettings, projectsWithoutBackend } from '../model/settings/ineffective.ts'

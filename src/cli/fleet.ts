@@ -2,7 +2,7 @@
 import { InvalidArgumentError, type Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { formatDuration } from '../lib/duration.ts'
-import { largestFleet } from '../model/fleet.ts'
+import { largestFleet } from '../model/fleet/index.ts'
 import type { FleetView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { asTyped } from './leasing/create-lease.ts'

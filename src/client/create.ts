@@ -1,7 +1,7 @@
 /** Creates a lease without losing track of it: an unanswered request is repeated with the same idempotency key, and can be cancelled by it. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../lib/ids.ts'
-import { asksForSshKey, type MachineSpec } from '../model/machine.ts'
+import { asksForSshKey, type MachineSpec } from '../model/provision/machine.ts'
 import type { LeaseAnswer, LeaseView } from '../model/wire/index.ts'
 import { ApiError, ClientError, isTransient, LeaseEnded, NoAnswer } from './errors.ts'
 import { patiently, type Client } from './index.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { directAddress } from '../model/direct/claim-file.ts'
-import { hardEnd } from '../model/clocks.ts'
+import { hardEnd } from '../model/lease/clocks.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { ApiError, messageOf } from './errors.ts'
 import type { CallOptions, Client } from './index.ts'

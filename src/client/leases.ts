@@ -1,5 +1,5 @@
 /** Single requests about a lease. */
-import { isLive } from '../model/lease.ts'
+import { isLive } from '../model/lease/index.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isTransient } from './errors.ts'
 import { patiently, segment, type CallOptions, type Client } from './index.ts'

@@ -1,5 +1,5 @@
 /** The package's main export. It loads no server code and no dependency. */
-export type { MachineSpec } from '../model/machine.ts'
+export type { MachineSpec } from '../model/provision/machine.ts'
 export type * from '../model/wire/index.ts'
 export { newCreateKey, type LeaseRequest } from './create.ts'
 export { ApiError, ClientError, LeaseEnded, NoAnswer, TokenUnavailable } from './errors.ts'

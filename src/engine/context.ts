@@ -2,15 +2,15 @@
 import type { InstallationRow } from '../store/installation.ts'
 import type { Store } from '../store/store.ts'
 import type { Provider } from '../providers/contract.ts'
-import type { Gap } from '../model/limit-gaps.ts'
+import type { Gap } from '../model/lease/limit-gaps.ts'
 import type { DeclaredProject } from '../model/settings/declared.ts'
-import type { AdmissionCaps } from '../model/admission.ts'
+import type { AdmissionCaps } from '../model/lease/admission.ts'
 import type { SweepSettings } from '../model/settings/sweep.ts'
 import type { LimitPolicy } from '../model/sweep/limits.ts'
 import type { Budgets } from './budget/budgets.ts'
-import type { Keyring } from './keyring.ts'
+import type { Keyring } from './identity/keyring.ts'
 import type { Meter } from './meter.ts'
-import type { Signals } from './signals.ts'
+import type { Signals } from './pipeline/signals.ts'
 
 /** The part of a logger that the engine uses; telemetry is passed in, never imported. */
 export interface Log {

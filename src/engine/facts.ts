@@ -1,6 +1,6 @@
 /** Converts rows to the inputs of the model's decisions. */
-import type { AttemptFacts } from '../model/provision.ts'
-import type { LeaseFacts } from '../model/lease.ts'
+import type { AttemptFacts } from '../model/provision/index.ts'
+import type { LeaseFacts } from '../model/lease/index.ts'
 import type { AttemptRow } from '../store/attempts.ts'
 import type { LeaseRow } from '../store/leases.ts'
 

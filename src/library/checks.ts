@@ -5,7 +5,7 @@ import type { LeaseRequest } from '../client/create.ts'
 import { isMapping } from '../lib/mapping.ts'
 import { nearest } from '../lib/nearest.ts'
 import { unsettable } from '../lib/shell-variables.ts'
-import type { MachineSpec } from '../model/machine.ts'
+import type { MachineSpec } from '../model/provision/machine.ts'
 import type { OpenOptions, SyncOptions } from './api.ts'
 
 /** Also finds an option that lacks its unit or its parent, such as `ttl` or `image`. */

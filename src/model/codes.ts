@@ -3,7 +3,7 @@
  * target, which have their own fields.
  */
 import { counted } from '../lib/counted.ts'
-import { leftByForkText } from './stop.ts'
+import { leftByForkText } from './installation/stop.ts'
 
 export type Level = 'info' | 'warning' | 'error'
 

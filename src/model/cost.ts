@@ -1,6 +1,6 @@
 /** Price tables, monthly caps and the arithmetic of usage. Stored money is in millionths of its currency. */
 import { LeaseholdError } from './errors.ts'
-import type { Placement } from './machine.ts'
+import type { Placement } from './provision/machine.ts'
 import type { MachineKind, Money, Price, UsageRow } from './wire/cost.ts'
 
 /** In the order in which they are shown. */

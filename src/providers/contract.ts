@@ -12,7 +12,7 @@
  * Return outcomes as values: an exception counts as `uncertain` or `unknown`. Turn off the client library's retries: retry only reads.
  */
 import type { Ref } from '../model/ids.ts'
-import type { MachineChoices, MachineSpec, Placement } from '../model/machine.ts'
+import type { MachineChoices, MachineSpec, Placement } from '../model/provision/machine.ts'
 import type { MissingMemberPolicy } from '../model/removal/missing-member.ts'
 import type { Topology } from '../model/removal/topology.ts'
 import type { Access, DoctorCheck } from '../model/wire/index.ts'

@@ -1,6 +1,6 @@
 /** The built-in providers, and those of configured packages. Commands read this list without loading any provider. */
 import type { InstallationId } from '../model/ids.ts'
-import type { MachineSpec } from '../model/machine.ts'
+import type { MachineSpec } from '../model/provision/machine.ts'
 import type { ProviderDefaults } from '../model/settings/provider.ts'
 import type { ExecDoor } from './cloud/exec.ts'
 import type { Provider } from './contract.ts'

@@ -1,5 +1,5 @@
 /** Create attempts. A call's result is recorded here even by a worker that has lost its lock (I3). */
-import type { Placement } from '../model/machine.ts'
+import type { Placement } from '../model/provision/machine.ts'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
 import type { Discard, KeepingRecord, RecordedCompanion, Requested } from '../model/keeping/record.ts'

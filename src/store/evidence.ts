@@ -5,7 +5,7 @@
 import { companionsOf, keepingRecordOf } from './attempts.ts'
 import { CompiledQuery } from 'kysely'
 import type { AttemptEvidence, RefEvidence, RemovalEvidence } from '../model/sweep/evidence.ts'
-import { keepOfLease } from '../model/keep.ts'
+import { keepOfLease } from '../model/labels/keep.ts'
 import type { PowerHistory } from '../model/keeping/record.ts'
 import { isOpenRemoval, isOrphanCause } from '../model/removal/state.ts'
 import { systemActor } from '../model/removal/evidence.ts'

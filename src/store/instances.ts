@@ -1,5 +1,5 @@
 /** Instances: the records of boxes and hosts. A row outlives its resource, until it is compacted. */
-import type { MachineSpec } from '../model/machine.ts'
+import type { MachineSpec } from '../model/provision/machine.ts'
 import type { Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'

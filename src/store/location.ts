@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises'
 import { sql } from 'kysely'
 import { bootId, findMachineId } from '../lib/host.ts'
-import type { FilePlace, Place, ServerPlace } from '../model/place.ts'
+import type { FilePlace, Place, ServerPlace } from '../model/installation/place.ts'
 import type { Session } from './store.ts'
 
 /** The path of the SQLite file that a session is on; null: it is in memory, and ends with its process. */

@@ -1,7 +1,7 @@
 /** Reads everything that can block a removal, in one statement. A removal checks it before its fresh read, and again with its intent. */
 import { sql } from 'kysely'
 import type { HoldFacts } from '../model/removal/blocks.ts'
-import { forkStop, stopText, type Stop, type StopCode } from '../model/stop.ts'
+import { forkStop, stopText, type Stop, type StopCode } from '../model/installation/stop.ts'
 import type { Session } from './store.ts'
 
 export interface Obstacles {

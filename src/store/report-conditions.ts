@@ -1,9 +1,9 @@
 /**
  * Report filters as SQL conditions. A condition is also true where the database cannot decide, so a page includes unknown rows as well as
- * matches. `model/report-filter.ts` tells them apart.
+ * matches. `model/reports/filter.ts` tells them apart.
  */
 import { sql, type RawBuilder } from 'kysely'
-import type { Label } from '../model/report-filter.ts'
+import type { Label } from '../model/reports/filter.ts'
 import type { DialectName } from './store.ts'
 
 /** Filters for a list of leases or instances; null: no filter. Times are in ms. */

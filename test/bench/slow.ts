@@ -1,5 +1,5 @@
 /** The drain where the provider is what takes long: beside what its latency alone would allow with as many rows in work as a project gets. */
-import { shareAlone } from '../../src/model/fair.ts'
+import { shareAlone } from '../../src/model/pipeline/fair.ts'
 import { removePipeline } from '../../src/engine/remove/index.ts'
 import { fill, openCrowd, slowProvider } from './crowd.ts'
 import type { BenchDatabase, Row } from './shared.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { crashesOf, describePlan, faultKinds, lockMs, planOf } from './schedule.ts'
-import { lockMs as locksOfPipelines } from '../../src/engine/pipeline.ts'
+import { lockMs as locksOfPipelines } from '../../src/engine/pipeline/index.ts'
 
 const plans = Array.from({ length: 300 }, (_, i) => planOf(i + 1))
 

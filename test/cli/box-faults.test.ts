@@ -10,7 +10,7 @@ import { copyIn, copyOut } from '../../src/box/transfer/copy.ts'
 import { download } from '../../src/box/transfer/download.ts'
 import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
 import { syncTree } from '../../src/box/transfer/sync.ts'
-import { withArguments } from '../../src/model/job-command.ts'
+import { withArguments } from '../../src/model/repo/job-command.ts'
 import { scratchFolder } from '../support/git.ts'
 import { localBox } from './boxes/local.ts'
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { channelOf } from '../../src/box/local-command.ts'
 import { waitForSetup } from '../../src/box/setup.ts'
-import { setupOf, setupVariable } from '../../src/model/setup.ts'
+import { setupOf, setupVariable } from '../../src/model/provision/setup.ts'
 import { scratchFolder } from '../support/git.ts'
 
 const open = (script) => {

@@ -7,7 +7,7 @@ import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
 import { syncTree } from '../../src/box/transfer/sync.ts'
-import { planSync } from '../../src/model/sync.ts'
+import { planSync } from '../../src/model/repo/sync.ts'
 import { busyBox, localBox } from './boxes/local.ts'
 
 let root, here, there, box

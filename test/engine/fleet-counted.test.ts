@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createFleet, readStatus } from '../../src/engine/admin/index.ts'
 import { recountFleet } from '../../src/engine/fleet/wake.ts'
-import { lockMs } from '../../src/engine/pipeline.ts'
+import { lockMs } from '../../src/engine/pipeline/index.ts'
 import { lockDue, nextDueAt, unlocked } from '../../src/store/due.ts'
 import { makeEngine, root } from '../support/engine.ts'
 import { t0 } from '../support/lease-suite.ts'

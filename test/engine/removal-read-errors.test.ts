@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { getLease, releaseLease } from '../../src/engine/leases/index.ts'
-import { lockMs } from '../../src/engine/pipeline.ts'
+import { lockMs } from '../../src/engine/pipeline/index.ts'
 import { drain } from '../support/drain.ts'
 import { ann, leaseOn } from '../support/engine.ts'
 import { startedEngines } from '../support/lease-suite.ts'

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import type { Engine } from '../../src/engine/engine.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
-import { retainSeconds } from '../../src/model/clocks.ts'
+import { retainSeconds } from '../../src/model/lease/clocks.ts'
 import { eventually } from '../support/drain.ts'
 import { ann, leaseOn } from '../support/engine.ts'
 import { fleetOf } from '../support/fleets.ts'

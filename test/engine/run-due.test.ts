@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createLease, getLease, releaseLease } from '../../src/engine/leases/index.ts'
-import { lockMs } from '../../src/engine/pipeline.ts'
+import { lockMs } from '../../src/engine/pipeline/index.ts'
 import { countUnsealed } from '../../src/store/audit-chain.ts'
 import { wakeRow } from '../../src/store/due.ts'
 import { drain, eventually, startEngine } from '../support/drain.ts'

@@ -55,7 +55,7 @@ const isServe = (file: string): boolean => file.startsWith('src/cli/serve/')
 
 /** The folders of `src/engine`, lowest first. `.` stands for its top-level files, other than `engine.ts`. */
 const engineLayers = [
-  ['.', 'budget'],
+  ['.', 'backends', 'budget', 'identity', 'pipeline', 'reports'],
   ['keeping'],
   ['remove'],
   ['groups'],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { absenceCountsFrom } from '../../src/model/absence.ts'
+import { absenceCountsFrom } from '../../src/model/provision/absence.ts'
 
 describe('a not-found', () => {
   const deadlineAt = 60_000

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { admit, noCaps, type AdmissionCaps, type LiveLease } from '../../src/model/admission.ts'
+import { admit, noCaps, type AdmissionCaps, type LiveLease } from '../../src/model/lease/admission.ts'
 import { mentions } from '../support/mentions.ts'
 
 const now = Date.UTC(2026, 5, 1, 12)

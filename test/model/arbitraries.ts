@@ -1,8 +1,8 @@
 /** Generators for the model's property tests. */
 import fc from 'fast-check'
-import type { LeaseFacts } from '../../src/model/lease.ts'
+import type { LeaseFacts } from '../../src/model/lease/index.ts'
 import { leaseStates } from '../../src/model/wire/index.ts'
-import { capSeconds, expiresAt } from '../../src/model/clocks.ts'
+import { capSeconds, expiresAt } from '../../src/model/lease/clocks.ts'
 
 export const t0 = Date.UTC(2026, 5, 1, 12)
 /** ms within three days of `t0`. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createBoundTable, type BoundTable } from '../../src/model/sweep/bound-table.ts'
-import { formatMac } from '../../src/model/mac.ts'
+import { formatMac } from '../../src/model/labels/mac.ts'
 import { showsBound, type RefEvidence, type SweepPolicy } from '../../src/model/sweep/evidence.ts'
 import type { ObservedResource } from '../../src/model/sweep/observed-resource.ts'
 import { isPlainlyTracked } from '../../src/model/sweep/plainly-tracked.ts'

@@ -9,7 +9,7 @@ import {
   hardEnd,
   isExpired,
   normaliseSeconds,
-} from '../../src/model/clocks.ts'
+} from '../../src/model/lease/clocks.ts'
 import { mentions } from '../support/mentions.ts'
 import { anyNumber, clocks, time } from './arbitraries.ts'
 

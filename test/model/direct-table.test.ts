@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type DirectFacts, directLabels, isDirect, movingLabels } from '../../src/model/direct/labels.ts'
 import { decideDirect, directTable } from '../../src/model/direct/table.ts'
-import { checkUserLabels } from '../../src/model/labels.ts'
+import { checkUserLabels } from '../../src/model/labels/index.ts'
 import { tableCases, tableNowSeconds } from '../support/direct-table.ts'
 
 const nowMs = tableNowSeconds * 1000

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { expiryLabel, isExpiryKey } from '../../src/model/expiry-label.ts'
-import { brokeredLabels } from '../../src/model/labels.ts'
+import { expiryLabel, isExpiryKey } from '../../src/model/labels/expiry.ts'
+import { brokeredLabels } from '../../src/model/labels/index.ts'
 
 const now = Date.UTC(2026, 5, 1, 12)
 const hourMs = 3_600_000

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { fairShares, projectsAFetch, shareAlone } from '../../src/model/fair.ts'
+import { fairShares, projectsAFetch, shareAlone } from '../../src/model/pipeline/fair.ts'
 
 const names = fc.uniqueArray(fc.string({ unit: fc.constantFrom('a', 'b', 'c', 'd'), minLength: 1, maxLength: 4 }), { maxLength: 40 })
 

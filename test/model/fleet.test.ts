@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decideFleet, decideReturned, isReady, type FleetFacts, type MemberFacts } from '../../src/model/fleet.ts'
+import { decideFleet, decideReturned, isReady, type FleetFacts, type MemberFacts } from '../../src/model/fleet/index.ts'
 
 const hour = 3_600_000
 const now = 100 * hour

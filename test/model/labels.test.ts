@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { brokeredLabels, checkUserLabels } from '../../src/model/labels.ts'
+import { brokeredLabels, checkUserLabels } from '../../src/model/labels/index.ts'
 
 const facts = {
   leaseId: 'lh_0123456789ab',

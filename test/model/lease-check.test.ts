@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { decideCheck, type CheckFacts } from '../../src/model/lease-check.ts'
+import { decideCheck, type CheckFacts } from '../../src/model/lease/check.ts'
 
 const first: CheckFacts = { askedAt: 100_000, countsFrom: 100_000, notFoundSince: null, visibilitySeconds: 30 }
 const second: CheckFacts = { ...first, notFoundSince: 100_000, askedAt: 130_000 }

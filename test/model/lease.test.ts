@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { expiresAt, hardEnd } from '../../src/model/clocks.ts'
-import { decideDue, decideHeartbeat, decideRelease, isLive, type LeaseFacts, type ReleaseDecision } from '../../src/model/lease.ts'
+import { expiresAt, hardEnd } from '../../src/model/lease/clocks.ts'
+import { decideDue, decideHeartbeat, decideRelease, isLive, type LeaseFacts, type ReleaseDecision } from '../../src/model/lease/index.ts'
 import { leaseStates, type LeaseState } from '../../src/model/wire/index.ts'
 import { anyNumber, leaseFacts, t0, time } from './arbitraries.ts'
 

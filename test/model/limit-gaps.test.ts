@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { projectGaps, scopeGap } from '../../src/model/limit-gaps.ts'
+import { projectGaps, scopeGap } from '../../src/model/lease/limit-gaps.ts'
 
 const table = { name: 'b', provider: 'docker', hasListPrices: false, currency: 'USD', prices: { default: 1 } }
 const cloud = (provider, more = {}) => ({ name: 'b', provider, hasListPrices: true, ...more })

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { makeMac } from '../../src/engine/keyring.ts'
-import { claimedEpoch, formatMac, macText, parseMac, whyMacRejected, type MacClaim } from '../../src/model/mac.ts'
+import { makeMac } from '../../src/engine/identity/keyring.ts'
+import { claimedEpoch, formatMac, macText, parseMac, whyMacRejected, type MacClaim } from '../../src/model/labels/mac.ts'
 
 const claim: MacClaim = { installation: 'inst0001', scope: 'machine:0f3a', ref: 'rabcdefghijk', attempt: 'token-1', epoch: 3 }
 const key = { id: 'a1b2c3', secret: 's'.repeat(43) }

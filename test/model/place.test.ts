@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { comparePlaces, describePlace, remember, type FilePlace, type ServerPlace } from '../../src/model/place.ts'
+import { comparePlaces, describePlace, remember, type FilePlace, type ServerPlace } from '../../src/model/installation/place.ts'
 
 const file: FilePlace = {
   kind: 'file',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { pollInMs } from '../../src/model/poll.ts'
+import { pollInMs } from '../../src/model/pipeline/poll.ts'
 
 describe('a pipeline that fetched nothing', () => {
   it('polls again exactly when the next row is due, and always within a tick', () => {

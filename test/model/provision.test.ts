@@ -9,7 +9,7 @@ import {
   type AttemptFacts,
   type Candidate,
   type Wanted,
-} from '../../src/model/provision.ts'
+} from '../../src/model/provision/index.ts'
 import { t0 } from './arbitraries.ts'
 
 const attempt = (over: Partial<AttemptFacts> = {}): AttemptFacts => ({

@@ -14,7 +14,7 @@ import {
   retryDelayMs,
 } from '../../src/model/removal/retry.ts'
 import { cleanupState, isOpenRemoval } from '../../src/model/removal/state.ts'
-import { forkStop } from '../../src/model/stop.ts'
+import { forkStop } from '../../src/model/installation/stop.ts'
 
 describe('the retry delay of a failed removal', () => {
   it.each<[number, number]>([

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { parseLabel, shownBy, type ReportFacts, type ReportFilter, type Shown } from '../../src/model/report-filter.ts'
+import { parseLabel, shownBy, type ReportFacts, type ReportFilter, type Shown } from '../../src/model/reports/filter.ts'
 
 const facts = (patch: Partial<ReportFacts> = {}): ReportFacts => ({
   owner: 'ann',

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { findingCodes, type FindingCode } from '../../src/model/codes.ts'
-import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../src/model/review.ts'
+import { reviewCodes, reviewCommand, waitsForOperator, type ReviewFacts } from '../../src/model/reports/review.ts'
 
 const facts: ReviewFacts = {
   id: 'fd_1',

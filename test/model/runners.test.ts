@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { keepLabel } from '../../src/model/keep.ts'
-import { checkUserLabels } from '../../src/model/labels.ts'
+import { keepLabel } from '../../src/model/labels/keep.ts'
+import { checkUserLabels } from '../../src/model/labels/index.ts'
 import { jobLabels, pickupSeconds } from '../../src/model/runners/jobs.ts'
 import { githubScope } from '../../src/model/runners/scope.ts'
 import { parseRunners } from '../../src/model/settings/runners.ts'

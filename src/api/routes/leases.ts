@@ -18,7 +18,7 @@ import {
   type Created,
 } from '../../engine/leases/index.ts'
 import { inHaste } from '../../lib/turns.ts'
-import { cappedFields } from '../../model/clocks.ts'
+import { cappedFields } from '../../model/lease/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isCleaningUp } from '../../model/removal/state.ts'

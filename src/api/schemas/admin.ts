@@ -1,7 +1,7 @@
 /** What operators and administrators ask for. */
 import { Machine } from './leases.ts'
 import { roles } from '../../model/wire/index.ts'
-import { largestFleet, longestFleetTtlSeconds } from '../../model/fleet.ts'
+import { largestFleet, longestFleetTtlSeconds } from '../../model/fleet/index.ts'
 import {
   anythingOrNull,
   closed,

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, realpathSync, rmdirSync, writeFileS
 import { join, posix } from 'node:path'
 import type { ReadEntry } from 'tar'
 import { counted } from '../../lib/counted.ts'
-import { parentOf } from '../../model/sync.ts'
+import { parentOf } from '../../model/repo/sync.ts'
 import { findOnBox, type Found, packOnBox } from './download-steps.ts'
 import type { Shell } from '../script.ts'
 import { isStaged } from './merge.ts'

@@ -1,7 +1,7 @@
 /** Files from a box are written to a hidden folder beside their destination, and renamed into place once they are whole. */
 import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parentOf } from '../../model/sync.ts'
+import { parentOf } from '../../model/repo/sync.ts'
 
 /** Follows links. Null unless the path leads to a regular file. */
 export const fileMode = (path: string): number | null => {

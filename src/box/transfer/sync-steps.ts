@@ -1,7 +1,7 @@
 /** The part of a sync that runs in the box, in one session. It keeps no state there. */
 import { pipeline, Readable } from 'node:stream'
 import { hex } from '../../lib/ids.ts'
-import type { Sent, Signature, SyncSteps } from '../../model/sync.ts'
+import type { Sent, Signature, SyncSteps } from '../../model/repo/sync.ts'
 import { type Shell, startDialogue } from '../script.ts'
 import { turnFunctions } from '../turns.ts'
 import { batched, endOfArchive, folderEntry, textEntry } from './archive.ts'

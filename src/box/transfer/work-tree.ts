@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
 import { join, relative } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { parentOf } from '../../model/sync.ts'
+import { parentOf } from '../../model/repo/sync.ts'
 import { invalidInput } from '../errors.ts'
 import type { Environment } from '../context.ts'
 import { gitIn } from './git.ts'

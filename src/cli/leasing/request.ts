@@ -1,7 +1,7 @@
 /** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
 import type { Command } from 'commander'
 import type { LeaseRequest } from '../../client/create.ts'
-import { normaliseMachine, type MachineSpec } from '../../model/machine.ts'
+import { normaliseMachine, type MachineSpec } from '../../model/provision/machine.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'

@@ -1,5 +1,5 @@
 /** Asks before `.leasehold.yml` forwards variables or runs code on this machine. Approvals are stored outside the repository. */
-import { type Install, namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo-defaults.ts'
+import { type Install, namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo/defaults.ts'
 import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import { openClaims } from '../../store/claims.ts'

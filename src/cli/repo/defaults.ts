@@ -1,8 +1,8 @@
 /** Fills in the flags of `run` and `warmup` from `.leasehold.yml`. */
 import type { Command } from 'commander'
 import { repositoryRoot } from '../../lib/git-root.ts'
-import { withArguments } from '../../model/job-command.ts'
-import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo-defaults.ts'
+import { withArguments } from '../../model/repo/job-command.ts'
+import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo/defaults.ts'
 import { findYamlFile } from '../config-file.ts'
 import { idleSeconds } from '../leasing/request.ts'
 import type { Cli, Flags } from '../support/cli.ts'

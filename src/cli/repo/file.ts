@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import { isMapping } from '../../lib/mapping.ts'
 import { nearest } from '../../lib/nearest.ts'
-import type { RepoOptions } from '../../model/repo-defaults.ts'
+import type { RepoOptions } from '../../model/repo/defaults.ts'
 import { settingNames } from '../../model/settings/config.ts'
 import { readYamlFile } from '../config-file.ts'
 import { messageOf, usageError } from '../support/errors.ts'

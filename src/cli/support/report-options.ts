@@ -1,7 +1,7 @@
 /** The filters of reports, in every command that lists: what is shown, never what is deleted. */
 import { InvalidArgumentError, type Command } from 'commander'
 import { counted } from '../../lib/counted.ts'
-import { parseLabel } from '../../model/report-filter.ts'
+import { parseLabel } from '../../model/reports/filter.ts'
 import type { Cli, Flags } from './cli.ts'
 import { usageError } from './errors.ts'
 import { wholeSeconds } from './options.ts'

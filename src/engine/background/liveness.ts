@@ -3,14 +3,14 @@
  * heartbeats are extended before the API responds and before expiry runs, whether the process was down, stopped or suspended. A clock jump
  * pauses expiry.
  */
-import { downtimeExtension } from '../../model/clocks.ts'
+import { downtimeExtension } from '../../model/lease/clocks.ts'
 import { errorText } from '../../lib/redact.ts'
 import { appendEvents } from '../../store/events.ts'
 import { extendIdleDeadlines } from '../../store/leases.ts'
 import { lastAliveMark, markAlive } from '../../store/replicas.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
-import { periodic, type Periodic } from '../periodic.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { event } from '../record.ts'
 import { releaseDeadReplicas, register, type Self } from './replica.ts'
 

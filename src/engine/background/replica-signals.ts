@@ -5,7 +5,7 @@
 import { errorText } from '../../lib/redact.ts'
 import type { News } from '../../store/store.ts'
 import type { Log } from '../context.ts'
-import { pipelineNames, type PipelineName, type Signals } from '../signals.ts'
+import { pipelineNames, type PipelineName, type Signals } from '../pipeline/signals.ts'
 
 const batchMs = 10
 /** Keeps a notification below its limit of 8,000 bytes. Waiters for further leases find the change by polling. */

@@ -11,7 +11,7 @@ import { expireEventsAfter } from '../../store/events.ts'
 import { tallyRemovals } from '../../store/removal-tally.ts'
 import { dropSilentReplicas } from '../../store/replicas.ts'
 import type { EngineContext } from '../context.ts'
-import { periodic, type Periodic } from '../periodic.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
 
 const everyMs = 3_600_000
 const page = 100

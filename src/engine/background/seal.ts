@@ -10,7 +10,7 @@ import { sealsFor, type Seal } from '../../model/audit-chain.ts'
 import { chainRow, unsealedRecords, writeSeals, type ChainLock } from '../../store/audit-chain.ts'
 import type { Store } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { periodic, type Periodic } from '../periodic.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
 
 const everyMs = 1_000
 const longestPauseMs = 30_000

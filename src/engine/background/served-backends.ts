@@ -7,10 +7,10 @@ import { leftToOthers, servedBy, withServed, type ReplicaSettings } from '../../
 import type { Config } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { liveSettings, setReplicaSettings } from '../../store/replicas.ts'
-import { scopeOf } from '../account.ts'
+import { scopeOf } from '../backends/account.ts'
 import type { EngineContext } from '../context.ts'
-import { periodic, type Periodic } from '../periodic.ts'
-import { lockMs } from '../pipeline.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
+import { lockMs } from '../pipeline/index.ts'
 
 const refreshEveryMs = 2_000
 const probeEveryMs = 60_000

@@ -2,8 +2,8 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
-import { absenceCountsFrom } from '../../model/absence.ts'
-import { retainSeconds } from '../../model/clocks.ts'
+import { absenceCountsFrom } from '../../model/provision/absence.ts'
+import { retainSeconds } from '../../model/lease/clocks.ts'
 import {
   backstopText,
   hasMoved,
@@ -19,7 +19,7 @@ import { hasSavedLabel, savedLabel } from '../../model/keeping/explicit-label.ts
 import { nextPowerHistory } from '../../model/keeping/record.ts'
 import { findSigns } from '../../model/keeping/rule.ts'
 import type { Sign } from '../../model/keeping/signs.ts'
-import { isLive } from '../../model/lease.ts'
+import { isLive } from '../../model/lease/index.ts'
 import { hasStopped, isUnderReview } from '../../model/removal/backstop.ts'
 import { isSameMember } from '../../model/removal/identity.ts'
 import { signOn } from '../../model/removal/kept.ts'
@@ -29,7 +29,7 @@ import type { Tx } from '../../store/store.ts'
 import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { readMachine } from '../leases/check-machine.ts'
-import { rearm } from '../rearm.ts'
+import { rearm } from '../backends/rearm.ts'
 import { leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
 import { reopenReview } from '../remove/findings.ts'
 import { backstopDestroys, holdBackstopSeconds, recordedDeadline } from '../keeping/deadline.ts'

@@ -12,7 +12,7 @@ import { claimWatches, dueWatches, rescheduleWatches, watchOlderAttempts } from 
 import { admit } from '../budget/admit.ts'
 import { WaitsForBudget } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
-import { periodic, type Periodic } from '../periodic.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { recordedDeadline } from '../keeping/deadline.ts'
 import { lookAtMachine } from './look.ts'
 import { isInUse, loadWatched, type Watched } from '../groups/watched.ts'

@@ -8,7 +8,7 @@ import { countLiveLeases, listMachineRows, machineSums, type MachineFilter, type
 import type { Store } from '../../store/store.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { requireKnown } from '../validate-filters.ts'
+import { requireKnown } from '../reports/validate-filters.ts'
 
 const countOf = (sums: readonly HourlySum[]): number => sums.reduce((all, { count }) => all + count, 0)
 

@@ -5,9 +5,9 @@ import { placementOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { attemptsToPrice, savePrice, type Unpriced } from '../../store/costs.ts'
 import { isSkipped, type EngineContext } from '../context.ts'
-import { periodic, type Periodic } from '../periodic.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { refreshSpending } from './caps.ts'
-import { cacheMs, priceLookup, type PriceAnswer } from '../prices.ts'
+import { cacheMs, priceLookup, type PriceAnswer } from '../backends/prices.ts'
 
 const everyMs = 2000
 const pageSize = 500

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
-import { expiresAt } from '../../model/clocks.ts'
+import { expiresAt } from '../../model/lease/clocks.ts'
 import { decideAdoption, type Adoptable, type AdoptionEvidence } from '../../model/direct/adopt.ts'
 import { authorityOf } from '../../model/direct/claim.ts'
 import { decideDirect } from '../../model/direct/table.ts'

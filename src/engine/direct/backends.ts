@@ -8,7 +8,7 @@ import type { ListedResource, Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { addBackend, providerNamed, storedConfig } from '../admin/backends/backends.ts'
 import { missingProvider } from '../context.ts'
-import { listAll } from '../list-all.ts'
+import { listAll } from '../backends/list-all.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 const backendsOf = async ({ context }: DirectRuntime, provider: string | undefined): Promise<BackendRow[]> =>

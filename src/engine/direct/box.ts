@@ -1,21 +1,21 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
-import { absenceCountsFrom, notVisibleYetText } from '../../model/absence.ts'
+import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
 import { otherAccount } from '../../model/account.ts'
-import { expiresAt } from '../../model/clocks.ts'
+import { expiresAt } from '../../model/lease/clocks.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { movingLabels, type MovingFacts } from '../../model/direct/labels.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { classifyLookUp } from '../../model/provision.ts'
+import { classifyLookUp } from '../../model/provision/index.ts'
 import { preflight } from '../../model/removal/ownership.ts'
 import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { adoptedFrom, identityOf } from '../../store/attempts.ts'
-import { scopeOf } from '../account.ts'
+import { scopeOf } from '../backends/account.ts'
 import { providerOf } from '../context.ts'
 import type { DirectRuntime } from './runtime.ts'
 import type { LeaseRecord } from './record.ts'
-import { consistencyWindowEnd } from '../consistency-window.ts'
+import { consistencyWindowEnd } from '../backends/consistency-window.ts'
 
 /** One call, within the provider's deadline. */
 export const callProvider = <T>(provider: Provider, what: string, call: (context: CallContext) => Promise<T>): Promise<T> =>

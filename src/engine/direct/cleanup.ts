@@ -18,7 +18,7 @@ import {
 } from '../../model/direct/cleanup.ts'
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
-import { isLive } from '../../model/lease.ts'
+import { isLive } from '../../model/lease/index.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'

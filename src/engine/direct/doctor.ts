@@ -2,7 +2,7 @@
 import { redact } from '../../lib/redact.ts'
 import { directChecks } from '../../model/direct/doctor.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
-import { scopeOf } from '../account.ts'
+import { scopeOf } from '../backends/account.ts'
 import { providerNamed } from '../admin/backends/backends.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
 import { checkFreezes, checkInstallation, checkProvider, checkRemovals } from '../admin/health/doctor.ts'

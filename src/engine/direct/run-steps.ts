@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { extendLocks, lockRow, deferForRateLimit, wakeRow } from '../../store/due.ts'
 import { WaitsForBudget } from '../budget/deferral.ts'
-import { lockMs, renewMs, type RowLock } from '../pipeline.ts'
+import { lockMs, renewMs, type RowLock } from '../pipeline/index.ts'
 import { releaseDeadCommands, type DirectRuntime } from './runtime.ts'
 import { loadRecord, type LeaseRecord } from './record.ts'
 

@@ -1,7 +1,7 @@
 /** Explains a removal by asking its state machine what it would do now. What only a read can show comes from the last pass. */
 import { restoreCredentialsText } from '../../model/account.ts'
 import { waitText } from '../../model/budget.ts'
-import { enableDeleteMode, reportOnly, stamp, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain-outlook.ts'
+import { enableDeleteMode, reportOnly, stamp, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain/outlook.ts'
 import { acceptedForMs } from '../../model/removal/after-call.ts'
 import { remedyText } from '../../model/keeping/report.ts'
 import type { SignCode } from '../../model/keeping/signs.ts'

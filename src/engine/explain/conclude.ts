@@ -1,9 +1,9 @@
 /** Explains an instance, its lease or one of its attempts from their stored state, without a sweep's verdict. */
 import { stuckAt } from '../../model/sweep/evidence.ts'
-import { outlooks, stamp, step, whileBlocked, type Outlook } from '../../model/explain-outlook.ts'
-import { capSeconds } from '../../model/clocks.ts'
-import { isLive } from '../../model/lease.ts'
-import { abandonedByForkText } from '../../model/stop.ts'
+import { outlooks, stamp, step, whileBlocked, type Outlook } from '../../model/explain/outlook.ts'
+import { capSeconds } from '../../model/lease/clocks.ts'
+import { isLive } from '../../model/lease/index.ts'
+import { abandonedByForkText } from '../../model/installation/stop.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { waitsUntil } from '../../store/due.ts'

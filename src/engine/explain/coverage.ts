@@ -1,6 +1,6 @@
 /** Explains which sweeps saw a resource, what they could not list, and which sweep settings apply. */
 import { briefDuration } from '../../lib/duration.ts'
-import type { ExplanationNode } from '../../model/explain.ts'
+import type { ExplanationNode } from '../../model/explain/index.ts'
 import { marginMs, type SweepSettings } from '../../model/settings/sweep.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'

@@ -1,6 +1,6 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
-import type { ExplanationNode, Blocker } from '../../model/explain.ts'
-import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain-outlook.ts'
+import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
+import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain/outlook.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
 import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'
@@ -14,7 +14,7 @@ import { explainStatus, providerOfTarget, statusesOf, subjectsOf } from './verdi
 import { withMembers } from './member.ts'
 import { loadOwner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
-import type { MemberSnapshot } from '../member-snapshot.ts'
+import type { MemberSnapshot } from '../reports/member-snapshot.ts'
 import { inventoryNodes, settingsNode } from './coverage.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
 

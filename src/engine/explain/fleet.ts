@@ -1,6 +1,6 @@
 /** Explains a fleet's current size, and a lease whose box was returned to its fleet. */
-import { step } from '../../model/explain-outlook.ts'
-import { decideFleet, isReady, earlyEnds } from '../../model/fleet.ts'
+import { step } from '../../model/explain/outlook.ts'
+import { decideFleet, isReady, earlyEnds } from '../../model/fleet/index.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'

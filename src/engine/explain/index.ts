@@ -4,8 +4,8 @@
  * provider.
  */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
-import type { ExplanationNode } from '../../model/explain.ts'
-import { isAbandonedByFork } from '../../model/stop.ts'
+import type { ExplanationNode } from '../../model/explain/index.ts'
+import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'

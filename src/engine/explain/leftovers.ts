@@ -1,9 +1,9 @@
 /** Explains the resources that remain after their machine is gone. */
-import { enableDeleteMode, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain-outlook.ts'
+import { enableDeleteMode, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain/outlook.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { goneOf, identitiesOf } from '../../model/removal/record.ts'
-import { membersOf, type MemberSnapshot } from '../member-snapshot.ts'
+import { membersOf, type MemberSnapshot } from '../reports/member-snapshot.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
 import { providerNameOf } from './scene.ts'
 import { node, type Conclusion, type Explained } from './types.ts'

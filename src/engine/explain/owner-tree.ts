@@ -1,8 +1,8 @@
 /** The rows of one ref as a tree of facts, each with its source and time. */
 import { briefDuration } from '../../lib/duration.ts'
-import type { ExplanationNode } from '../../model/explain.ts'
-import { hardEnd } from '../../model/clocks.ts'
-import { isLive } from '../../model/lease.ts'
+import type { ExplanationNode } from '../../model/explain/index.ts'
+import { hardEnd } from '../../model/lease/clocks.ts'
+import { isLive } from '../../model/lease/index.ts'
 import { removalStateTexts, responseText } from '../../model/removal/state.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import type { AuditRecord } from '../../store/audit.ts'

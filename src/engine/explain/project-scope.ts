@@ -1,7 +1,7 @@
 /** Explains a project or an account: its managed resources, what blocks its removals, and its latest sweeps. */
 import { counted } from '../../lib/counted.ts'
 import { isoOrNull } from '../../lib/iso-time.ts'
-import type { ExplanationNode, Blocker } from '../../model/explain.ts'
+import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { BackendRow } from '../../store/backends.ts'

@@ -1,10 +1,10 @@
 /** What decides the fate of a ref's resources now, besides their own records: blocks, problems of the account, and the backstop. */
-import { stamp, step, withBackstop, type Blocker } from '../../model/explain-outlook.ts'
+import { stamp, step, withBackstop, type Blocker } from '../../model/explain/outlook.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
-import { stopText } from '../../model/stop.ts'
+import { stopText } from '../../model/installation/stop.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { companionsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
 import { circuitOf } from '../../store/circuits.ts'

@@ -1,6 +1,6 @@
 /** Adds the keep rule's answer to the explanation of a box that is in use. No removal has read it yet, so this reads it. */
 import { redact } from '../../lib/redact.ts'
-import { withBackstop, type Outlook } from '../../model/explain-outlook.ts'
+import { withBackstop, type Outlook } from '../../model/explain/outlook.ts'
 import { findSigns } from '../../model/keeping/rule.ts'
 import { remedies, signsWith, signText, type Sign } from '../../model/keeping/signs.ts'
 import type { EngineContext } from '../context.ts'

@@ -1,6 +1,6 @@
 /** The internal form of an explanation, and shared helpers. Times are in ms. */
-import type { Outlook } from '../../model/explain-outlook.ts'
-import type { Explanation, ExplanationNode, Blocker } from '../../model/explain.ts'
+import type { Outlook } from '../../model/explain/outlook.ts'
+import type { Explanation, ExplanationNode, Blocker } from '../../model/explain/index.ts'
 
 export interface Explained extends Explanation {
   /** The kind of thing that the key resolved to. */

@@ -1,6 +1,6 @@
 /** The sweep verdicts stored in findings, with everything that blocks the deletion. Shared by `explain`, `sweep` and `orphans`. */
 import type { PlanDecision } from '../../model/sweep/limits.ts'
-import { explain, type Explanation, type ExplainInput } from '../../model/explain.ts'
+import { explain, type Explanation, type ExplainInput } from '../../model/explain/index.ts'
 import { isEligible, type Quarantine } from '../../model/sweep/quarantine.ts'
 import { blockedBy, type HoldFacts } from '../../model/removal/blocks.ts'
 import type { SweepSettings } from '../../model/settings/sweep.ts'

@@ -1,7 +1,7 @@
 /** Assigns a ready fleet box to a lease. */
 import { counted } from '../../lib/counted.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { checkValidMs } from '../../model/fleet.ts'
+import { checkValidMs } from '../../model/fleet/index.ts'
 import type { LeaseId } from '../../model/ids.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { fleetById, fleetId, idleMembers, takeReady, type FleetRow } from '../../store/fleets.ts'

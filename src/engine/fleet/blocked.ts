@@ -1,8 +1,8 @@
 /** Finds the fleet boxes that are excluded from leasing, and why. Shared by assignment, counting and reporting. */
 import type { HoldFacts } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
-import { setAsideBy } from '../../model/set-aside.ts'
-import type { Stop } from '../../model/stop.ts'
+import { setAsideBy } from '../../model/fleet/set-aside.ts'
+import type { Stop } from '../../model/installation/stop.ts'
 import { attemptsOf, companionsOf, identityOf } from '../../store/attempts.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { Session } from '../../store/store.ts'

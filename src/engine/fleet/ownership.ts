@@ -6,7 +6,7 @@ import { resourceKey } from '../../model/removal/identity.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'
-import type { RowLock } from '../pipeline.ts'
+import type { RowLock } from '../pipeline/index.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { reportFinding, resolveAbout } from '../record.ts'
 

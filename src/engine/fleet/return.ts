@@ -1,6 +1,6 @@
 /** Returns a released box to its fleet, by way of a wipe. */
-import { decideReturned } from '../../model/fleet.ts'
-import { withholdsToken } from '../../model/labels.ts'
+import { decideReturned } from '../../model/fleet/index.ts'
+import { withholdsToken } from '../../model/labels/index.ts'
 import { attemptById } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { fleetOf } from '../../store/fleets.ts'
@@ -8,7 +8,7 @@ import { instancesByIds, lockInstances } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { isRemote } from '../remote-access.ts'
+import { isRemote } from '../backends/remote-access.ts'
 import { openRemovals } from '../remove/open.ts'
 
 /** Whether the fleet would accept the box. Changes nothing. */

@@ -2,7 +2,7 @@
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
-import { absenceCountsFrom, notVisibleYetText } from '../../model/absence.ts'
+import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
 import { whyNotReusable } from '../../model/keeping/reuse.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { preflight } from '../../model/removal/ownership.ts'
@@ -12,7 +12,7 @@ import { rethrowIfDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { keepingOf, readKeeping, type KeepingSubject } from '../keeping/read.ts'
 import type { ProvisionWork } from '../provision/load.ts'
-import { consistencyWindowEnd } from '../consistency-window.ts'
+import { consistencyWindowEnd } from '../backends/consistency-window.ts'
 
 export type BoxCheck =
   | { kind: 'ours'; found: FoundResource }

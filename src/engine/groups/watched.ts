@@ -1,5 +1,5 @@
 /** Loads what the database knows about the machines that the backstop's loop considers. */
-import { isLive } from '../../model/lease.ts'
+import { isLive } from '../../model/lease/index.ts'
 import { remainingMachine } from '../../model/removal/backstop.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'

@@ -1,5 +1,5 @@
 /** Reads each dedicated host periodically, and orders its release once it has been idle for long enough. */
-import { upkeepMs } from '../../model/fleet.ts'
+import { upkeepMs } from '../../model/fleet/index.ts'
 import { hostReleaseAt, idleSinceAfter } from '../../model/host.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
@@ -11,10 +11,10 @@ import { readObstacles } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { verifyBox } from '../fleet/verify.ts'
-import type { RowLock } from '../pipeline.ts'
+import type { RowLock } from '../pipeline/index.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
 import { openRemovals } from '../remove/open.ts'
-import { hostPolicy } from '../host-policy.ts'
+import { hostPolicy } from '../backends/host-policy.ts'
 
 /** The create's deadline is the latest time at which the host can have been allocated. */
 export const releasableAt = ({ providers }: EngineContext, { instance, attempt }: HostRecord): number =>

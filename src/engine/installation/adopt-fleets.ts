@@ -6,7 +6,7 @@
  * expired. A heartbeat shows that the holder had not returned the box.
  */
 import { uuidv7Hex } from '../../lib/ids.ts'
-import { capSeconds } from '../../model/clocks.ts'
+import { capSeconds } from '../../model/lease/clocks.ts'
 import { appendEvents } from '../../store/events.ts'
 import { silentMembers, wipeIdle } from '../../store/fleet-adoption.ts'
 import { insertHold } from '../../store/holds.ts'

@@ -5,9 +5,9 @@
  */
 import { letterFirst, secret } from '../../lib/ids.ts'
 import type { InstallationId } from '../../model/ids.ts'
-import type { Place } from '../../model/place.ts'
+import type { Place } from '../../model/installation/place.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
-import { abandonedByForkText, isIssuedAfter } from '../../model/stop.ts'
+import { abandonedByForkText, isIssuedAfter } from '../../model/installation/stop.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { forgetApplications } from '../../store/prune/applications.ts'
@@ -16,7 +16,7 @@ import { addKey } from '../../store/keys.ts'
 import { endStops, listStops } from '../../store/stops.ts'
 import { closeUnfinishedRemovals } from '../../store/removal-writes.ts'
 import type { Tx } from '../../store/store.ts'
-import { freshKey } from '../keyring.ts'
+import { freshKey } from '../identity/keyring.ts'
 
 const parked = { due_at: null, lock_owner: null, lock_until: null } as const
 

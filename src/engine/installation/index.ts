@@ -1,5 +1,5 @@
 import { letterFirst, secret } from '../../lib/ids.ts'
-import { freshKey } from '../keyring.ts'
+import { freshKey } from '../identity/keyring.ts'
 import type { InstallationId } from '../../model/ids.ts'
 import { ensureInstallation, lockInstallation, type InstallationRow } from '../../store/installation.ts'
 import { addKey, currentKey } from '../../store/keys.ts'

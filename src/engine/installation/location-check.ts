@@ -3,7 +3,15 @@
  * recorded until then stop until an operator adopts or forks it.
  */
 import { errorText } from '../../lib/redact.ts'
-import { comparePlaces, describePlace, lostInFailover, remember, survivedFailover, type LastCommit, type Place } from '../../model/place.ts'
+import {
+  comparePlaces,
+  describePlace,
+  lostInFailover,
+  remember,
+  survivedFailover,
+  type LastCommit,
+  type Place,
+} from '../../model/installation/place.ts'
 import { appendEvents } from '../../store/events.ts'
 import { lockInstallation, updateInstallation, type InstallationRow } from '../../store/installation.ts'
 import { readMark, writeMark, type Mark } from '../../store/restore-marker.ts'
@@ -11,7 +19,7 @@ import { readLocation } from '../../store/location.ts'
 import { addStop, everywhere, listStops, renewStops } from '../../store/stops.ts'
 import type { Store, Tx } from '../../store/store.ts'
 import type { Log } from '../context.ts'
-import { periodic, type Periodic } from '../periodic.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { event, reportFinding } from '../record.ts'
 
 const checkEveryMs = 10_000

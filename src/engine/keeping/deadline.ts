@@ -1,5 +1,5 @@
 /** When a machine's backstop fires, as far as the database knows. */
-import { hardEnd, retainSeconds } from '../../model/clocks.ts'
+import { hardEnd, retainSeconds } from '../../model/lease/clocks.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Provider } from '../../providers/contract.ts'
@@ -9,7 +9,7 @@ import type { LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Session } from '../../store/store.ts'
 import { leaseFacts } from '../facts.ts'
-import { backstopSeconds } from '../rearm.ts'
+import { backstopSeconds } from '../backends/rearm.ts'
 
 interface Records {
   attempt: AttemptRow | undefined

@@ -14,7 +14,7 @@ import type { LeaseRow } from '../../store/leases.ts'
 import type { RefreshOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { WaitsForBudget } from '../budget/deferral.ts'
 import { isSkipped, providerOf, type EngineContext } from '../context.ts'
-import { remoteAccess } from '../remote-access.ts'
+import { remoteAccess } from '../backends/remote-access.ts'
 
 /** More frequent heartbeats cause no extra provider calls. */
 const everyMs = 60_000

@@ -3,9 +3,9 @@
  * reminders of retained boxes.
  */
 import { coalesce } from '../../lib/coalesce.ts'
-import { retainSeconds } from '../../model/clocks.ts'
+import { retainSeconds } from '../../model/lease/clocks.ts'
 import { costText } from '../../model/keeping/report.ts'
-import { decideDue, type DueDecision } from '../../model/lease.ts'
+import { decideDue, type DueDecision } from '../../model/lease/index.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { updateEach } from '../../store/bulk.ts'
 import { stillLocked, wakeRow, type Locked } from '../../store/due.ts'
@@ -17,7 +17,7 @@ import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import type { RemovalRequest } from '../remove/request.ts'
 import { openRemovals } from '../remove/open.ts'
-import { batch, type PipelineSpec } from '../pipeline.ts'
+import { batch, type PipelineSpec } from '../pipeline/index.ts'
 import { event, leaseTarget, reportFinding, resolveAbout } from '../record.ts'
 
 const retainedCheckMs = 3_600_000

@@ -1,7 +1,7 @@
 /** Adds labels to a lease. The labels on its box stay as they were at its creation. */
 import { LeaseholdError } from '../../model/errors.ts'
-import { keepLabel } from '../../model/keep.ts'
-import { checkUserLabels } from '../../model/labels.ts'
+import { keepLabel } from '../../model/labels/keep.ts'
+import { checkUserLabels } from '../../model/labels/index.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { lockLeases } from '../../store/leases.ts'
 import { requireFull, type Actor } from '../actor.ts'

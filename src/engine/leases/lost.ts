@@ -1,5 +1,5 @@
 /** Records that a machine is gone although Leasehold did not delete it, and fails its lease. */
-import { isLive } from '../../model/lease.ts'
+import { isLive } from '../../model/lease/index.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { absenceCause } from '../../model/removal/missing-member.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'

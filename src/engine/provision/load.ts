@@ -1,8 +1,8 @@
 /** Loads one instance for the provision pipeline, and decides whether its box is still wanted. */
-import { hardEnd, isExpired } from '../../model/clocks.ts'
-import { idleLifeMs } from '../../model/fleet.ts'
+import { hardEnd, isExpired } from '../../model/lease/clocks.ts'
+import { idleLifeMs } from '../../model/fleet/index.ts'
 import type { InstanceId } from '../../model/ids.ts'
-import type { Wanted } from '../../model/provision.ts'
+import type { Wanted } from '../../model/provision/index.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
@@ -11,8 +11,8 @@ import { stillLocked } from '../../store/due.ts'
 import { instancesByIds, lockInstances, type InstanceRow } from '../../store/instances.ts'
 import { leaseById, lockLeases, type LeaseRow } from '../../store/leases.ts'
 import type { Session, Tx } from '../../store/store.ts'
-import type { RowLock } from '../pipeline.ts'
-import type { Backstop } from '../rearm.ts'
+import type { RowLock } from '../pipeline/index.ts'
+import type { Backstop } from '../backends/rearm.ts'
 
 /** The longest lifetime of a box created now: the rest of its lease's TTL, or 24 h for an idle fleet box. */
 export const lifetimeMs = (lease: LeaseRow | null, now: number): number =>

@@ -1,7 +1,7 @@
 /** Inserts an instance, its ledger row and its first attempt in one transaction, before any resource exists (I1). */
 import { letterFirst, uuidv7Hex } from '../../lib/ids.ts'
 import type { InstanceId, LeaseId, Ref, ScopeId } from '../../model/ids.ts'
-import type { MachineSpec } from '../../model/machine.ts'
+import type { MachineSpec } from '../../model/provision/machine.ts'
 import { fleetById, fleetId } from '../../store/fleets.ts'
 import { machineColumn } from '../../store/instances.ts'
 import { insertOpenAttempt } from '../../store/attempts.ts'

@@ -1,6 +1,6 @@
 /** Chooses where an attempt creates its box. */
 import { freeHosts } from '../../model/host.ts'
-import { capacityMemoryMs, nextPlacement, type Placement } from '../../model/machine.ts'
+import { capacityMemoryMs, nextPlacement, type Placement } from '../../model/provision/machine.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { identityOf, placementOf, rejectedSince, type AttemptRow } from '../../store/attempts.ts'
 import { listHostRecords } from '../../store/hosts.ts'

@@ -1,13 +1,13 @@
 /** Builds the request for a provider's `create`. */
-import { brokeredLabels, fleetLabels, withholdsToken } from '../../model/labels.ts'
-import { setupOf } from '../../model/setup.ts'
+import { brokeredLabels, fleetLabels, withholdsToken } from '../../model/labels/index.ts'
+import { setupOf } from '../../model/provision/setup.ts'
 import type { CreateRequest } from '../../providers/contract.ts'
 import { placementOf, type AttemptRow } from '../../store/attempts.ts'
 import { machineOf } from '../../store/instances.ts'
 import { providerOf, type EngineContext } from '../context.ts'
-import { leaseToken } from '../lease-token.ts'
-import { backstopSeconds } from '../rearm.ts'
-import { hostKeyOf, isRemote } from '../remote-access.ts'
+import { leaseToken } from '../identity/lease-token.ts'
+import { backstopSeconds } from '../backends/rearm.ts'
+import { hostKeyOf, isRemote } from '../backends/remote-access.ts'
 import { lifetimeMs, type ProvisionWork } from './load.ts'
 
 /** A fleet's box has one holder after another, so its labels name none of them. */

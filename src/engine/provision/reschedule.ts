@@ -1,7 +1,7 @@
 /** Unlocks an instance and schedules its next upkeep. */
 import { unlocked } from '../../store/due.ts'
 import type { EngineContext } from '../context.ts'
-import type { RowLock } from '../pipeline.ts'
+import type { RowLock } from '../pipeline/index.ts'
 import { reload, type ProvisionWork } from './load.ts'
 
 interface Change {

@@ -3,7 +3,7 @@
  * are still read now and then, because an operator may have deleted them.
  */
 import { redact } from '../../lib/redact.ts'
-import { keepOfLease } from '../../model/keep.ts'
+import { keepOfLease } from '../../model/labels/keep.ts'
 import { nextPowerHistory } from '../../model/keeping/record.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { memberText, type Member } from '../../model/removal/identity.ts'

@@ -3,7 +3,7 @@ import { named } from '../../model/removal/identity.ts'
 import { pollDelayMs } from '../../model/removal/retry.ts'
 import { fail, type LabelStep, type Step } from '../../model/removal/steps.ts'
 import { recordMembers } from '../../store/attempts.ts'
-import { isLockValid } from '../pipeline.ts'
+import { isLockValid } from '../pipeline/index.ts'
 import { callLabelSaved } from './calls.ts'
 import type { Pass } from './pass.ts'
 

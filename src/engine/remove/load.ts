@@ -13,7 +13,7 @@ import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Session, Store } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { hostPolicy } from '../host-policy.ts'
+import { hostPolicy } from '../backends/host-policy.ts'
 import { labelsOfOlderAttempts, requestedFrom } from '../keeping/requested.ts'
 
 export interface RemovalWork extends Obstacles {

@@ -1,6 +1,6 @@
 /** One worker's pass over a removal, and what its transactions share: locks, event targets and findings. */
 import type { FindingCode } from '../../model/codes.ts'
-import { isLive } from '../../model/lease.ts'
+import { isLive } from '../../model/lease/index.ts'
 import { resourcesOf } from '../../model/removal/record.ts'
 import type { Facts } from '../../model/removal/steps.ts'
 import type { Provider } from '../../providers/contract.ts'
@@ -11,8 +11,8 @@ import { lockLeases, type LeaseRow } from '../../store/leases.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import type { RowLock } from '../pipeline.ts'
-import type { Reach } from '../reachability.ts'
+import type { RowLock } from '../pipeline/index.ts'
+import type { Reach } from '../backends/reachability.ts'
 import { event, instanceTarget, leaseTarget, reportFinding, resourceTargets, type Target } from '../record.ts'
 import type { RemovalWork } from './load.ts'
 

@@ -1,5 +1,5 @@
 /** A request to delete an attempt's resources, with its cause and evidence. */
-import type { FleetRemovalCause } from '../../model/fleet.ts'
+import type { FleetRemovalCause } from '../../model/fleet/index.ts'
 import type { DirectEvidence, FoundEvidence, RemovalEvidence, VanishedEvidence } from '../../model/removal/evidence.ts'
 import { resourcesOf } from '../../model/removal/record.ts'
 import type { ReasonOf } from '../../model/sweep/verdict-reasons.ts'

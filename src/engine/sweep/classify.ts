@@ -11,9 +11,9 @@ import { classifyGroup } from '../../model/sweep/verdict.ts'
 import type { Verdict } from '../../model/sweep/verdict-case.ts'
 import { evidenceOf } from '../../store/evidence.ts'
 import type { EngineContext } from '../context.ts'
-import { readOwnIdentity } from '../own-identity.ts'
+import { readOwnIdentity } from '../identity/own-identity.ts'
 import type { Listing } from './listing.ts'
-import type { MemberSnapshot } from '../member-snapshot.ts'
+import type { MemberSnapshot } from '../reports/member-snapshot.ts'
 import type { SweepWork } from './load.ts'
 
 const groupsAStatement = 200

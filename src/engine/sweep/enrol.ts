@@ -3,8 +3,8 @@ import type { EngineContext } from '../context.ts'
 import { errorText } from '../../lib/redact.ts'
 import { nextDue } from '../../model/sweep/index.ts'
 import { capSweepDelay, enrol } from '../../store/cleanups.ts'
-import { isRemote } from '../remote-access.ts'
-import { periodic, type Periodic } from '../periodic.ts'
+import { isRemote } from '../backends/remote-access.ts'
+import { periodic, type Periodic } from '../pipeline/periodic.ts'
 
 const everyMs = 60_000
 const batch = 100

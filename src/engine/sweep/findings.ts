@@ -18,7 +18,7 @@ import type { Session, Tx } from '../../store/store.ts'
 import { event, reportFinding, resolveAbout, type Target } from '../record.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, memberSnapshot, uncoveredMembers, type Recheck, type Rechecks } from '../member-snapshot.ts'
+import { membersOf, memberSnapshot, uncoveredMembers, type Recheck, type Rechecks } from '../reports/member-snapshot.ts'
 
 const codeOf = (verdict: Verdict): FindingCode | null => {
   if (!reasonOf(verdict.reason).finding) return null

@@ -3,7 +3,7 @@ import type { Expectation, Inventory } from '../../model/sweep/inventory.ts'
 import type { VerdictReason } from '../../model/sweep/verdict-reasons.ts'
 import type { Classified } from './classify.ts'
 import type { Listing } from './listing.ts'
-import type { Rechecks } from '../member-snapshot.ts'
+import type { Rechecks } from '../reports/member-snapshot.ts'
 import type { Untracked } from './untracked.ts'
 import type { Vanished } from './vanished.ts'
 

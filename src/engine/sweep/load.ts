@@ -8,7 +8,7 @@ import { findBackend, type BackendRow } from '../../store/backends.ts'
 import type { CleanupRow } from '../../store/cleanups.ts'
 import { activeHolds } from '../../store/holds.ts'
 import type { EngineContext } from '../context.ts'
-import { readOwnIdentity } from '../own-identity.ts'
+import { readOwnIdentity } from '../identity/own-identity.ts'
 
 export interface SweepWork {
   cleanup: CleanupRow

@@ -13,7 +13,7 @@ import type { EngineContext } from '../context.ts'
 import { openFindingsOf } from './findings.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, memberSnapshot, uncoveredMembers, type MemberSnapshot } from '../member-snapshot.ts'
+import { membersOf, memberSnapshot, uncoveredMembers, type MemberSnapshot } from '../reports/member-snapshot.ts'
 
 const storedReason = (row: FindingRow): string | undefined =>
   (JSON.parse(row.evidence) as { verdict?: { reason?: string } }).verdict?.reason

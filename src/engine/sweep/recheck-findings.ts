@@ -17,7 +17,7 @@ import type { EngineContext } from '../context.ts'
 import { couldShow, openFindingsOf } from './findings.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
-import { membersOf, type MemberSnapshot, type Recheck, type Rechecks } from '../member-snapshot.ts'
+import { membersOf, type MemberSnapshot, type Recheck, type Rechecks } from '../reports/member-snapshot.ts'
 
 const atOnce = 8
 /** Later sweeps check the rest. */

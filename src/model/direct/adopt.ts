@@ -1,9 +1,9 @@
 /** Decides whether a box that this database does not know can be adopted, and reads its lease from its labels. */
-import { capSeconds, type Clocks } from '../clocks.ts'
+import { capSeconds, type Clocks } from '../lease/clocks.ts'
 import { whyNotLabelled } from './claim.ts'
 import { isInstallationId, isRef, type Ref } from '../ids.ts'
-import type { Candidate } from '../provision.ts'
-import { slugify } from '../slug.ts'
+import type { Candidate } from '../provision/index.ts'
+import { slugify } from '../lease/slug.ts'
 
 export interface Adoptable {
   kind: 'adoptable'

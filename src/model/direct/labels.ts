@@ -1,6 +1,6 @@
 /** The labels of a direct box. Unlike a brokered box's, some of them change with the lease, and the decision table reads those. */
-import { type Clocks, expiresAt } from '../clocks.ts'
-import { brokeredLabels, labelTime } from '../labels.ts'
+import { type Clocks, expiresAt } from '../lease/clocks.ts'
+import { brokeredLabels, labelTime } from '../labels/index.ts'
 
 export type DirectState = 'provisioning' | 'leased' | 'ready' | 'running' | 'failed' | 'released' | 'expired'
 

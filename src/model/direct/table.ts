@@ -3,7 +3,7 @@
  * shell version in `guard/table.ts` share one source. It only selects candidates: `cleanup` also needs the claim and a fresh read. It never
  * applies to a brokered box, whose labels are not updated.
  */
-import { denyingWords } from '../keep.ts'
+import { denyingWords } from '../labels/keep.ts'
 
 /** Every result of the table, with its meaning. */
 export const directReasons = {

@@ -1,5 +1,5 @@
 /** Decides whether a direct lease can be renewed, and what its labels become. */
-import { hardEnd, isExpired, normaliseSeconds, type Clocks } from '../clocks.ts'
+import { hardEnd, isExpired, normaliseSeconds, type Clocks } from '../lease/clocks.ts'
 import type { MovingFacts } from './labels.ts'
 import { decideDirect } from './table.ts'
 import { surelyReached, type DirectTime } from './time.ts'

@@ -2,8 +2,8 @@
  * The labels with which a person explicitly keeps a resource. The match is narrow because company policies add tags such as
  * `backup-retention=30d` to everything, and those must not keep every box.
  */
-import { denyingWords } from '../keep.ts'
-import { latin } from '../label-words.ts'
+import { denyingWords } from '../labels/keep.ts'
+import { latin } from '../labels/words.ts'
 
 /** Leasehold's own keep label. It is outside the reserved prefix, so users may set it, and every provider accepts it as a key. */
 export const ownKeepLabel = 'keep-from-leasehold'

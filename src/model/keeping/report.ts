@@ -1,5 +1,5 @@
 /** When a kept resource is reported, and what the report says. */
-import { retainSeconds } from '../clocks.ts'
+import { retainSeconds } from '../lease/clocks.ts'
 import { moneyText, storedPrice, type PriceColumns } from '../cost.ts'
 import { isDiscardable, remedies, type Sign, type SignCode } from './signs.ts'
 

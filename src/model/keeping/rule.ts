@@ -2,8 +2,8 @@
  * The keep rule: which parts of a group may end, and which must stay and why. Removals, sweeps, direct cleanup, pool wipes, the backstop
  * and `explain` all ask `findSigns`, and act on the effects in `signs.ts`. Ownership is verified separately.
  */
-import { expiryLabel } from '../expiry-label.ts'
-import { keepLabel } from '../keep.ts'
+import { expiryLabel } from '../labels/expiry.ts'
+import { keepLabel } from '../labels/keep.ts'
 import { isSameMember } from '../removal/identity.ts'
 import { explicitKeepLabels, hasSavedLabel, plainKey, withoutSavedLabel } from './explicit-label.ts'
 import type { ReadMember } from './member.ts'

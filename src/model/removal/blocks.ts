@@ -1,5 +1,5 @@
 /** Holds, freezes and installation stops. Each blocks every deletion in its range (I10). */
-import { isIssuedAfter, type Stop } from '../stop.ts'
+import { isIssuedAfter, type Stop } from '../installation/stop.ts'
 
 export interface HoldFacts {
   id: string

@@ -5,9 +5,9 @@
  * and `blockedBy` once more (I3, I7, I10).
  */
 import { hostReleaseBlockedBy } from '../host.ts'
-import { classifyLookUp } from '../provision.ts'
+import { classifyLookUp } from '../provision/index.ts'
 import type { SweepMode } from '../settings/sweep.ts'
-import type { Stop } from '../stop.ts'
+import type { Stop } from '../installation/stop.ts'
 import { checkExhausted, confirmGone, verify } from './after-call.ts'
 import { decideBinding, needsBinding } from './bind.ts'
 import { blockedBy, type HoldFacts, type RemovalTarget } from './blocks.ts'

@@ -1,5 +1,5 @@
 /** Compares the fresh reads of a bound group with its baseline, its progress and its own delete calls. */
-import { notVisibleYetText } from '../absence.ts'
+import { notVisibleYetText } from '../provision/absence.ts'
 import { labelsHash as hashOf } from './fresh-protection.ts'
 import { identityKey, isSameMember, memberNames, named, type Member } from './identity.ts'
 import type { MemberState } from './member-state.ts'

@@ -1,5 +1,5 @@
 /** What a fresh read of one member means for its removal. */
-import { absenceCountsFrom } from '../absence.ts'
+import { absenceCountsFrom } from '../provision/absence.ts'
 import { decideDirect } from '../direct/table.ts'
 import { changedSince } from './fresh-protection.ts'
 import { identityKey, memberNames, type Member } from './identity.ts'

@@ -1,5 +1,5 @@
 /** What GitHub reports about the jobs of a scale set. */
-import { keepLabel } from '../keep.ts'
+import { keepLabel } from '../labels/keep.ts'
 
 export interface Statistics {
   totalAvailableJobs?: number

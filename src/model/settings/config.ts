@@ -4,7 +4,7 @@
  */
 import { parseMapping } from '../../lib/mapping.ts'
 import { oddSpaceNote } from '../../lib/text.ts'
-import { repoKeys } from '../repo-defaults.ts'
+import { repoKeys } from '../repo/defaults.ts'
 import { definitions, isServiceLink, settingNames, type UserFacts } from './definitions.ts'
 import { unknownKey } from './fields.ts'
 import type { Setting, SettingName, Settings } from './index.ts'

@@ -1,10 +1,10 @@
 /** The settings `backends`, `fleets` and `projects`, and how a declaration differs from what is stored. */
 import { formatDuration } from '../../lib/duration.ts'
 import { isMapping, parseMapping } from '../../lib/mapping.ts'
-import { capSeconds } from '../clocks.ts'
+import { capSeconds } from '../lease/clocks.ts'
 import { currencyPattern, toMicros } from '../cost.ts'
-import { largestFleet } from '../fleet.ts'
-import type { MachineSpec } from '../machine.ts'
+import { largestFleet } from '../fleet/index.ts'
+import type { MachineSpec } from '../provision/machine.ts'
 import type { Money } from '../wire/cost.ts'
 import { checkFields, isBoolean, isInteger, isText, secondsOf, type Field } from './fields.ts'
 

@@ -1,5 +1,5 @@
 /** The variable, flag, reader and default of each setting. */
-import { defaultLeaseCheckSeconds } from '../lease-check.ts'
+import { defaultLeaseCheckSeconds } from '../lease/check.ts'
 import { defaultLimits } from '../sweep/limits.ts'
 import { defaultControllerId } from '../prune/owner.ts'
 import { parseTargets } from '../notify/targets.ts'

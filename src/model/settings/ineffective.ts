@@ -1,6 +1,6 @@
 /** Finds the settings that cannot take effect, from the settings alone. */
 import { isMapping, parseMapping } from '../../lib/mapping.ts'
-import { isBoundByLimits, type Gap } from '../limit-gaps.ts'
+import { isBoundByLimits, type Gap } from '../lease/limit-gaps.ts'
 import { parseIssuers } from '../oidc/issuers.ts'
 import { parseBackends, parseProjects } from './declared.ts'
 import type { SettingName, Settings } from './index.ts'

@@ -1,7 +1,7 @@
 /** The setting `runners`: the scale sets of GitHub Actions runners. */
 import { isMapping } from '../../lib/mapping.ts'
-import { capSeconds } from '../clocks.ts'
-import { normaliseMachine, type MachineSpec } from '../machine.ts'
+import { capSeconds } from '../lease/clocks.ts'
+import { normaliseMachine, type MachineSpec } from '../provision/machine.ts'
 import { overheadSeconds } from '../runners/scale.ts'
 import { githubScope, type GitHubScope } from '../runners/scope.ts'
 import { parse } from './declared.ts'

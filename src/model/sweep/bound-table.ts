@@ -8,7 +8,7 @@
  */
 import type { SweepPolicy } from './evidence.ts'
 import type { ObservedResource } from './observed-resource.ts'
-import { claimedEpoch } from '../mac.ts'
+import { claimedEpoch } from '../labels/mac.ts'
 
 export interface BoundEntry {
   ref: string

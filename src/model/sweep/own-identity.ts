@@ -1,7 +1,7 @@
 /** What this installation knows about itself when it classifies a listing, and how it detects that its ledger was rewound. */
 import type { ObservedResource } from './observed-resource.ts'
 import type { Group } from './group.ts'
-import type { MacVerdict } from '../mac.ts'
+import type { MacVerdict } from '../labels/mac.ts'
 import type { VerdictReason } from './verdict-reasons.ts'
 
 export interface OwnIdentity {

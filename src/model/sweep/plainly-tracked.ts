@@ -1,7 +1,7 @@
 /** The fast path for large listings: resources that need no classification. */
 import { boundAttempt, isActive, isResourceOf, type RefEvidence, type SweepPolicy } from './evidence.ts'
 import type { ObservedResource } from './observed-resource.ts'
-import { claimedEpoch } from '../mac.ts'
+import { claimedEpoch } from '../labels/mac.ts'
 
 /**
  * A cheap check whether the resource can be skipped, because an active instance is bound to it or to what it is attached to, and nothing

@@ -1,7 +1,7 @@
 /** Resources with Leasehold's labels that this database cannot claim. They are reported and never deleted. */
 import { moneyText } from '../cost.ts'
-import { expiryLabel, expiryTime } from '../expiry-label.ts'
-import { keepLabel } from '../keep.ts'
+import { expiryLabel, expiryTime } from '../labels/expiry.ts'
+import { keepLabel } from '../labels/keep.ts'
 import type { Price, UntrackedView } from '../wire/index.ts'
 import type { ObservedResource } from './observed-resource.ts'
 import type { VerdictReason } from './verdict-reasons.ts'

@@ -1,5 +1,5 @@
 /** API types for fleets. */
-import type { MachineSpec } from '../machine.ts'
+import type { MachineSpec } from '../provision/machine.ts'
 
 export interface FleetView {
   name: string

@@ -2,7 +2,7 @@
  * The types of API responses and `--json` output. Times are ISO 8601 UTC with milliseconds. Absent, null and empty differ: a field that
  * does not apply yet is null, and only an optional field is ever omitted.
  */
-import type { MachineSpec } from '../machine.ts'
+import type { MachineSpec } from '../provision/machine.ts'
 import type { RemovalState } from '../removal/state.ts'
 import type { Money, Price } from './cost.ts'
 import type { Role } from './dashboard.ts'

@@ -1,5 +1,5 @@
 /** API types for the installation. See `index.ts`. */
-import type { StopCode } from '../stop.ts'
+import type { StopCode } from '../installation/stop.ts'
 
 /** A stop blocks removals until an admin confirms which database is authoritative. */
 export interface StopView {

@@ -2,7 +2,7 @@
 import type { Image, Instance, ResourceType, RunInstancesRequest, TagSpecification } from '@aws-sdk/client-ec2'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
-import type { MachineSpec, Placement } from '../../model/machine.ts'
+import type { MachineSpec, Placement } from '../../model/provision/machine.ts'
 import { withBackendTags } from '../cloud/backend-tags.ts'
 import { hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'

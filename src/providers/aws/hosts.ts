@@ -1,6 +1,6 @@
 /** Mac dedicated hosts, and what is different about an instance on one. */
 import { errorText } from '../../lib/redact.ts'
-import type { MachineSpec, Placement } from '../../model/machine.ts'
+import type { MachineSpec, Placement } from '../../model/provision/machine.ts'
 import { withBackendTags } from '../cloud/backend-tags.ts'
 import { hasCode, rejection, wasRefused } from '../cloud/errors.ts'
 import { attemptTags } from '../cloud/tags.ts'

@@ -1,5 +1,5 @@
 /** The price of a Linux instance or a Mac host: on demand from the Price List API, and spot from EC2's price history. */
-import type { Placement } from '../../model/machine.ts'
+import type { Placement } from '../../model/provision/machine.ts'
 import { fetchPrices, onlyPrice } from '../cloud/price.ts'
 import type { CallContext, ListPrice } from '../contract.ts'
 import type { Account } from './client.ts'

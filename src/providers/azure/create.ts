@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { errorText } from '../../lib/redact.ts'
 import { sshKeyPair } from '../../lib/ssh-key.ts'
-import type { MachineSpec, Placement } from '../../model/machine.ts'
+import type { MachineSpec, Placement } from '../../model/provision/machine.ts'
 import { withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { backstopTags, guardTags, machineTags } from '../cloud/guest-tags.ts'

@@ -1,5 +1,5 @@
 /** The Linux price of a VM size, from the public Retail Prices API. */
-import type { Placement } from '../../model/machine.ts'
+import type { Placement } from '../../model/provision/machine.ts'
 import { fetchPrices, onlyPrice } from '../cloud/price.ts'
 import type { CallContext, ListPrice } from '../contract.ts'
 import { publicEndpoint, type AzureConfig } from './config.ts'

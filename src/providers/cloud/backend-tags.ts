@@ -1,6 +1,6 @@
 /** The settings `tags` and `ownerTag`: what a company's policies require on every resource of a backend. */
-import { keepTagWarnings } from '../../model/keep.ts'
-import { isReserved, isLeaseholdLabel } from '../../model/labels.ts'
+import { keepTagWarnings } from '../../model/labels/keep.ts'
+import { isReserved, isLeaseholdLabel } from '../../model/labels/index.ts'
 import { movingKeys } from '../../model/direct/labels.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { ConfigError } from '../contract.ts'

@@ -1,5 +1,5 @@
 /** The service that runs as root on a cloud machine. It polls the machine's tags, installs a granted key, and ends the machine when due. */
-import { denyingWords } from '../../model/keep.ts'
+import { denyingWords } from '../../model/labels/keep.ts'
 import { explicitKeepPattern, requestedKeepLabels } from '../../model/keeping/explicit-label.ts'
 import { guardFiles } from '../../model/direct/guard-files.ts'
 import { guestTag } from './guest-tags.ts'

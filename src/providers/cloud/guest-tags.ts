@@ -1,5 +1,5 @@
 /** The tags that a cloud machine reads about itself. `guest-script.ts` is their reader. */
-import { labelTime } from '../../model/labels.ts'
+import { labelTime } from '../../model/labels/index.ts'
 
 type Tags = Record<string, string>
 

@@ -1,6 +1,6 @@
 /** The settings that backends of virtual machines have in common. */
 import { isIPv4 } from 'node:net'
-import type { MachineChoices, MachineSpec, Placement } from '../../model/machine.ts'
+import type { MachineChoices, MachineSpec, Placement } from '../../model/provision/machine.ts'
 import { ConfigError, type Config } from '../contract.ts'
 import type { Format, SettingsReader } from './settings.ts'
 import { loginNamePattern } from './user-data.ts'

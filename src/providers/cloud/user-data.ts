@@ -1,6 +1,6 @@
 /** The cloud-init user data of an SSH box. It holds no Leasehold token and no cloud credential, because cloud APIs can read it back. */
 import { gzipSync } from 'node:zlib'
-import { labelValue } from '../../model/labels.ts'
+import { labelValue } from '../../model/labels/index.ts'
 import type { CreateRequest } from '../contract.ts'
 import { guestScript, scriptFolder, timedGuardScript } from './guest-script.ts'
 

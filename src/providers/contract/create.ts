@@ -1,7 +1,7 @@
 /** Creating a box. */
 import type { InstallationId, LeaseId, Ref } from '../../model/ids.ts'
-import type { MachineSpec } from '../../model/machine.ts'
-import type { Setup } from '../../model/setup.ts'
+import type { MachineSpec } from '../../model/provision/machine.ts'
+import type { Setup } from '../../model/provision/setup.ts'
 import type { BootFailure, CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
 
 export interface CreateRequest {

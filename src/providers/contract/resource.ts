@@ -1,5 +1,5 @@
 /** How a provider describes a resource, and what every call has in common. */
-import type { BootFailure } from '../../model/boot.ts'
+import type { BootFailure } from '../../model/provision/boot.ts'
 import type { OperationClass, RateReport } from '../../model/budget.ts'
 import type { GuardState } from '../../model/direct/guard-files.ts'
 import type { ScopeId } from '../../model/ids.ts'

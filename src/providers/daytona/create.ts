@@ -1,8 +1,8 @@
 /** Creates a sandbox. The attempt token determines its unique name, so the call can be repeated. */
 import type { CreateSandbox } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
-import type { MachineChoices, MachineSpec, Placement } from '../../model/machine.ts'
-import { setupVariable } from '../../model/setup.ts'
+import type { MachineChoices, MachineSpec, Placement } from '../../model/provision/machine.ts'
+import { setupVariable } from '../../model/provision/setup.ts'
 import { withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, hasCode, isFailure, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { placementsIn } from '../cloud/machines.ts'

@@ -1,5 +1,5 @@
 /** A sandbox has no boot hook. Its setup program is in a variable, and is started through the toolbox API once the sandbox runs. */
-import { startSetup } from '../../model/setup.ts'
+import { startSetup } from '../../model/provision/setup.ts'
 import type { OperationOutcome, ResourceIdentity } from '../contract.ts'
 import type { Daytona } from './client.ts'
 import { locate } from './read.ts'

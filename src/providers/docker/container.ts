@@ -1,6 +1,6 @@
 /** The create request for a box's container. */
 import { labelLines } from '../../model/direct/guard-files.ts'
-import { labelTime } from '../../model/labels.ts'
+import { labelTime } from '../../model/labels/index.ts'
 import type { CreateRequest } from '../contract.ts'
 import type { Image } from './api.ts'
 import type { DockerConfig } from './config.ts'

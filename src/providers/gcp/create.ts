@@ -2,7 +2,7 @@
 import { errorText } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { directLifetimeSeconds } from '../../model/direct/lifetime.ts'
-import type { MachineSpec, Placement } from '../../model/machine.ts'
+import type { MachineSpec, Placement } from '../../model/provision/machine.ts'
 import { tooManyLabels, withBackendTags } from '../cloud/backend-tags.ts'
 import { CloudError, hasCode, rejection, requireRegion, wasRefused } from '../cloud/errors.ts'
 import { guardTags } from '../cloud/guest-tags.ts'

@@ -1,5 +1,5 @@
 /** The price of a predefined machine type: its cores and memory, at the rates of the Cloud Billing catalog. */
-import type { Placement } from '../../model/machine.ts'
+import type { Placement } from '../../model/provision/machine.ts'
 import { pagesOf } from '../cloud/pages.ts'
 import { onlyPrice } from '../cloud/price.ts'
 import type { CallContext, ListPrice } from '../contract.ts'

@@ -1,5 +1,5 @@
 /** The net price of a server type, in the account's currency. */
-import type { Placement } from '../../model/machine.ts'
+import type { Placement } from '../../model/provision/machine.ts'
 import { outboundFetch } from '../cloud/outbound.ts'
 import { onlyPrice } from '../cloud/price.ts'
 import type { CallContext, ListPrice } from '../contract.ts'

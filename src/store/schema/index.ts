@@ -18,7 +18,7 @@ import type {
 import type { CompactedTable, FleetsTable } from './fleets.ts'
 import type { PruneTables } from './prune.ts'
 import type { ReplicasTable } from './replicas.ts'
-import type { StopCode } from '../../model/stop.ts'
+import type { StopCode } from '../../model/installation/stop.ts'
 import type { AuditKind } from '../../model/wire/audit.ts'
 import type { AttemptId, InstallationId, InstanceId, LeaseId, Ref, RemovalId, ScopeId } from '../../model/ids.ts'
 import type { Due } from './due.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { explain, type ExplainInput, type Explanation } from '../../../src/model/explain.ts'
+import { explain, type ExplainInput, type Explanation } from '../../../src/model/explain/index.ts'
 import { clock, evidence, hour, instance, machine, margin, ownerGone, T, verdictOn } from './build.ts'
 
 const now = clock.now

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { keepLabel } from '../../../src/model/keep.ts'
-import { brokeredLabels, fleetLabels, reservedKeys } from '../../../src/model/labels.ts'
+import { keepLabel } from '../../../src/model/labels/keep.ts'
+import { brokeredLabels, fleetLabels, reservedKeys } from '../../../src/model/labels/index.ts'
 
 describe('keep labels', () => {
   it.each([

@@ -1,6 +1,6 @@
 /** How a sweep treats signed tags, resources from before a fork, and signs that the ledger was rewound. */
 import { describe, expect, it } from 'vitest'
-import type { MacVerdict } from '../../../src/model/mac.ts'
+import type { MacVerdict } from '../../../src/model/labels/mac.ts'
 import { rewindOf, type OwnIdentity } from '../../../src/model/sweep/own-identity.ts'
 import { isPlainlyTracked } from '../../../src/model/sweep/plainly-tracked.ts'
 import { reasonOf, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'

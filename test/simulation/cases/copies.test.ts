@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { adoptInstallation, forkInstallation, readInstallationView, rotateKey } from '../../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
-import { makeMac } from '../../../src/engine/keyring.ts'
+import { makeMac } from '../../../src/engine/identity/keyring.ts'
 import { currentKey, listKeys } from '../../../src/store/keys.ts'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
 import type { Store } from '../../../src/store/store.ts'

@@ -2,7 +2,7 @@
  * An engine and the simulated cloud on one frozen clock. The engine is manual unless `live` is set. A test changes single answers of the cloud with
  * faults, or with hooks when it must act at an exact moment.
  */
-import { makeMac } from '../../../src/engine/keyring.ts'
+import { makeMac } from '../../../src/engine/identity/keyring.ts'
 import { readInstallation } from '../../../src/store/installation.ts'
 import { listKeys } from '../../../src/store/keys.ts'
 import { mkdtempSync, rmSync } from 'node:fs'

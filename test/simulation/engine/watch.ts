@@ -5,7 +5,7 @@
 import type { CreateRequest, Provider, ReadOutcome, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { blockedBy, type HoldFacts } from '../../../src/model/removal/blocks.ts'
 import { resourceKey } from '../../../src/model/removal/identity.ts'
-import { keepLabel } from '../../../src/model/keep.ts'
+import { keepLabel } from '../../../src/model/labels/keep.ts'
 import type { LyingCloud } from './cloud.ts'
 import type { Violation, WorldDatabase } from './database.ts'
 import type { Life } from './life.ts'

@@ -5,7 +5,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { upkeep, type Engine } from '../../../src/engine/engine.ts'
-import { lockMs, type RowLock } from '../../../src/engine/pipeline.ts'
+import { lockMs, type RowLock } from '../../../src/engine/pipeline/index.ts'
 import { provisionPipeline } from '../../../src/engine/provision/index.ts'
 import { removePipeline } from '../../../src/engine/remove/index.ts'
 import type { Provider, RemoveOutcome } from '../../../src/providers/contract.ts'

@@ -9,7 +9,7 @@ import {
   type Gap,
   type MonthUsage,
   type ProjectLimits,
-} from '../../../model/limit-gaps.ts'
+} from '../../../model/lease/limit-gaps.ts'
 import { projectDrift } from '../../../model/settings/declared.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { machineTimes } from '../../../store/costs.ts'

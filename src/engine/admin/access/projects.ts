@@ -13,7 +13,7 @@ import type { Session, Tx } from '../../../store/store.ts'
 import { requireFull, requireGlobalAdmin, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { spending } from '../../cost/caps.ts'
-import { requireActiveProject } from '../../validate-filters.ts'
+import { requireActiveProject } from '../../reports/validate-filters.ts'
 import { event } from '../../record.ts'
 import { defaultProject } from './bootstrap.ts'
 

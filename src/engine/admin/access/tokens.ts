@@ -11,7 +11,7 @@ import type { Tx } from '../../../store/store.ts'
 import { projectFor, requireAdmin, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
-import { requireKnown, requireActiveProject } from '../../validate-filters.ts'
+import { requireKnown, requireActiveProject } from '../../reports/validate-filters.ts'
 import { tokenWarnings } from './limit-gaps.ts'
 
 export const tokenPrefix = 'lhx_'

@@ -8,7 +8,7 @@ import { newestEvent, readEvents } from '../../../store/events.ts'
 import type { EventRow, EventTargetRow } from '../../../store/event-rows.ts'
 import { requireFull, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { requireKnown } from '../../validate-filters.ts'
+import { requireKnown } from '../../reports/validate-filters.ts'
 import type { FeedWatch } from './feed-watch.ts'
 
 export const eventView = ({ event, targets }: { event: EventRow; targets: readonly EventTargetRow[] }): EventView => ({

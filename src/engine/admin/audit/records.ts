@@ -7,7 +7,7 @@ import { bodyOf, listAudit, type AuditRecord } from '../../../store/audit.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireAdmin, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { requireKnown } from '../../validate-filters.ts'
+import { requireKnown } from '../../reports/validate-filters.ts'
 
 const view = (record: AuditRecord): AuditRecordView => ({
   id: record.id,

@@ -1,9 +1,9 @@
 /** Creates and updates the projects, backends and fleets that the configuration declares. It deletes nothing. */
 import { errorText } from '../../../lib/redact.ts'
-import { defaultTtlSeconds } from '../../../model/clocks.ts'
+import { defaultTtlSeconds } from '../../../model/lease/clocks.ts'
 import { toMicros } from '../../../model/cost.ts'
-import { longestFleetTtlSeconds } from '../../../model/fleet.ts'
-import { normaliseMachine } from '../../../model/machine.ts'
+import { longestFleetTtlSeconds } from '../../../model/fleet/index.ts'
+import { normaliseMachine } from '../../../model/provision/machine.ts'
 import { changedKeys, type DeclaredBackend, type DeclaredFleet, type DeclaredProject } from '../../../model/settings/declared.ts'
 import type { Config } from '../../../providers/contract.ts'
 import { findBackend } from '../../../store/backends.ts'

@@ -3,7 +3,7 @@ import type { AccessPolicy, Config } from '../../../providers/contract.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { projectFor, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { refuseBackend, requireKnown } from '../../validate-filters.ts'
+import { refuseBackend, requireKnown } from '../../reports/validate-filters.ts'
 import { providerNamed } from './backends.ts'
 
 /** The permissions that a backend needs in its cloud. @throws LeaseholdError forbidden, bad_request */

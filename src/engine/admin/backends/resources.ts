@@ -5,8 +5,8 @@ import type { Config } from '../../../providers/contract.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { projectFor, requireAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { refuseBackend } from '../../validate-filters.ts'
-import { listAll } from '../../list-all.ts'
+import { refuseBackend } from '../../reports/validate-filters.ts'
+import { listAll } from '../../backends/list-all.ts'
 import { providerNamed } from './backends.ts'
 
 const deadlineMs = 50_000

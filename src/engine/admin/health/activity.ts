@@ -4,7 +4,7 @@ import type { ActivityView } from '../../../model/wire/index.ts'
 import { deletionsByHour, hourMs, leasesByHour } from '../../../store/activity.ts'
 import type { Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { requireKnown } from '../../validate-filters.ts'
+import { requireKnown } from '../../reports/validate-filters.ts'
 
 /** Oldest first. The last hour is the current one. */
 export const readActivity = async (context: EngineContext, actor: Actor, hours: number, named?: string): Promise<ActivityView[]> => {

@@ -3,7 +3,7 @@ import { disagreements, leftToOthers, servedBy } from '../../../model/settings/r
 import type { DoctorCheck } from '../../../model/wire/index.ts'
 import { liveSettings } from '../../../store/replicas.ts'
 import type { Session } from '../../../store/store.ts'
-import { lockMs } from '../../pipeline.ts'
+import { lockMs } from '../../pipeline/index.ts'
 
 /** None for a single replica. One that has been silent for longer than its locks last is not counted. */
 export const checkReplicas = async (session: Session, now: number, project: string | null): Promise<DoctorCheck[]> => {

@@ -1,13 +1,13 @@
 /** Reads instances, limited to the projects that the token can see. */
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { InstanceState, InstanceView } from '../../../model/wire/index.ts'
-import { shownBy, type ReportFilter } from '../../../model/report-filter.ts'
+import { shownBy, type ReportFilter } from '../../../model/reports/filter.ts'
 import { boundKinds, findInstance, listInstances as list } from '../../../store/instances.ts'
 import { leasesByIds, type LeaseRow } from '../../../store/leases.ts'
 import { requireFull, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { requireKnown, requireLabel } from '../../validate-filters.ts'
-import { companionsOf, conditionsOf, marked } from '../../report-marks.ts'
+import { requireKnown, requireLabel } from '../../reports/validate-filters.ts'
+import { companionsOf, conditionsOf, marked } from '../../reports/marks.ts'
 import { instanceViews } from '../../leases/views.ts'
 
 /** Newest first. */

@@ -1,6 +1,6 @@
 /** Manual review of a stopped removal: acknowledge its missing resources, or close it. */
 import { LeaseholdError } from '../../../model/errors.ts'
-import { isLive } from '../../../model/lease.ts'
+import { isLive } from '../../../model/lease/index.ts'
 import { contradictedRemovals, resolveReviews } from '../../remove/findings.ts'
 import { readRemaining } from '../../remove/remaining.ts'
 import { isContradicted } from '../../../model/removal/advice.ts'
@@ -15,7 +15,7 @@ import {
 } from '../../../model/removal/record.ts'
 import { canWithdraw, isOrphanCause, isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement, missingText, type Acknowledged, type Seen } from '../../../model/removal/stopped.ts'
-import { isLeftByFork } from '../../../model/stop.ts'
+import { isLeftByFork } from '../../../model/installation/stop.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
 import { attemptById, recordedMachine, type AttemptRow } from '../../../store/attempts.ts'
 import { appendEvents } from '../../../store/events.ts'

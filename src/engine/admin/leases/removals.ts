@@ -20,7 +20,7 @@ import {
 import { isOverRemoval } from '../../../model/removal/state.ts'
 import { awaitsAcknowledgement, isMissing, missingText } from '../../../model/removal/stopped.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { isAbandonedByFork, isLeftByFork } from '../../../model/stop.ts'
+import { isAbandonedByFork, isLeftByFork } from '../../../model/installation/stop.ts'
 import type { RemovalView } from '../../../model/wire/removals.ts'
 import { listBackends } from '../../../store/backends.ts'
 import { rowsIn } from '../../../store/bulk.ts'
@@ -32,7 +32,7 @@ import { waitsUntil } from '../../../store/due.ts'
 import { removalsByIds, unfinishedRemovals, type RemovalRow } from '../../../store/removals.ts'
 import { requireFull, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { requireKnown } from '../../validate-filters.ts'
+import { requireKnown } from '../../reports/validate-filters.ts'
 
 const standingOf = (context: EngineContext, row: RemovalRow, { own, contradicted, attempt, config }: Related): RemovalStatus => ({
   id: row.id,

@@ -1,13 +1,13 @@
 /** Reads a lease's resource from its provider: found, missing or unknown. A failed read is never `missing` (I5). */
 import { DeadlineError, withDeadline } from '../../../lib/deadline.ts'
 import { errorText } from '../../../lib/redact.ts'
-import { absenceCountsFrom, notVisibleYetText } from '../../../model/absence.ts'
+import { absenceCountsFrom, notVisibleYetText } from '../../../model/provision/absence.ts'
 import type { Ref } from '../../../model/ids.ts'
 import type { AuditRow } from '../../../model/wire/index.ts'
 import type { FoundResource, Provider, ResourceIdentity } from '../../../providers/contract.ts'
-import { reportAccount, type BackendKey } from '../../account.ts'
+import { reportAccount, type BackendKey } from '../../backends/account.ts'
 import type { EngineContext } from '../../context.ts'
-import { consistencyWindowEnd } from '../../consistency-window.ts'
+import { consistencyWindowEnd } from '../../backends/consistency-window.ts'
 
 export interface ResourceCheck {
   cloudStatus: AuditRow['cloudStatus']

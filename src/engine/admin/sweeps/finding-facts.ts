@@ -1,10 +1,10 @@
 /** The owner, resource kinds and labels of findings, for report filters. */
-import type { ReportFacts } from '../../../model/report-filter.ts'
+import type { ReportFacts } from '../../../model/reports/filter.ts'
 import { rowsIn } from '../../../store/bulk.ts'
 import type { FindingRow } from '../../../store/findings.ts'
 import type { LeaseRow } from '../../../store/leases.ts'
 import type { Session } from '../../../store/store.ts'
-import type { MemberSnapshot } from '../../member-snapshot.ts'
+import type { MemberSnapshot } from '../../reports/member-snapshot.ts'
 
 export const nothingKnown: ReportFacts = { owner: null, kinds: null, labels: null }
 

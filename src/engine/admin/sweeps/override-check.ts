@@ -6,7 +6,7 @@ import { findBackend, listBackends } from '../../../store/backends.ts'
 import { findingsAbout } from '../../../store/findings.ts'
 import { projectFor, requireOperator, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { refuseBackend } from '../../validate-filters.ts'
+import { refuseBackend } from '../../reports/validate-filters.ts'
 import { event } from '../../record.ts'
 import { auditOperator } from '../../operator-audit.ts'
 

@@ -11,7 +11,7 @@ import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } fr
 import type { Session } from '../../../store/store.ts'
 import { ownerOf, requireApprover, requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { requireKnown } from '../../validate-filters.ts'
+import { requireKnown } from '../../reports/validate-filters.ts'
 import { event } from '../../record.ts'
 import { readObstacles } from '../../../store/obstacles.ts'
 import { droppedOf, entriesOf, planTargets, writePlan } from '../../sweep/approved.ts'

@@ -9,7 +9,7 @@ import { listSweeps as list, sweepById, type SweepRow } from '../../../store/swe
 import type { Session, Tx } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { refuseBackend, requireKnown } from '../../validate-filters.ts'
+import { refuseBackend, requireKnown } from '../../reports/validate-filters.ts'
 import { statusesOf, subjectsOf } from '../../explain/verdicts.ts'
 import { dryRun } from '../../sweep/dry-run.ts'
 import { unenrolledWork, type SweepWork } from '../../sweep/load.ts'

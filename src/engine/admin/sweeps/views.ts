@@ -4,7 +4,7 @@ import { eligibleAt } from '../../../model/sweep/quarantine.ts'
 import type { HeldBackView, SweepOrphanView, SweepView } from '../../../model/wire/index.ts'
 import type { SweepRow } from '../../../store/sweeps.ts'
 import { explainStatus, type OrphanStatus } from '../../explain/verdicts.ts'
-import type { Blocker } from '../../../model/explain.ts'
+import type { Blocker } from '../../../model/explain/index.ts'
 import type { SweepReport } from '../../sweep/report.ts'
 
 export const blockerViews = (heldBack: readonly Blocker[]): HeldBackView[] =>

@@ -1,0 +1,91 @@
+/**
+ * Reports a backend whose credentials lead to a different account than the one its boxes are in. Every caller that reads the account
+ * reports this, in every sweep mode: without sweeps, a removal, a create or a read is the first to notice.
+ */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
+import type { Provider, ScopeOutcome } from '../../providers/contract.ts'
+import type { Session, Tx } from '../../store/store.ts'
+import { findBackend } from '../../store/backends.ts'
+import { openAmong } from '../../store/findings.ts'
+import { reportFinding, resolveAbout } from '../record.ts'
+import type { EngineContext } from '../context.ts'
+
+export interface BackendKey {
+  project: string
+  backend: string
+}
+
+export interface OpenRef {
+  ref: string
+  scope: string
+  name: string
+}
+
+/** Includes creates that got no response: any resource they made is in that account. */
+export const openRefsElsewhere = ({ db }: Session, { project, backend }: BackendKey, reached: string): Promise<OpenRef[]> =>
+  db
+    .selectFrom('instances')
+    .innerJoin('attempts', 'attempts.instance_id', 'instances.id')
+    .select(['instances.ref', 'attempts.scope', 'instances.name'])
+    .distinct()
+    .where('instances.project', '=', project)
+    .where('instances.backend', '=', backend)
+    .where('instances.state', '<>', 'terminated')
+    .where('attempts.outcome', '<>', 'absent')
+    .where('attempts.scope', '<>', reached as never)
+    .orderBy('instances.ref')
+    .limit(1000)
+    .execute()
+
+const targetOf = ({ project, backend }: BackendKey) => ({ type: 'backend', id: `${project}/${backend}`, name: backend })
+
+/** Opens or resolves the finding. It resolves only when the backend's own account is reached and no ref is open in another. */
+export const recordAccount = async (tx: Tx, of: BackendKey, reached: string): Promise<void> => {
+  const scope = (await findBackend(tx, of.project, of.backend))?.scope ?? null
+  const openRefs = await openRefsElsewhere(tx, of, reached)
+  const target = targetOf(of)
+  if (openRefs.length === 0 && (scope === null || scope === reached)) return resolveAbout(tx, 'backend', [target.id], 'scope-stranded')
+  const accounts = [...new Set(openRefs.length === 0 && scope !== null ? [scope] : openRefs.map((one) => one.scope))]
+  await reportFinding(tx, {
+    code: 'scope-stranded',
+    project: of.project,
+    scope: accounts[0] ?? null,
+    target,
+    message: `the credentials of backend ${of.backend} now point to ${reached}; ${openRefs.length} refs are still open in ${accounts.join(', ')}. Their resources are not checked or deleted until the credentials point to ${accounts.join(', ')} again`,
+    evidence: { reached, openRefs },
+    // Only a change of account counts as a change of the finding, not refs that end meanwhile.
+    fingerprint: JSON.stringify({ reached, accounts }),
+  })
+}
+
+const isReported = async (session: Session, of: BackendKey): Promise<boolean> =>
+  (await openAmong(session, [{ code: 'scope-stranded', targetType: 'backend', targetId: targetOf(of).id }])).length > 0
+
+/** Reevaluates the finding if one is open. */
+export const resolveStranded = async (tx: Tx, of: BackendKey, reached: string): Promise<void> => {
+  if (await isReported(tx, of)) await recordAccount(tx, of, reached)
+}
+
+/** Skips the write in the usual case, where the account is unchanged and no finding is open. */
+export const reportAccount = async (
+  { store }: Pick<EngineContext, 'store'>,
+  of: BackendKey,
+  reached: string,
+  scope: string,
+): Promise<void> => {
+  if (reached === scope && !(await store.read((session) => isReported(session, of)))) return
+  await store.write((tx) => recordAccount(tx, of, reached))
+}
+
+export const scopeOf = (
+  provider: Provider,
+  config: Record<string, unknown>,
+  options: { isNewBackend?: true } = {},
+): Promise<ScopeOutcome> =>
+  withDeadline(
+    `reading the account through ${provider.name}`,
+    provider.callDeadlineSeconds * 1000,
+    new AbortController().signal,
+    (signal) => provider.scope(config, { ...options, signal }),
+  ).catch((error: unknown) => ({ kind: 'unknown', error: errorText(error) }))

@@ -1,0 +1,85 @@
+/**
+ * Checks which account this process's credentials reach. Rows of another account, such as a box on another machine, are left to replicas
+ * that reach it, because a not-found in one account proves nothing about another.
+ */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
+import { otherAccount } from '../../model/account.ts'
+import { reportAccount, type BackendKey } from './account.ts'
+import { rethrowIfDeferred } from '../budget/deferral.ts'
+import type { EngineContext } from '../context.ts'
+import type { CallContext, Provider, ScopeOutcome } from '../../providers/contract.ts'
+
+const rememberMs = 60_000
+/** The retry delay for an unreachable row, and how long a mismatched account is cached. */
+export const outOfReachMs = 5_000
+
+export interface Unreached {
+  why: string
+  /** The account that was reached instead; null: the account could not be read. */
+  reached: string | null
+  /** The provider's failure code, if the account does not exist. */
+  missing?: string | undefined
+}
+export interface BackendAccess extends BackendKey {
+  provider: Provider
+  config: Record<string, unknown>
+  /** The backend's row is gone, so no finding is reported for it. */
+  backendMissing?: boolean
+}
+/**
+ * @param as `now`: bypass the cache, for a decision that would be wrong in another account
+ * @returns null when the scope is reached
+ */
+export type Reach = (access: BackendAccess, scope: string, signal: AbortSignal, as?: 'remembered' | 'now') => Promise<Unreached | null>
+
+type Reached = ScopeOutcome & { kind: 'known' }
+
+const elsewhere = ({ scope: reached, advice }: Reached, scope: string): Unreached | null =>
+  reached === scope ? null : { why: otherAccount(reached, scope) + (advice ? `: ${advice}` : ''), reached }
+
+export const createReach = (
+  context: Pick<EngineContext, 'store' | 'log'>,
+  contextOf = (signal: AbortSignal): CallContext => ({ signal }),
+): Reach => {
+  const known = new Map<string, Reached & { until: number }>()
+  const reported = new Map<string, { scope: string; until: number }>()
+  /** Reports once a minute, and whenever the account changes. */
+  const report = async ({ project, backend }: BackendKey, reached: string, scope: string): Promise<void> => {
+    const key = `${project}/${backend} ${scope}`
+    const before = reported.get(key)
+    const now = performance.now()
+    if (before?.scope === reached && before.until > now) return
+    reported.set(key, { scope: reached, until: now + rememberMs })
+    try {
+      await reportAccount(context, { project, backend }, reached, scope)
+    } catch (error) {
+      reported.delete(key)
+      context.log.warn({ backend: `${project}/${backend}`, error: errorText(error) }, 'could not report the account of a backend')
+    }
+  }
+  return async (access, scope, signal, as = 'remembered') => {
+    const { provider, config } = access
+    const key = `${provider.name} ${JSON.stringify(config)}`
+    const remembered = known.get(key)
+    if (as === 'remembered' && remembered && remembered.until > performance.now()) {
+      if (access.backendMissing !== true) await report(access, remembered.scope, scope)
+      return elsewhere(remembered, scope)
+    }
+    const answer: ScopeOutcome = await withDeadline(
+      `reading the account of ${provider.name}`,
+      provider.callDeadlineSeconds * 1000,
+      signal,
+      (inner) => provider.scope(config, contextOf(inner)),
+    ).catch((error: unknown) => {
+      rethrowIfDeferred(error)
+      return { kind: 'unknown', error: errorText(error) } as const
+    })
+    if (answer.kind === 'unknown')
+      return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
+    // Cache a mismatch only briefly, so that restored credentials are noticed soon.
+    known.set(key, { ...answer, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
+    if (access.backendMissing !== true) await report(access, answer.scope, scope)
+    return elsewhere(answer, scope)
+  }
+}

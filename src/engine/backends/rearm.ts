@@ -1,0 +1,107 @@
+/** Moves the backstop of a box that outlives its lease or belongs to a fleet. No other file calls a provider's `rearm`. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
+import { retainSeconds } from '../../model/lease/clocks.ts'
+import { stopForPossibleCopy, type Stop } from '../../model/installation/stop.ts'
+import type { Provider, ResourceIdentity, UpdateOutcome } from '../../providers/contract.ts'
+import { recordBackstop } from '../../store/attempts.ts'
+import { lockedNow, type QueueTable } from '../../store/due.ts'
+import { recheckBox } from '../../store/fleets.ts'
+import { readInstallation } from '../../store/installation.ts'
+import { instancesByIds } from '../../store/instances.ts'
+import { readObstacles, stopsAmong } from '../../store/obstacles.ts'
+import type { Session } from '../../store/store.ts'
+import type { EngineContext } from '../context.ts'
+import { isLockValid, type RowLock } from '../pipeline/index.ts'
+
+/** How long after its lease's TTL a box ends itself, so that the coordinator's removal comes first. */
+export const backstopSeconds = (provider: Pick<Provider, 'backstopSeconds'>): number => provider.backstopSeconds ?? 300
+
+export interface Backstop {
+  provider: Provider
+  identity: ResourceIdentity
+  config: Record<string, unknown>
+  instanceId: string
+  /** ms, when the box's record was made. */
+  madeAt: number
+  /** The lock on the row that requires the update. */
+  lock: RowLock
+  table: QueueTable
+  /** See `RearmContext`. */
+  outranks?: true
+  /** Receives the provider's reason if the call fails. */
+  onError?: (why: string) => void
+}
+
+/**
+ * - `stopped`: another copy of the database may be using the box, so its backstop is left unchanged.
+ * - `none`: the provider cannot move a backstop.
+ */
+export type Moved = 'moved' | 'failed' | 'stopped' | 'none'
+
+/**
+ * `order` ranks competing updates by the instance's fence, which grows with each holder; null: the lock was lost. It is offset by the time
+ * of the last adoption, because a restore rewinds the fences while boxes remember the higher ones.
+ */
+const readStopsAndOrder = async (
+  session: Session,
+  { lock, table, instanceId }: Backstop,
+): Promise<{ stops: Stop[]; order: number | null }> => {
+  // Holds block only deletions, so only stops matter here.
+  const stops = stopsAmong(await readObstacles(session, 0))
+  const base = (await readInstallation(session))?.adopted_at ?? 0
+  if (table === 'instances') return { stops, order: (await lockedNow(session, table, [lock])).size === 0 ? null : base + lock.fence }
+  const [instance] = await instancesByIds(session, [instanceId])
+  // Outrank the instance's current worker, which may still be setting the lease's backstop.
+  return { stops, order: base + (instance?.lock_fence ?? 0) + 1 }
+}
+
+/** A call finished after its timeout and may have overwritten a later holder's update, so check a fleet box again. */
+const afterLate = async ({ store, signals, log }: EngineContext, { instanceId, identity }: Backstop): Promise<void> => {
+  try {
+    await store.write((tx) => recheckBox(tx, instanceId))
+    signals.wake('provision')
+  } catch (error) {
+    log.debug({ box: identity.nativeId, error: errorText(error) }, 'could not recheck a box after a late TTL update')
+  }
+}
+
+/** A removal never arms a backstop that someone has removed, because its machine may be theirs by now. */
+const tryRearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds: number): Promise<Moved> => {
+  const { provider, identity, config, lock } = backstop
+  const move = provider.rearm?.bind(provider)
+  if (!move) return 'none'
+  const { stops, order } = await context.store.read((session) => readStopsAndOrder(session, backstop))
+  if (stopForPossibleCopy({ scope: identity.scope, at: backstop.madeAt }, stops) !== null) return 'stopped'
+  const isValid = (): boolean => isLockValid(lock)
+  if (order === null || !isValid()) return 'failed'
+  let moving: Promise<UpdateOutcome> | undefined
+  let answered = false
+  try {
+    const outcome = await withDeadline(`re-arming ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, lock.signal, (signal) => {
+      const context = {
+        signal,
+        stands: () => !signal.aborted && isValid(),
+        order,
+        onlyIfArmed: backstop.table === 'removals',
+        outranks: backstop.outranks,
+      }
+      return (moving = move(identity, lifetimeSeconds, config, context).finally(() => (answered = true)))
+    })
+    if (outcome?.rate?.throttled === true) return 'failed'
+    return 'moved'
+  } catch (error) {
+    if (!answered) void moving?.catch(() => {}).then(() => afterLate(context, backstop))
+    backstop.onError?.(errorText(error))
+    context.log.warn({ box: identity.nativeId, error: errorText(error) }, 'could not extend the backstop TTL of a box')
+    return 'failed'
+  }
+}
+
+/** By default, sets the backstop to 24 h from now. A failure is logged, and the next run retries. */
+export const rearm = async (context: EngineContext, backstop: Backstop, lifetimeSeconds = retainSeconds): Promise<Moved> => {
+  const moved = await tryRearm(context, backstop, lifetimeSeconds)
+  if (moved === 'moved' && backstop.provider.backstop === 'destroys')
+    await context.store.write((tx) => recordBackstop(tx, backstop, { backstop: 'moved', backstop_at: tx.now + lifetimeSeconds * 1000 }))
+  return moved
+}

@@ -1,0 +1,64 @@
+/** The snapshot of a listed resource that a finding keeps as evidence. */
+import { redact } from '../../lib/redact.ts'
+import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
+import { completeCell, type Inventory } from '../../model/sweep/inventory.ts'
+import { maskedValue } from '../../model/reports/filter.ts'
+import type { FindingRow } from '../../store/findings.ts'
+
+/** Optional fields are missing in findings that older versions wrote. */
+export interface MemberSnapshot {
+  kind: string
+  nativeId: string
+  location: string
+  immutableId?: string
+  facts?: Record<string, string>
+  name?: string
+  state?: string
+  createdAt?: number | null
+  fixedAttemptToken?: string | null
+  tags?: { installation: string | null; attempt: string | null }
+  attachedTo?: readonly string[]
+  /** Null: unreadable. */
+  labels?: Readonly<Record<string, string>> | null
+}
+
+export const membersOf = (row: Pick<FindingRow, 'evidence'>): Partial<MemberSnapshot>[] =>
+  (JSON.parse(row.evidence) as { members?: Partial<MemberSnapshot>[] }).members ?? []
+
+/** The finding's members that this inventory could not have shown. A failed page must not shrink a group (I5). */
+export const uncoveredMembers = (
+  inventory: Inventory,
+  row: Pick<FindingRow, 'evidence'>,
+  listed: readonly MemberSnapshot[],
+): Partial<MemberSnapshot>[] =>
+  membersOf(row).filter(
+    ({ location = '', kind = '', nativeId }) =>
+      completeCell(inventory, location, kind) === null && !listed.some((one) => one.kind === kind && one.nativeId === nativeId),
+  )
+
+const redactedLabels = (labels: Readonly<Record<string, string>>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(labels).map(([key, value]) => [key, redact(`${key}=${value}`) === `${key}=${value}` ? value : maskedValue]),
+  )
+
+export const memberSnapshot = (seen: ObservedResource): MemberSnapshot & ObservedResource['resource'] => ({
+  ...seen.resource,
+  name: seen.name,
+  state: seen.providerState,
+  createdAt: seen.createdAt,
+  fixedAttemptToken: seen.fixedAttemptToken,
+  tags: { installation: seen.tags.installation, attempt: seen.tags.attempt },
+  attachedTo: [...seen.attachedTo],
+  labels: seen.labels === null ? null : redactedLabels(seen.labels),
+})
+
+/** Why a finding stays open. `hidden`: the listing should have shown the resource as managed. */
+export interface Recheck {
+  why: string
+  hidden: boolean
+  /** The members that remain in the finding for this reason. */
+  members: readonly Partial<MemberSnapshot>[]
+}
+
+/** By finding id. Null: every member is listed or gone. A missing entry was not checked. */
+export type Rechecks = ReadonlyMap<string, Recheck | null>

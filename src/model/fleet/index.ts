@@ -1,0 +1,153 @@
+/**
+ * Pure decisions for fleets (warm pools). The fleet pipeline carries them out.
+ *
+ * - **Ready** boxes are unleased and can be leased now. **Coming** boxes are being created, ready, or being wiped.
+ * - A leased box returns to the pool only after its wipe is verified.
+ * - **Churn** means boxes that ended early without ever being leased. After three in half an hour, no more are created until the fleet is
+ * resumed or scaled.
+ */
+import { capSeconds, retainSeconds } from '../lease/clocks.ts'
+import type { InstanceState } from '../wire/index.ts'
+
+/** How often an idle box is checked and its backstop extended, and how long such a check stays valid. */
+export const upkeepMs = 300_000
+export const checkValidMs = 2 * upkeepMs
+/** How long an unleased box may live after the coordinator last extended its backstop. */
+export const idleLifeMs = retainSeconds * 1000
+/** A fleet's TTL is shorter than a box's lifetime, because some of that passes before the box is leased. */
+export const longestFleetTtlSeconds = capSeconds - 7200
+export const largestFleet = 1000
+/** Per reconciliation, so that a large fleet is not created in one transaction. */
+const mostAtOnce = 20
+/** How long a surplus of returned boxes is kept, since they may be leased again soon. */
+const surplusRestMs = 600_000
+const churnLimit = 3
+const churnMs = 1_800_000
+/** The delay after a box ended early: a provider that just failed is likely to fail again at once. */
+const pauseAfterEarlyEndMs = 60_000
+
+export interface FleetFacts {
+  size: number
+  ttlSeconds: number
+  /** When a user last changed the fleet, in ms. */
+  changedAt: number
+  paused: boolean
+  held: boolean
+  deleted: boolean
+}
+
+export interface MemberFacts {
+  id: string
+  state: InstanceState
+  /** The box is leased. */
+  taken: boolean
+  wiping: boolean
+  createdAt: number
+  changedAt: number
+  deadAt: number | null
+  /** When it was last seen alive. */
+  checkedAt: number | null
+  served: number
+  /** The box is idle or being wiped, and must not be leased (`set-aside.ts`). */
+  aside: boolean
+}
+
+export type FleetRemovalCause = 'fleet-surplus' | 'fleet-deleted' | 'fleet-old'
+
+export interface FleetDecision {
+  create: number
+  remove: { id: string; cause: FleetRemovalCause }[]
+  /** Boxes that are being created and no longer needed. The provision pipeline is notified. */
+  settle: string[]
+  /** Why creation stops until the fleet is resumed or scaled; null if it does not. */
+  hold: string | null
+  /** The longest delay until the next check, in ms; null once a deleted fleet has no boxes left. */
+  recheckMs: number | null
+}
+
+/** Whether the box's backstop leaves a full TTL. An unknown `deadAt` counts as no. */
+export const livesLongEnough = (deadAt: number | null, ttlSeconds: number, now: number): boolean =>
+  deadAt !== null && deadAt - now >= ttlSeconds * 1000
+
+/** A box is leased only if it will outlive the lease and was recently seen alive. */
+export const isReady = (
+  member: { state: InstanceState; deadAt: number | null; checkedAt: number | null },
+  ttlSeconds: number,
+  now: number,
+) => member.state === 'idle' && livesLongEnough(member.deadAt, ttlSeconds, now) && (member.checkedAt ?? 0) > now - checkValidMs
+
+const isEnded = (member: MemberFacts): boolean => member.state === 'terminating' || member.state === 'terminated'
+
+/** Boxes that were created after the fleet's last change and ended early without being leased, so no user action explains their end. */
+export const earlyEnds = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): MemberFacts[] =>
+  members.filter(
+    (one) =>
+      isEnded(one) &&
+      one.served === 0 &&
+      one.createdAt >= fleet.changedAt &&
+      one.changedAt - one.createdAt < churnMs &&
+      now - one.changedAt < churnMs,
+  )
+
+const recheckMs = 15_000
+
+/** @param members the boxes that are not terminated, and those that ended within the last half hour */
+export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): FleetDecision => {
+  const living = members.filter((one) => !isEnded(one))
+  const idle = living.filter((one) => one.state === 'idle' && !one.taken).toSorted((a, b) => a.createdAt - b.createdAt)
+  const underWay = living.filter((one) => !one.taken && (one.state === 'pending' || one.state === 'provisioning'))
+  const nothing: FleetDecision = { create: 0, remove: [], settle: [], hold: null, recheckMs }
+  if (fleet.deleted)
+    return {
+      ...nothing,
+      remove: idle.map(({ id }) => ({ id, cause: 'fleet-deleted' })),
+      settle: underWay.map(({ id }) => id),
+      recheckMs: living.length === 0 ? null : recheckMs,
+    }
+  const quiet = fleet.paused || fleet.held
+  // A box that is set aside does not count towards the size, and is not deleted as surplus or old.
+  const usable = idle.filter((one) => !one.aside)
+  // The backstop of a just-returned box may not be extended yet. Its first check retries that, and only then can it count as too old.
+  const isChecked = (one: MemberFacts): boolean => one.served === 0 || (one.checkedAt ?? 0) > one.changedAt
+  const old = quiet
+    ? []
+    : usable.filter((one) => one.deadAt !== null && isChecked(one) && !livesLongEnough(one.deadAt, fleet.ttlSeconds, now))
+  const fresh = usable.filter((one) => !old.includes(one))
+  // At most `size` set-aside boxes are replaced. Replacements may be set aside too, which must not cause endless creates.
+  const excess = Math.max(0, living.filter((one) => one.aside).length - fleet.size)
+  const coming = excess + fresh.length + underWay.length + living.filter((one) => one.wiping && !one.aside).length
+  // A scale-down by a user takes effect at once. Any other surplus is kept for a while first.
+  const isScaledDown = (one: MemberFacts): boolean =>
+    one.changedAt < fleet.changedAt || (one.served === 0 && one.createdAt < fleet.changedAt)
+  const rested = fresh.filter((one) => isScaledDown(one) || now - one.changedAt >= surplusRestMs)
+  // A wipe may fail, so a box being wiped does not make another one surplus.
+  const surplus = rested.slice(0, Math.max(0, fresh.length + underWay.length - fleet.size))
+  const remove: FleetDecision['remove'] = [
+    ...surplus.map(({ id }) => ({ id, cause: 'fleet-surplus' as const })),
+    ...old.map(({ id }) => ({ id, cause: 'fleet-old' as const })),
+  ]
+  if (quiet || coming >= fleet.size) return { ...nothing, remove }
+  const endedEarly = earlyEnds(fleet, members, now)
+  if (endedEarly.length >= churnLimit)
+    return { ...nothing, remove, hold: `${endedEarly.length} of its boxes ended within 30 min of creation without being leased` }
+  const last = Math.max(0, ...endedEarly.map((one) => one.changedAt))
+  if (endedEarly.length > 0 && now < last + endedEarly.length * pauseAfterEarlyEndMs) return { ...nothing, remove }
+  const missing = fleet.size - coming
+  return { ...nothing, remove, create: Math.min(missing, mostAtOnce), recheckMs: missing > mostAtOnce ? 0 : recheckMs }
+}
+
+export type AfterRelease = 'wipe' | 'remove'
+
+/**
+ * Decides what a fleet does with a box whose release does not say whether to delete it. The box is wiped and reused if its provider can
+ * wipe and it would live long enough for another lease. Otherwise it is deleted and replaced.
+ */
+export const decideReturned = (
+  fleet: Pick<FleetFacts, 'deleted' | 'ttlSeconds'> | null,
+  provider: { wipes: boolean; rearms: boolean },
+  deadAt: number | null,
+  now: number,
+): AfterRelease =>
+  fleet !== null && !fleet.deleted && provider.wipes && (provider.rearms || livesLongEnough(deadAt, fleet.ttlSeconds, now))
+    ? 'wipe'
+    : 'remove'

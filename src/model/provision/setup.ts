@@ -1,0 +1,75 @@
+/** The `setup` script of a backend or fleet: the shell programs that run it in a box and that wait for its result. */
+import { quote } from '../../lib/shell-variables.ts'
+import { LeaseholdError } from '../errors.ts'
+
+/** EC2 allows 16 kB of user data, and the guard needs most of it. */
+const mostBytes = 4096
+
+/** Null if there is none. @throws LeaseholdError bad_request */
+export const checkSetup = (given: unknown, provider: { name: string; runsSetup?: true }): string | null => {
+  const refuse = (why: string): never => {
+    throw new LeaseholdError('bad_request', `setup: ${why}`)
+  }
+  if (given == null) return null
+  if (!provider.runsSetup) refuse(`provider ${provider.name} cannot run a setup script; omit it, or use docker or a cloud provider`)
+  if (typeof given !== 'string' || given.trim() === '' || given.includes('\0')) return refuse('must be the text of a script')
+  const bytes = new TextEncoder().encode(given).length
+  if (bytes > mostBytes) refuse(`the script has ${bytes} bytes, and at most ${mostBytes} fit; make it download the rest, or use an image`)
+  return given
+}
+
+export interface Setup {
+  /** Holds the files `script`, `pid`, `log` and, at the end, `status`. Its name has the box's ref, so an image of another box cannot have it. */
+  folder: string
+  /** POSIX sh that runs the script in the foreground. Only its first run in a box does anything. */
+  program: string
+}
+
+export const setupFolder = (ref: string): string => `/var/tmp/leasehold-setup-${ref}`
+
+export const setupOf = (given: string, ref: string): Setup => {
+  const [folder, script] = [setupFolder(ref), given.replaceAll('\r\n', '\n')]
+  // The interpreter is started by name, because /var/tmp may be mounted noexec.
+  const interpreter = /^#![ \t]*(\S+)[ \t]*(.*\S)?/.exec(script)?.slice(1).filter(Boolean) ?? ['/bin/sh', '-e']
+  const program = `umask 022
+mkdir -p ${folder} && cd ${folder} && mkdir started || exit 0
+echo $$ > pid
+unset ${setupVariable}
+export HOME="\${HOME:-$(echo ~root)}" DEBIAN_FRONTEND=noninteractive
+(printf %s ${quote(script)} > script && cd / && exec ${interpreter.map(quote).join(' ')} ${folder}/script) < /dev/null > log 2>&1
+echo $? > status.new && mv status.new status
+`
+  return { folder, program }
+}
+
+export const setupVariable = '_lh_setup'
+
+/** Starts the program in `setupVariable`, if that is set, in the background and as root where possible. */
+export const startSetup = `[ -z "$${setupVariable}" ] || (
+  set -- /bin/sh -c "$${setupVariable}"
+  [ "$(id -u)" = 0 ] || ! sudo -n true || set -- sudo -nH "$@"
+  ! command -v setsid || set -- setsid "$@"
+  "$@" &
+) < /dev/null > /dev/null 2>&1
+`
+
+/**
+ * `$1`: the folder. Prints `waiting` if the script has not ended yet, then `ended` with its status, `killed` or `unstarted`, then the end
+ * of the log. Where the provider failed to start the script, this starts it.
+ */
+export const awaitSetup = `[ -d "$1/started" ] || { ${startSetup}}
+[ -s "$1/status" ] || echo waiting
+polls=0 result=
+until [ -s "$1/status" ] || [ -n "$result" ]; do
+  if [ -s "$1/pid" ]; then
+    [ ! -d /proc/1 ] || [ -d "/proc/$(cat "$1/pid")" ] || result=killed
+  else
+    [ $((polls += 1)) -lt 2400 ] || result=unstarted
+  fi
+  sleep 0.25 2> /dev/null || sleep 1
+done
+[ ! -s "$1/status" ] || result=$(cat "$1/status")
+echo "ended $result"
+[ "$result" = 0 ] || tail -n 20 "$1/log" 2> /dev/null
+exit 0
+`
