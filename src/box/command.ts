@@ -73,6 +73,7 @@ const endGroup = async (command: Started): Promise<void> => {
 }
 
 const terminate = async (command: Started): Promise<CommandEnd> => {
+  command.unblock?.()
   try {
     await endGroup(command)
   } catch (error) {

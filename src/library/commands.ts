@@ -5,7 +5,7 @@ import { BoxError } from '../box/errors.ts'
 import { getLease, isGone } from '../box/lease/get.ts'
 import { keepTail } from '../box/tail.ts'
 import { exitCodes } from '../cli/support/errors.ts'
-import { failedStatus, type Stdio } from '../lib/remote/transport.ts'
+import { droppedOutput, failedStatus, mostUnreadBytes, type Stdio } from '../lib/remote/transport.ts'
 import { lookUpCommand } from '../lib/shell-lookup.ts'
 import type { BoxProcess, ExecOptions, ExecResult, Exit, SpawnOptions } from './api.ts'
 import { checkBytes, checkKeys, checkNumber, checkPath, checkVariables, checkWords } from './checks.ts'
@@ -65,13 +65,7 @@ export const exec = async (use: Use, words: readonly string[], options: ExecOpti
   return { ...exit, stdout: out.text(), stderr: err.text(), truncated: out.isCut() || err.isCut() }
 }
 
-/** How much unread output of a terminated command is kept. */
-const mostUnreadBytes = 10e6
-
-/**
- * Like a `PassThrough`, except that its writer is not blocked after its reader has left or `unblock` was called. A command whose output
- * is blocked cannot be terminated: Docker finishes no other command in the container, including the one that sends the signal.
- */
+/** Like a `PassThrough`, except that its writer is not blocked after its reader has left or `unblock` was called. */
 const openOutput = (onDrop: () => void): { writer: Writable; reader: Readable; unblock: () => void } => {
   let waiting: (() => void) | null = null
   let isUnblocked = false
@@ -108,8 +102,7 @@ const openOutput = (onDrop: () => void): { writer: Writable; reader: Readable; u
 export const spawn = async (use: Use, words: readonly string[], options: SpawnOptions = {}): Promise<BoxProcess> => {
   checkKeys(options, spawnKeys)
   const command = checked(words, options)
-  const onDrop = (): void =>
-    use.context.reporter.warn(`dropped the rest of a terminated command's output, because ${mostUnreadBytes / 1e6} MB of it were unread`)
+  const onDrop = (): void => use.context.reporter.warn(droppedOutput)
   const [stdin, out, err] = [new PassThrough(), openOutput(onDrop), openOutput(onDrop)]
   const onTerminate = (): void => [out, err].forEach(({ unblock }) => unblock())
   const killing = new AbortController()
@@ -130,9 +123,10 @@ export const spawn = async (use: Use, words: readonly string[], options: SpawnOp
     stdout: out.reader,
     stderr: err.reader,
     exited,
-    kill({ signal } = {}) {
+    async kill(how = {}) {
+      checkKeys(how, ['signal'])
       killing.abort()
-      return unlessAborted(exited, signal)
+      return unlessAborted(exited, how.signal)
     },
   }
 }

@@ -4,7 +4,16 @@ import { createWriteStream } from 'node:fs'
 import type { Readable, Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 import { withDeadline } from '../deadline.ts'
-import { type CommandEnd, type CommandSpec, type CommandState, failedStatus, type StartedCommand, type Stdio } from './transport.ts'
+import {
+  type CommandEnd,
+  type CommandSpec,
+  type CommandState,
+  droppedOutput,
+  failedStatus,
+  mostUnreadBytes,
+  type StartedCommand,
+  type Stdio,
+} from './transport.ts'
 
 export type Output = 'stdout' | 'stderr'
 
@@ -53,6 +62,8 @@ const writerTo = (stdio: Stdio) => {
   const paused = new Set<Readable>()
   const listeners: ((output: Output) => void)[] = []
   let head = ''
+  let isUnblocked = false
+  let isDropping = false
   const resume = (): void => {
     for (const from of paused) from.resume()
     paused.clear()
@@ -74,12 +85,19 @@ const writerTo = (stdio: Stdio) => {
     wasRefused: (): boolean => refusal.test(head),
     write(output: Output, data: Buffer, from: Readable): void {
       if (head.length < refusalBytes) head += data.toString('latin1', 0, refusalBytes)
-      if (failures.has(output)) dropped(output)
-      else if (data.length > 0 && !stdio[output].write(data)) paused.add(from.pause())
+      if (failures.has(output)) return dropped(output)
+      isDropping ||= isUnblocked && stdio[output].writableLength > mostUnreadBytes
+      if (isDropping || data.length === 0) return
+      if (!stdio[output].write(data) && !isUnblocked) paused.add(from.pause())
+    },
+    unblock(): void {
+      isUnblocked = true
+      resume()
     },
     /** @returns why output was lost, unless its reader left */
     async flush(): Promise<string | null> {
-      for (const output of outputs)
+      if (isDropping) return droppedOutput
+      for (const output of isUnblocked ? [] : outputs)
         if (!failures.has(output) && stdio[output].writableLength > 0) await new Promise((resolve) => stdio[output].write('', resolve))
       await new Promise(setImmediate)
       const [output, error] = [...failures].find(([, { code }]) => code !== 'EPIPE') ?? []
@@ -178,5 +196,5 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     writer.close()
     if (tty) process.stdin.setRawMode(false)
   })
-  return { ended, signal, abandon: () => abandoned.abort() }
+  return { ended, signal, unblock: () => writer.unblock(), abandon: () => abandoned.abort() }
 }

@@ -72,6 +72,10 @@ export interface CommandEnd {
   outputLost?: true
 }
 
+/** How much unread output of a terminated command is kept. */
+export const mostUnreadBytes = 10e6
+export const droppedOutput = `dropped the rest of a terminated command's output, because ${mostUnreadBytes / 1e6} MB of it were unread`
+
 export interface StartedCommand {
   /** Never rejects. */
   ended: Promise<CommandEnd>
@@ -80,6 +84,11 @@ export interface StartedCommand {
    * @returns whether the group has a process. @throws if the box cannot be asked
    */
   signal(signal: NodeJS.Signals | 0): Promise<boolean>
+  /**
+   * Stops a slow reader from blocking the command's output. Docker finishes no other command in a container with blocked output, including
+   * the one that sends a signal.
+   */
+  unblock?(): void
   /** Stops waiting and lets go of the streams. The command may keep running. */
   abandon(): void
 }

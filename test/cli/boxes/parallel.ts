@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync, readlinkSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { executable } from '../../support/coordinator.ts'
 
 export const worksInParallel = (get) => {
   it('sends an edit once when six runs start together, and no command reads a part of it', async () => {
@@ -53,6 +54,15 @@ export const endsCommands = (get) => {
     expect(ran).toMatchObject({ status: 124, err: expect.stringContaining('timed out') })
     expect(readFileSync(join(to, 'child'), 'utf8')).toBe('ended\n')
     expect((await box.sh('rm child; exit 3', ['--timeout', '1h'])).status).toBe(3)
+  })
+
+  it('ends a command at --timeout although nothing reads its output', async () => {
+    const box = get()
+    const { child, said, ended } = box.start([executable, 'run', '--id', box.id, '--timeout', '3s', '--', 'yes'])
+    child.stdout.pause()
+    await expect.poll(() => said.err, { timeout: 90_000 }).toContain('timed out')
+    child.stdout.resume()
+    expect((await ended).status).toBe(124)
   })
 
   it('replaces and kills a detached command, and passes its output on as bytes', async () => {
