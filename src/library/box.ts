@@ -51,16 +51,17 @@ export const boxOf = async (
       const [{ localPort } = wanted] = tunnel.ports
       return { localPort, close: closeTunnel, [Symbol.asyncDispose]: () => Promise.resolve(closeTunnel()) }
     },
-    release({ signal } = {}) {
-      if (detaching)
-        return Promise.reject(new BoxError('box_closed', `the box of lease ${lease.id} was detached; attach again to release it`))
-      releasing ??= close('released', async () => ({ deleted: await deleteBox(holder, lease, signal) }))
+    async release(options = {}) {
+      checkKeys(options, ['signal'])
+      if (detaching) throw new BoxError('box_closed', `the box of lease ${lease.id} was detached; attach again to release it`)
+      releasing ??= close('released', async () => ({ deleted: await deleteBox(holder, lease, options.signal) }))
       return releasing
     },
-    async detach({ signal } = {}) {
+    async detach(options = {}) {
+      checkKeys(options, ['signal'])
       if (releasing) return
       detaching ??= close('detached', async () => void (await markReady(holder.cli, holder.session, lease)))
-      await unlessAborted(detaching, signal)
+      await unlessAborted(detaching, options.signal)
     },
     async [Symbol.asyncDispose]() {
       if (!releasing && !detaching) await box[onDispose]()

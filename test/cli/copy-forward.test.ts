@@ -75,6 +75,12 @@ it("applies the box's umask to new files, unless its user is root", async () => 
   }
 })
 
+it('refuses a file where the destination must be a folder', async () => {
+  shell('echo old > to/file')
+  const copy = { box: localBox(join(root, 'to')), intoFolder: true }
+  await expect(copyIn(copy, `${root}/from/a.txt`, 'file')).rejects.toThrow('file is not a folder')
+})
+
 it('copies nothing in if the existing modes cannot be read', async () => {
   const box = boxWith('tar', 'xargs', 'id')
   await expect(copyIn({ box }, `${root}/from/a.txt`, 'to/file')).rejects.toThrow('a program is missing in the box')

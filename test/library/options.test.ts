@@ -62,6 +62,7 @@ it.each([
   [() => box.writeFile('folder/', ''), 'is a folder'],
   [() => box.sync(join(world.root, 'missing')), 'is not a folder'],
   [() => box.tunnel(0), 'from 1 to 65535'],
+  [() => box.release({ force: true }), 'unknown option "force"'],
   [() => box.sync(world.root), /^sync needs a git work tree/],
   [() => openBox({ ...world.options, ttlSeconds: '10m' }), 'ttlSeconds must be of type number'],
   [() => openBox({ ...world.options, machine: { imag: 'node' } }), 'did you mean image?'],

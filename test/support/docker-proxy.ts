@@ -1,7 +1,7 @@
 /** A proxy between a client and an Engine that can inject failures and impersonate another Engine. */
 import { type IncomingMessage, type ServerResponse, createServer, request } from 'node:http'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -23,6 +23,8 @@ export interface DockerProxy {
   made: string[]
   /** Called before a request is passed on. */
   before: ((call: string) => void | Promise<void>) | null
+  /** The open connections go silent, and new ones work. */
+  stall(): void
   close(): Promise<void>
 }
 
@@ -48,7 +50,9 @@ export const startDockerProxy = async (target: string): Promise<DockerProxy> => 
   const socketPath = target.replace('unix://', '')
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-proxy-'))
   const own = join(folder, 'sock')
-  const proxy: DockerProxy = { host: `unix://${own}`, lies: [], seen: [], made: [], before: null, close: async () => {} }
+  const clients = new Set<Socket>()
+  const stall = (): void => clients.forEach((client) => client.unpipe().pause().cork())
+  const proxy: DockerProxy = { host: `unix://${own}`, lies: [], seen: [], made: [], before: null, stall, close: async () => {} }
 
   const passOn = async (asked: IncomingMessage, body: Buffer): Promise<IncomingMessage> =>
     new Promise((resolve, reject) => {
@@ -83,19 +87,20 @@ export const startDockerProxy = async (target: string): Promise<DockerProxy> => 
   const server = createServer((asked, answer) => {
     handle(asked, answer).catch(() => answer.destroy())
   })
+  server.on('connection', (client) => clients.add(client.on('close', () => clients.delete(client))))
   server.on('upgrade', (asked, client, head) => {
     proxy.seen.push(`${asked.method} ${asked.url}`)
     const engine = connect({ path: socketPath, allowHalfOpen: true })
     const headers = asked.rawHeaders.reduce((text, word, i) => text + (i % 2 === 0 ? `${word}: ` : `${word}\r\n`), '')
     engine.write(`${asked.method} ${asked.url} HTTP/1.1\r\n${headers}\r\n`)
     engine.write(head)
-    client.on('error', () => engine.destroy())
+    client.on('error', () => engine.destroy()).on('close', () => engine.destroy())
     engine.on('error', () => client.destroy())
     client.pipe(engine).pipe(client)
   })
   await new Promise<void>((resolve) => server.listen(own, resolve))
   proxy.close = async () => {
-    server.closeAllConnections()
+    for (const client of clients) client.destroy()
     await new Promise((resolve) => server.close(resolve))
     rmSync(folder, { recursive: true, force: true })
   }

@@ -32,6 +32,7 @@ export interface Copy {
  */
 const resolveScript = `${listCompressors}
 case $1 in '~' | '~/'*) path=$HOME\${1#'~'} ;; /*) path=$1 ;; *) path=$PWD/$1 ;; esac
+if [ -n "$3" ] && [ -f "\${path%/}" ]; then echo "\${path%/} is not a folder" >&2; exit 1; fi
 if [ -n "$2" ] && { [ -d "$path" ] || [ -n "$3" ]; }; then path=\${path%/}/$2; fi
 while [ -n "$2" ] && [ -h "$path" ] && [ -f "$path" ]; do
   target=$(readlink "$path" && echo .) || exit

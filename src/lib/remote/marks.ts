@@ -68,7 +68,8 @@ export const markReader = (
   const length = prefix.length + digits
   let held: Buffer = Buffer.alloc(0)
   return (chunk) => {
-    let rest = chunk === null ? held : Buffer.concat([held, chunk])
+    let rest = chunk ?? held
+    if (chunk !== null && held.length > 0) rest = Buffer.concat([held, chunk])
     for (let at = rest.indexOf(prefix); at !== -1 && at + length <= rest.length; at = rest.indexOf(prefix)) {
       onData(rest.subarray(0, at))
       onMark(Number(rest.toString('latin1', at + prefix.length, at + length)))
