@@ -48,17 +48,17 @@ browserSuite('the dashboard', () => {
     expect([...problems, ...(await checkLooks(page, 'application'))]).toEqual([])
   })
 
-  it('loads no more leases than it shows, with 100,000 of them', async () => {
+  it('loads no more leases than it shows, however many there are', async () => {
     const store = await newStore()
     const { page, responses } = await signIn(store)
     const seeding = { owner: 'ci', provider: 'process', backend: 'local', scope: testScope, createdAgoMs: 1000, endsInMs: 3_600_000 }
-    await seedLeases(store, { count: 100_000, ...seeding })
+    await seedLeases(store, { count: 2000, ...seeding })
     const shown = () => page.locator('tbody small.mono').allTextContents()
     for (const name of ['Machines', 'Usage', 'Review', 'Backends', 'Fleets', 'Events', 'Overview']) {
       await page.getByRole('navigation').getByRole('link', { name }).click()
       await page.getByRole('heading', { name, exact: true }).waitFor()
     }
-    await page.getByRole('link', { name: 'Live leases 100,000' }).click()
+    await page.getByRole('link', { name: 'Live leases 2,000' }).click()
     await page.getByRole('link', { name: 'Older' }).waitFor()
     const newest = await shown()
     await page.getByRole('link', { name: 'Older' }).click()

@@ -5,6 +5,7 @@ import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { withAws } from '../support/aws/suite.ts'
 import { drain } from '../support/drain.ts'
 import { root } from '../support/engine.ts'
+import { tier } from '../support/tiers.ts'
 import { aws, azure, gcp, hetzner, simulated } from './clouds.ts'
 
 const hold = async ({ engine, provider }, box, id) => {
@@ -141,7 +142,7 @@ const table = (provider, open, { on, signs = Object.keys(groupSigns), hasFlag = 
   })
 }
 
-const onClouds = ['expiry', 'sweep']
+const onClouds = tier === 'release' ? ['expiry', 'sweep'] : ['expiry']
 /** Holds and freezes are rows of the database, so the clouds are tried with one of them. */
 const ofProviders = Object.keys(groupSigns).filter((sign) => sign !== 'a freeze' && sign !== 'a hold on the machine')
 
@@ -157,4 +158,6 @@ describe('hetzner', () => {
 describe('azure', () => {
   table('azure', azure, { on: onClouds, signs: ofProviders.filter((sign) => sign !== "the provider's protection"), hasFlag: false })
 })
-withAws('aws', () => table('aws', aws, { on: onClouds, signs: ofProviders }))
+/** moto is slow. */
+const onAws = tier === 'release' ? ofProviders : ['DoNotDelete on the machine']
+withAws('aws', () => table('aws', aws, { on: onClouds, signs: onAws }))

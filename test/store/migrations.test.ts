@@ -22,6 +22,14 @@ const tablesOf = async (store: Store): Promise<string[]> => {
   const { rows } = await store.read(({ db }) => text.execute(db))
   return rows.map((row) => row.name).toSorted()
 }
+const shapeOf = async (store: Store): Promise<string[]> => {
+  const columns =
+    store.dialect === 'sqlite'
+      ? sql`select t.name || '.' || c.name as name from sqlite_schema t, pragma_table_info(t.name) c where t.type = 'table' and t.name not like 'sqlite_%'`
+      : sql`select table_name || '.' || column_name as name from information_schema.columns where table_schema = 'public'`
+  const { rows } = await store.read(({ db }) => columns.execute(db))
+  return rows.map((row) => row.name).toSorted()
+}
 const rowsOf = async (store: Store, table: string): Promise<Row[]> =>
   (await store.read(({ db }) => sql<Row>`select * from ${sql.table(table)}`.execute(db))).rows
 
@@ -52,7 +60,9 @@ describe('the numbered migrations', () => {
 eachStore(
   'a full database',
   (_open, database) => {
-    it.each(fixtures)('of schema $version loses nothing on its way to the newest', async (fixture) => {
+    let newShape: string[] | undefined
+    it.each(fixtures)('of schema $version loses nothing, and gets the columns of a new database', async (fixture) => {
+      newShape ??= await shapeOf(await (await database()).open())
       const db = await database()
       const old = await openAt(db.target, fixture.version)
       await fill(old, fixture)
@@ -69,6 +79,8 @@ eachStore(
       const store = await db.open()
       const newest = migrations.at(-1)?.number
       expect(await rowsOf(store, 'schema_version')).toMatchObject([{ version: newest }])
+      expect(newShape).toContain('leases.id')
+      expect(await shapeOf(store)).toEqual(newShape)
       for (const [table, rows] of Object.entries(fixture.rows)) {
         const stored = await rowsOf(store, table)
         expect(stored, table).toHaveLength(rows.length)
@@ -90,29 +102,6 @@ eachStore(
         sql<{ options: string[] }>`select reloptions as options from pg_class where relname = 'leases'`.execute(session.db),
       )
       expect(rows).toEqual([{ options: ['fillfactor=80'] }])
-    })
-
-    it('has the same tables and columns, whichever version it began with', { timeout: 90_000 }, async () => {
-      const shapeOf = async (store: Store): Promise<Record<string, string[]>> => {
-        const shape: Record<string, string[]> = {}
-        for (const table of await tablesOf(store)) {
-          const columns =
-            store.dialect === 'sqlite'
-              ? sql<{ name: string }>`select name from pragma_table_info(${table})`
-              : sql<{
-                  name: string
-                }>`select column_name as name from information_schema.columns where table_name = ${table} and table_schema = 'public'`
-          shape[table] = (await store.read(({ db }) => columns.execute(db))).rows.map((row) => row.name).toSorted()
-        }
-        return shape
-      }
-      const fresh = await shapeOf(await (await database()).open())
-      for (const fixture of fixtures) {
-        const db = await database()
-        await (await openAt(db.target, fixture.version)).close()
-        expect(await shapeOf(await db.open())).toEqual(fresh)
-      }
-      expect(Object.keys(fresh).length).toBeGreaterThan(20)
     })
   },
   'none',

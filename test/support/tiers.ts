@@ -13,11 +13,11 @@ export const tier = tierOf(process.env)
 
 /** Slow files that need no service. Suites that need one skip themselves in the quick tier. */
 const notQuick = [
-  'test/system/{backup,coordinator,demo,direct-crowd,direct-kill,install,kill,notifications,oidc,runners,soak,unattended}.test.ts',
+  'test/system/{backup,coordinator,direct-kill,install,kill,notifications,oidc,runners,soak}.test.ts',
   'test/action/{action,oidc}.test.ts',
   'test/cli/{aws,azure}.test.ts',
   'test/cli/boxes/parallel.test.ts',
-  'test/house/{run,team,tour}.test.ts',
+  'test/house/{team,tour}.test.ts',
   'test/library/boxes.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/providers/{gcp/guard,process/crash}.test.ts',
@@ -30,7 +30,9 @@ const releaseOnly = [
   'test/chaos/chaos.test.ts',
   'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner,runners}-kill.test.ts',
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
-  'test/system/{hosts,image}.test.ts',
+  'test/system/{aws-replicas,demo,direct-crowd,hosts,image,unattended}.test.ts',
+  'test/house/run.test.ts',
+  'test/prune/loop/real-adoption.test.ts',
   'test/action/ssh.test.ts',
   'test/prune/sweep/real-{swarm,wanted}.test.ts',
 ]
@@ -41,7 +43,8 @@ const partlyRelease = [
   'test/deploy/files.test.ts',
   'test/library/boxes.test.ts',
   'test/prune/apply/pairs.test.ts',
-  'test/keeping/person.test.ts',
+  'test/keeping/{person,signs}.test.ts',
+  'test/cli/boxes/docker.test.ts',
   'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',
   'test/simulation/engine/worlds.test.ts',
 ]

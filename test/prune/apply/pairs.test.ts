@@ -131,7 +131,7 @@ serviceOr(
     }
   })
 
-  it.for(Array.from({ length: tier === 'release' ? 30 : 3 }, (_, index) => index))(
+  it.for(Array.from({ length: tier === 'release' ? 30 : 1 }, (_, index) => index))(
     'pair %i is applied whole or not at all',
     async (index) => {
       await checkPair(context, stackPairs(image, index + 1)[index])

@@ -1,0 +1,25 @@
+/** Steps that the tests of the keep rule share. */
+import { addHold } from '../../src/engine/admin/index.ts'
+import { explainKey } from '../../src/engine/explain/index.ts'
+import { releaseLease } from '../../src/engine/leases/index.ts'
+import { root } from '../support/engine.ts'
+
+export const never = new AbortController().signal
+export const short = { ttlSeconds: 600, idleTimeoutSeconds: 600 }
+export const priced = { prices: { default: 0.5 }, currency: 'USD' }
+export const codes = async (e) => (await e.findings()).map(({ code }) => code).toSorted()
+export const events = (e, code) => e.store.read(({ db }) => db.selectFrom('events').select('message').where('code', '=', code).execute())
+export const holdLease = (e, { id }) => addHold(e.engine.context, root, { targetType: 'lease', targetID: id, reason: 'wanted' })
+export const retain = (e, { id }) => releaseLease(e.engine.context, root, id, { delete: false })
+export const answer = async (e, key, source = 'result') =>
+  (await explainKey(e.engine.context, root, key, never)).tree.children.filter((node) => node.source === source).map(({ fact }) => fact)
+export const reportOnly = (e) => {
+  const settings = e.engine.context.sweepSettings
+  e.engine.context.sweepSettings = (name) => ({ ...settings(name), mode: { value: 'report', origin: 'test' } })
+}
+/** Makes the box an orphan like that of a lost response, of which no id was recorded. */
+export const forgetCreate = async (e, { lease }) => {
+  await e.abandon(lease)
+  const unrecorded = { outcome: 'absent', kind: null, native_id: null, immutable_id: null, facts: null, members: null }
+  await e.store.write(({ db }) => db.updateTable('attempts').set(unrecorded).execute())
+}
