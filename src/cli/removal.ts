@@ -7,7 +7,7 @@ import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 
-export const removalText = (one: RemovalView): string =>
+const removalText = (one: RemovalView): string =>
   [
     `removal ${one.id} of ${one.name} is ${one.state}${one.stuck ? ' (stuck)' : ''}, requested ${one.openedAt} (${one.cause})`,
     ...one.members.map((member) => `  ${member.state.padEnd(8)}${member.kind} ${member.nativeID} in ${member.location}`),

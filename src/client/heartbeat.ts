@@ -7,7 +7,7 @@ import type { CallOptions, Client } from './index.ts'
 import { leasePath } from './leases.ts'
 
 /** Seconds between heartbeats: a third of the idle time, from 0.3 to 60. */
-export const beatSeconds = (idleTimeoutSeconds: number): number => Math.min(60, Math.max(0.3, idleTimeoutSeconds / 3))
+const beatSeconds = (idleTimeoutSeconds: number): number => Math.min(60, Math.max(0.3, idleTimeoutSeconds / 3))
 
 /** After a failed heartbeat: a tenth of the idle timeout, from 0.3 to 5 s. */
 const retrySeconds = (idleTimeoutSeconds: number): number => Math.min(5, Math.max(0.3, idleTimeoutSeconds / 10))

@@ -26,7 +26,7 @@ export const seesProject = (actor: Actor, project: string): boolean => actor.pro
 export const isOperator = (actor: Actor): boolean => actor.onlyLease === null && (actor.role === 'operator' || actor.role === 'admin')
 export const isAdmin = (actor: Actor): boolean => actor.onlyLease === null && actor.role === 'admin'
 /** Administers every project, not just one. */
-export const isGlobalAdmin = (actor: Actor): boolean => isAdmin(actor) && actor.project === null
+const isGlobalAdmin = (actor: Actor): boolean => isAdmin(actor) && actor.project === null
 
 const forbid = (message: string): never => {
   throw new LeaseholdError('forbidden', message)

@@ -3,7 +3,7 @@
  * operations that the provider has throttled. A throttled response halves the class's rate, which then recovers gradually. Creates and
  * removals each have a guaranteed share of the account's rate.
  */
-export const operationClasses = ['create', 'read', 'delete'] as const
+const operationClasses = ['create', 'read', 'delete'] as const
 /** `read` is every call that neither creates nor deletes. */
 export type OperationClass = (typeof operationClasses)[number]
 

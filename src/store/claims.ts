@@ -28,8 +28,8 @@ import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
 import { hasLiveRun, lockRun } from './run-locks.ts'
 
-export const maximumClaimBytes = 1024 * 1024
-export const maximumProblems = 100
+const maximumClaimBytes = 1024 * 1024
+const maximumProblems = 100
 
 export interface ClaimProblem {
   file: string

@@ -88,9 +88,3 @@ export const removalsOfLeases = (session: Session, leaseIds: readonly string[]):
 /** Newest last. */
 export const removalsOfInstances = (session: Session, instanceIds: readonly string[]): Promise<RemovalRow[]> =>
   rowsIn(session, 'removals', 'instance_id', instanceIds, { order: ['opened_at', 'id'] })
-
-/** The ids of the unfinished removals that have failed, wait for a long time or have stopped. */
-export const stalledRemovals = async ({ db }: Session): Promise<string[]> => {
-  const query = db.selectFrom('removals').select('id').where(isInState('open', 'gave-up'))
-  return (await query.where('error', 'is not', null).execute()).map(({ id }) => id)
-}

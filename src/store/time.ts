@@ -3,7 +3,7 @@ import { sql } from 'kysely'
 import type { Tx } from './store.ts'
 
 /** What every statement on PostgreSQL takes its time from (I4). */
-export const postgresTime = 'coalesce(clock.frozen_ms, floor(extract(epoch from clock_timestamp()) * 1000)::bigint + clock.offset_ms)'
+const postgresTime = 'coalesce(clock.frozen_ms, floor(extract(epoch from clock_timestamp()) * 1000)::bigint + clock.offset_ms)'
 export const postgresClock = `select ${postgresTime} as now from clock where id = 1`
 
 /** @returns ms. A SQLite transaction never waits for locks once it has begun, so this is its start time. */

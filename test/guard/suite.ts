@@ -5,8 +5,10 @@ import { decideDirect } from '../../src/model/direct/table.ts'
 import type { Provider, ResourceIdentity } from '../../src/providers/contract.ts'
 import { listAll } from '../../src/plugin/conformance/listing.ts'
 import { context, createRequest, rearming } from '../../src/plugin/conformance/request.ts'
-import { type DirectBoxes, bornMs, directBoxes, expiryMs } from '../../src/plugin/conformance/direct-boxes.ts'
+import { type DirectBoxes, bornMs, directBoxes } from '../../src/plugin/conformance/direct-boxes.ts'
 import { until } from '../support/until.ts'
+
+const expiryMs = bornMs + 600_000
 
 export interface GuardWorld {
   provider: Provider

@@ -141,8 +141,8 @@ const request = {
   at: time(),
   approve: textOrNull({ description: 'The hash of the approved plan; null: any plan.' }),
 }
-export const SyncRequest = component('SyncRequest', request, 'A requested sync that has not finished.')
-export const EndedSyncRequest = component(
+const SyncRequest = component('SyncRequest', request, 'A requested sync that has not finished.')
+const EndedSyncRequest = component(
   'EndedSyncRequest',
   { ...request, endedAt: time(), outcome: oneOf(['applied', 'unchanged', 'changed', 'refused', 'failed']), text: text() },
   'A requested sync and its outcome.',
@@ -242,7 +242,7 @@ export const ReleasePlan = component(
   },
   'The changes that a sync would make to one release.',
 )
-export const ApplicationPlan = component(
+const ApplicationPlan = component(
   'ApplicationPlan',
   {
     application: text(),

@@ -25,7 +25,7 @@ export const closeBody = closed({
   reason: reason(),
 })
 
-export const RemovalMember = component(
+const RemovalMember = component(
   'RemovalMember',
   {
     location: text(),

@@ -23,7 +23,7 @@ export interface OpenRef {
 }
 
 /** Includes creates that got no response: any resource they made is in that account. */
-export const openRefsElsewhere = ({ db }: Session, { project, backend }: BackendKey, reached: string): Promise<OpenRef[]> =>
+const openRefsElsewhere = ({ db }: Session, { project, backend }: BackendKey, reached: string): Promise<OpenRef[]> =>
   db
     .selectFrom('instances')
     .innerJoin('attempts', 'attempts.instance_id', 'instances.id')

@@ -45,7 +45,7 @@ const outcomeTexts: Record<Exclude<AttemptRow['outcome'], 'absent'>, string> = {
   abandoned: 'was abandoned and may have created a resource',
 }
 
-export const attemptNode = (attempt: AttemptRow, bound: boolean): ExplanationNode =>
+const attemptNode = (attempt: AttemptRow, bound: boolean): ExplanationNode =>
   node(
     'attempt',
     attempt.ended_at ?? attempt.opened_at,
@@ -92,7 +92,7 @@ const auditNode = (record: AuditRecord): ExplanationNode => {
 const lastChange = (removal: RemovalRow): number =>
   removal.gone_at ?? Math.max(removal.opened_at, removal.started_at ?? 0, removal.accepted_at ?? 0, removal.failed_at ?? 0)
 
-export const removalNode = (removal: RemovalRow, audit: readonly AuditRecord[]): ExplanationNode =>
+const removalNode = (removal: RemovalRow, audit: readonly AuditRecord[]): ExplanationNode =>
   node('removal', lastChange(removal), `removal ${removal.id} ${removalStateTexts[removal.state]} (cause: ${removal.cause})`, [
     node('removal', removal.opened_at, 'Requested'),
     ...audit.filter((record) => record.removal_id === removal.id).map(auditNode),

@@ -71,7 +71,7 @@ export const countsIn =
   ({ target }: PlanEntry): boolean =>
     countsFor(inventory, target.split('/')[1] ?? '', work.provider.ownerKind)
 
-/** The kind that names a group: its owner resource, or else the first of the others (see `formGroups`). */
+/** The kind that names a group: its owner resource, or else the first of the others (see `eachGroup`). */
 const leaderKind = (kinds: readonly string[], ownerKind: string): string =>
   kinds.includes(ownerKind) ? ownerKind : (kinds.toSorted(compare)[0] ?? '')
 

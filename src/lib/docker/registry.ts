@@ -1,6 +1,6 @@
 /** Which registry an image reference names, as the Docker Engine reads it. */
 
-export const dockerHub = 'docker.io'
+const dockerHub = 'docker.io'
 
 /** Docker Hub has two names. */
 export const registryName = (host: string): string => (host === 'index.docker.io' ? dockerHub : host)

@@ -66,7 +66,7 @@ export interface FleetDecision {
 }
 
 /** Whether the box's backstop leaves a full TTL. An unknown `deadAt` counts as no. */
-export const livesLongEnough = (deadAt: number | null, ttlSeconds: number, now: number): boolean =>
+const livesLongEnough = (deadAt: number | null, ttlSeconds: number, now: number): boolean =>
   deadAt !== null && deadAt - now >= ttlSeconds * 1000
 
 /** A box is leased only if it will outlive the lease and was recently seen alive. */

@@ -14,7 +14,7 @@ export interface WaitingBox {
   checkedAt: number | null
 }
 
-export const contradictedText = 'the resource with its name cannot be verified as the one that was created (see its finding)'
+const contradictedText = 'the resource with its name cannot be verified as the one that was created (see its finding)'
 
 /**
  * Why the box must not be leased; null if it may be. The causes are a contradiction, a stop because another database may have leased it, or

@@ -6,7 +6,7 @@ import { denyingWords } from '../labels/keep.ts'
 import { latin } from '../labels/words.ts'
 
 /** Leasehold's own keep label. It is outside the reserved prefix, so users may set it, and every provider accepts it as a key. */
-export const ownKeepLabel = 'keep-from-leasehold'
+const ownKeepLabel = 'keep-from-leasehold'
 
 /** The label that Leasehold writes on a disk or address that outlives its machine. It keeps that member only. */
 export const savedLabel = { [ownKeepLabel]: 'saved' } as const
@@ -33,7 +33,7 @@ export const explicitKeepPattern = '^[^=]*(do[^a-z=]*no?[^a-z=]*t[^a-z=]*delete|
 export const requestedKeepLabels = 'leasehold_requested'
 
 /** Any value keeps, also an empty one, except a word for no. */
-export const isExplicitKeep = (key: string, value: string): boolean =>
+const isExplicitKeep = (key: string, value: string): boolean =>
   explicitKey.test(plainKey(key)) && !denyingWords.has(value.trim().toLowerCase())
 
 /** The keys of the explicit keep labels, as written. */

@@ -28,7 +28,7 @@ export interface KeepingFacts extends KeepingRecord {
 }
 
 /** A stale read may lack a label that was just written, so its absence counts only after this long. */
-export const labelSettleMs = 300_000
+const labelSettleMs = 300_000
 
 const sign = (code: SignCode, { resource }: ReadMember, detail: string): Sign => ({
   code,

@@ -1,9 +1,6 @@
 /** The labels and tags on created resources. They inform users and support checks, but never authorize a deletion alone. */
 import { LeaseholdError } from '../errors.ts'
 
-/** Leasehold's own tags, on every kind of resource. */
-export const reservedKeys = ['leasehold', 'leasehold_ref', 'leasehold_installation', 'leasehold_attempt', 'leasehold_mac'] as const
-
 /**
  * Trims, replaces invalid characters with `_`, truncates to 63 characters and cleans the ends. This is lossy, so the result is never used
  * as a key.

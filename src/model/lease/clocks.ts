@@ -7,7 +7,7 @@ export const capSeconds = 86_400
 /** How long a retained box is kept before a reminder, and how long its backstop runs after the coordinator last moved it. */
 export const retainSeconds = 86_400
 /** An idle deadline that passed during downtime is moved to this long after the restart. */
-export const downtimeExtensionSeconds = 120
+const downtimeExtensionSeconds = 120
 
 export interface NormalisedSeconds {
   seconds: number

@@ -22,7 +22,7 @@ export interface Target {
   projects: string[] | null
 }
 
-export const defaultEvents = ['finding.opened', 'finding.changed', 'finding.standing', 'finding.resolved:orphan', 'project.cap-*']
+const defaultEvents = ['finding.opened', 'finding.changed', 'finding.standing', 'finding.resolved:orphan', 'project.cap-*']
 
 const matchesCode = (pattern: string, code: string): boolean => {
   const [own = ''] = pattern.split(':')

@@ -32,7 +32,7 @@ const maps = new Set(['Labels', 'Options', 'DriverOpts'])
 const encoder = new TextEncoder()
 
 /** Replaces decrypted values, and values that look like secrets, with keyed digests that differ from place to place. */
-export const maskSecrets = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
+const maskSecrets = (spec: JsonMap, where: string, digest: Digest): JsonMap => {
   const of = (name: string, value: string): string => digest(`${where} ${name}`, encoder.encode(value))
   const encrypted = encryptedNames(spec)
   const text = (one: Json): Json => {

@@ -6,7 +6,7 @@ import type { ReleaseName } from './record-names.ts'
 import { applicationName } from './names.ts'
 
 export const defaultControllerId = 'default'
-export const longestControllerId = 40
+const longestControllerId = 40
 const ownerPrefix = 'cd/'
 const stampKind = 'release'
 

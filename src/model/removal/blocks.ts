@@ -65,7 +65,7 @@ export const blockingHold = (
   frozenScopes: readonly (string | Stop)[],
 ): HoldFacts | undefined => (blockedBy(target, [], frozenScopes) === null ? holdAmong(holds, target) : undefined)
 
-export const freezeText = (scope: string): string => (scope === '*' ? 'freeze' : `freeze of ${scope}`)
+const freezeText = (scope: string): string => (scope === '*' ? 'freeze' : `freeze of ${scope}`)
 
 /**
  * Names what blocks a deletion: a stop because this database may be a copy, a freeze, or a hold on the target or on anything it belongs to.

@@ -192,13 +192,5 @@ export function* eachGroup(resources: readonly ObservedResource[], ownerKind: st
   for (const bucket of buckets.values()) yield* groupsOf(bucket, ownerKind)
 }
 
-/** All groups, in an order that is independent of the listing's. */
-export const formGroups = (resources: readonly ObservedResource[], ownerKind: string): Group[] =>
-  [...eachGroup(resources, ownerKind)]
-    .filter((group) => group !== null)
-    .map((group): [string, Group] => [identityKey(leader(group)), group])
-    .toSorted(([a], [b]) => compare(a, b))
-    .map(([, group]) => group)
-
 /** The resource that names the group. */
 export const leader = (group: Group): ObservedResource => group.members[0] as ObservedResource

@@ -45,7 +45,7 @@ export const advance = (before: Quarantine | null, sighting: Sighting): Advance 
 }
 
 /** How many complete inventories must agree, whatever the grace period. */
-export const inventoriesNeeded = 2
+const inventoriesNeeded = 2
 
 /** A complete inventory that begins at or after this time can end the quarantine, in ms. */
 export const eligibleAt = (quarantine: Quarantine, graceMs: number): number => quarantine.firstSeenAt + graceMs

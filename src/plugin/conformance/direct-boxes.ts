@@ -13,7 +13,6 @@ export const facts: MovingFacts = {
   ttlSeconds: 3600,
   idleSeconds: 600,
 }
-export const expiryMs = bornMs + 600_000
 
 export interface DirectBoxes {
   request: (changes?: Partial<MovingFacts>, nowMs?: number) => CreateRequest

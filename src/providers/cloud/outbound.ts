@@ -18,7 +18,7 @@ const tunnelDeadlineMs = 15_000
 const keepAliveMs = 4000
 
 /** The code of an error that the proxy caused. The request was not sent. */
-export const proxyErrorCode = 'ProxyFailed'
+const proxyErrorCode = 'ProxyFailed'
 
 const tunnel = async ({ url, variable, headers }: Proxy, target: URL): Promise<Socket> => {
   const path = `${target.hostname}:${portOf(target)}`

@@ -21,7 +21,7 @@ export type Described = Pick<
 export const nameOf = (attemptToken: string): string => `leasehold-${attemptToken}`
 
 /** The name before any deletion, which wraps it in a prefix and a time. */
-export const originalName = ({ name, desiredState }: Described): string =>
+const originalName = ({ name, desiredState }: Described): string =>
   desiredState === 'destroyed' ? name.replace(/^DESTROYED_(.+)_\d+$/, '$1') : name
 
 export const tokenOf = (sandbox: Described): string | null => /^leasehold-([0-9a-f]{32})$/.exec(originalName(sandbox))?.[1] ?? null

@@ -11,7 +11,7 @@ export type ModeChoice = { kind: 'mode'; mode: BoxMode; userNamespace: boolean }
  * An ordinary user's PID namespace must belong to a user namespace. The user is root there, so that a command can be given its own `/proc`.
  * The command then runs in a nested user namespace, under the user's own id.
  */
-export const userNamespaceOptions = ['--user', '--map-root-user']
+const userNamespaceOptions = ['--user', '--map-root-user']
 
 /** Unchanged propagation keeps every mount but `/proc` shared with the host. */
 export const ownProcOptions = ['--mount-proc', '--propagation=unchanged']

@@ -38,7 +38,7 @@ const readRecord = async (path: string): Promise<string> => {
 }
 
 /** The sessions that were recorded in this boot: the numbers of another one mean nothing now. */
-export const readSessions = async (folder: string): Promise<RecordedSession[]> => {
+const readSessions = async (folder: string): Promise<RecordedSession[]> => {
   let names: string[]
   try {
     names = await readdir(join(folder, 'sessions'))

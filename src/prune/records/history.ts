@@ -9,7 +9,7 @@ import type { FoldedRecord, ReleaseRecords, RevisionRecord } from './read.ts'
 import { type RecordsContext, type Write, createRecord, ownKey, refused, relabelRecord, removeRecord } from './write.ts'
 
 /** Stores a revision's claims in `leasehold.claims.<uid>` and reads them back, before the revision is deleted. */
-export const foldRevision = async (
+const foldRevision = async (
   context: RecordsContext,
   records: Pick<ReleaseRecords, 'uid' | 'release' | 'folded'>,
   revision: RevisionRecord,

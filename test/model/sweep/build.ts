@@ -3,7 +3,8 @@
  */
 import type { AttemptEvidence, InstanceEvidence, RefEvidence, SweepClock, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
 import type { ObservedResource } from '../../../src/model/sweep/observed-resource.ts'
-import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
+import { type Group } from '../../../src/model/sweep/group.ts'
+import { formGroups } from './groups.ts'
 import type { OwnIdentity } from '../../../src/model/sweep/own-identity.ts'
 import { cellKey, sealInventory, type CellState, type Expectation, type Inventory } from '../../../src/model/sweep/inventory.ts'
 import { classifyGroup } from '../../../src/model/sweep/verdict.ts'

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ObservedResource } from '../../../src/model/sweep/observed-resource.ts'
-import { formGroups, leader, type Group } from '../../../src/model/sweep/group.ts'
+import { leader, type Group } from '../../../src/model/sweep/group.ts'
+import { formGroups } from './groups.ts'
 import { internal, machine, ref, token } from './build.ts'
 
 const ids = (group: Group): string[] => group.members.map((member) => member.resource.nativeId)

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { keepLabel } from '../../../src/model/labels/keep.ts'
-import { brokeredLabels, fleetLabels, reservedKeys } from '../../../src/model/labels/index.ts'
+import { brokeredLabels, fleetLabels } from '../../../src/model/labels/index.ts'
+import { reservedKeys } from '../own-tags.ts'
 
 describe('keep labels', () => {
   it.each([

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { formGroups } from '../../../src/model/sweep/group.ts'
+import { formGroups } from './groups.ts'
 import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 import type { VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'

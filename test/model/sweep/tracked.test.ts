@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { showsBound } from '../../../src/model/sweep/evidence.ts'
-import { formGroups } from '../../../src/model/sweep/group.ts'
+import { formGroups } from './groups.ts'
 import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import { isPlainlyTracked } from '../../../src/model/sweep/plainly-tracked.ts'
 import {

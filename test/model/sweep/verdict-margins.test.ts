@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { isSettled, classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
-import { formGroups } from '../../../src/model/sweep/group.ts'
+import { formGroups } from './groups.ts'
 import {
   attempt,
   clock,

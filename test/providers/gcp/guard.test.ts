@@ -5,12 +5,14 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { bornMs, directBoxes, expiryMs } from '../../../src/plugin/conformance/direct-boxes.ts'
+import { bornMs, directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { refusal } from '../../support/gcp/compute.ts'
 import { machineToken, userDataOf } from '../../support/gcp/server.ts'
 import { testWorld } from './support.ts'
 
 const curl = execFileSync('sh', ['-c', 'command -v curl'], { encoding: 'utf8' }).trim()
+
+const expiryMs = bornMs + 600_000
 
 const start = async (changes = {}, nowMs = expiryMs + 5000, settings = {}) => {
   const world = await testWorld(settings)

@@ -1,7 +1,8 @@
 /** I5, I6 and I10 over generated worlds, each with mutants that break it. */
 import { describe, expect, it } from 'vitest'
 import type { RefEvidence, SweepPolicy } from '../../../src/model/sweep/evidence.ts'
-import { formGroups, type Group } from '../../../src/model/sweep/group.ts'
+import { type Group } from '../../../src/model/sweep/group.ts'
+import { formGroups } from '../../model/sweep/groups.ts'
 import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 import { clock } from '../../model/sweep/build.ts'

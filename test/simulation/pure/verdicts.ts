@@ -1,5 +1,6 @@
 /** I5, I6 and I10: checks every orphan verdict against the ground truth. */
-import { formGroups, identityKey, type Group } from '../../../src/model/sweep/group.ts'
+import { identityKey, type Group } from '../../../src/model/sweep/group.ts'
+import { formGroups } from '../../model/sweep/groups.ts'
 import { classifyGroup } from '../../../src/model/sweep/verdict.ts'
 import type { Verdict } from '../../../src/model/sweep/verdict-case.ts'
 import { clock } from '../../model/sweep/build.ts'

@@ -6,7 +6,7 @@ import type { Session } from '../../../store/store.ts'
 import type { Actor } from '../../actor.ts'
 
 /** Includes draining backends, whose resources are still being deleted. */
-export const projectsOfScope = async (session: Session, scope: string): Promise<string[]> =>
+const projectsOfScope = async (session: Session, scope: string): Promise<string[]> =>
   (
     await session.db
       .selectFrom('backends')

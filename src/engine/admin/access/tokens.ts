@@ -17,7 +17,7 @@ import { tokenWarnings } from './limit-gaps.ts'
 export const tokenPrefix = 'lhx_'
 export const hashOfToken = (token: string): string => createHash('sha256').update(token).digest('hex')
 
-export const tokenView = (row: TokenRow): TokenView => ({
+const tokenView = (row: TokenRow): TokenView => ({
   id: row.id,
   name: row.name,
   role: row.role,

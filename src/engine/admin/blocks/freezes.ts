@@ -13,7 +13,7 @@ import { event } from '../../record.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { requireScope, scopesOfProject } from '../access/scopes.ts'
 
-export const freezeView = (row: FreezeRow): FreezeView => ({
+const freezeView = (row: FreezeRow): FreezeView => ({
   scope: row.scope,
   reason: row.reason,
   createdBy: row.created_by,

@@ -29,7 +29,7 @@ export interface HoldInput {
   durationSeconds?: number | null
 }
 
-export const holdView = (row: HoldRow): HoldView => ({
+const holdView = (row: HoldRow): HoldView => ({
   id: row.id,
   targetType: row.target_type,
   targetID: row.target_id,

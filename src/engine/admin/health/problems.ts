@@ -15,7 +15,7 @@ import type { EngineContext } from '../../context.ts'
 import { scopesOfProject } from '../access/scopes.ts'
 
 /** Limits the list, not the counts. */
-export const mostTroubles = 20
+const mostTroubles = 20
 
 /** For each provider that is loaded or that a backend names. */
 export const sweepModes = async (session: Session, context: EngineContext, { project }: Actor): Promise<SweepModeView[]> => {

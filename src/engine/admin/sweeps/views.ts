@@ -7,7 +7,7 @@ import { explainStatus, type OrphanStatus } from '../../explain/verdicts.ts'
 import type { Blocker } from '../../../model/explain/index.ts'
 import type { SweepReport } from '../../sweep/report.ts'
 
-export const blockerViews = (heldBack: readonly Blocker[]): HeldBackView[] =>
+const blockerViews = (heldBack: readonly Blocker[]): HeldBackView[] =>
   heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) }))
 
 export interface About {

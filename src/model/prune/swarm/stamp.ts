@@ -17,7 +17,7 @@ export const createdLabel = 'leasehold.created'
 export const contentLabel = 'leasehold.content'
 
 /** Users may not set these labels, because Leasehold and Docker track ownership with them. */
-export const reservedPrefixes = ['leasehold.', 'leasehold_', 'com.docker.stack.'] as const
+const reservedPrefixes = ['leasehold.', 'leasehold_', 'com.docker.stack.'] as const
 export const isReserved = (label: string): boolean => reservedPrefixes.some((one) => label.toLowerCase().startsWith(one))
 
 export interface Stamp {

@@ -78,7 +78,7 @@ export const referencesTo = (object: ObjectName, services: readonly LiveObject[]
 }
 
 /** The key of an explicit keep label; null if there is none. Ownership labels are skipped, because every object has several. */
-export const keepLabelIn = (labels: Json | undefined): string | null =>
+const keepLabelIn = (labels: Json | undefined): string | null =>
   explicitKeepLabel(Object.fromEntries(Object.entries(isMap(labels) ? labels : {}).filter(([key]) => !isReserved(key))) as Labels)
 
 /** Why a keep label protects the object, with the way to delete it; null if it has none. A service's container labels count too. */

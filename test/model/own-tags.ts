@@ -1,0 +1,2 @@
+/** Leasehold's own tags, on every kind of resource. */
+export const reservedKeys = ['leasehold', 'leasehold_ref', 'leasehold_installation', 'leasehold_attempt', 'leasehold_mac'] as const
