@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -124,6 +124,10 @@ describe('the linter', () => {
 
   beforeAll(async () => {
     copyFileSync(join(root, '.oxlintrc.json'), join(folder, '.oxlintrc.json'))
+    cpSync(join(root, 'scripts/lint'), join(folder, 'scripts/lint'), { recursive: true })
+    write('src/lib/comma.ts', 'export const a = (f) => (f(), 1)\n')
+    write('src/lib/assignment.ts', 'export const a = (o) => (o.n = 1)\n')
+    write('src/lib/statement.ts', 'export const a = (o) => {\n  for (o.n = 0; o.n < 2; o.n += 1) o.m = 1\n}\n')
     samples.forEach((sample, index) => write(fileFor(sample, index), `export { a } from '${sample.specifier}'\n`))
     impure.forEach((expression, index) => {
       for (const room of ['model', 'engine']) write(`src/${room}/impure${index}.ts`, `export const a = ${expression}\n`)
@@ -156,6 +160,11 @@ describe('the linter', () => {
   it('reports a cycle of type-only imports, but not a file that imports from one', () => {
     expect(findings.get('src/lib/cycle-a.ts')).toEqual(['import(no-cycle)'])
     expect(findings.get('src/lib/no-cycle.ts')).toBeUndefined()
+  })
+
+  it('refuses a comma operator and an assignment inside an expression, but not an assignment statement', () => {
+    const found = ['comma', 'assignment', 'statement'].map((name) => findings.get(`src/lib/${name}.ts`))
+    expect(found).toEqual([['leasehold(one-step)'], ['leasehold(one-step)'], undefined])
   })
 
   it('knows forbidden imports and allowed ones among the samples', () => {
