@@ -1,6 +1,7 @@
 /** Whole commands beside `node -e 0`, from the checkout and from the installed package. Needs the npm registry. */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { cleanEnvironment, executable, freePort, startCoordinator } from '../support/coordinator.ts'
 import { placeFor } from './served.ts'
@@ -8,8 +9,17 @@ import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts
 
 const targets = { list: '3', 'run -- true': '4.5', 'run --direct -- true': '9 when installed' }
 
-export const install = (folder: string): string => {
-  mkdirSync(folder)
+let installed: string | undefined
+
+/** The executable of the packed package, which is installed once per run. */
+export const installedProgram = (): string => {
+  installed ??= process.env['LEASEHOLD_BENCH_PROGRAM'] ?? install()
+  return installed
+}
+
+const install = (): string => {
+  const folder = mkdtempSync(join(tmpdir(), 'leasehold-bench-'))
+  process.once('exit', () => rmSync(folder, { recursive: true }))
   writeFileSync(join(folder, 'package.json'), '{}')
   const npm = (cwd: string, ...args: string[]) => execFileSync('npm', [...args, '--silent'], { cwd, encoding: 'utf8', stdio: 'pipe' })
   npm(folder, 'install', '--no-audit', `./${npm(join(executable, '../..'), 'pack', '--pack-destination', folder).trim()}`)
@@ -19,7 +29,7 @@ export const install = (folder: string): string => {
 export const commands = async (database: BenchDatabase): Promise<Row[]> => {
   if (database.name !== 'sqlite') return []
   const { data, options, remove } = placeFor(database)
-  const programs = { checkout: executable, installed: install(join(data, 'project')) }
+  const programs = { checkout: executable, installed: installedProgram() }
   const coordinator = await startCoordinator({ ...options, port: await freePort() })
   const env = cleanEnvironment({ LEASEHOLD_DATA: data, PATH: `${dirname(process.execPath)}:${process.env['PATH']}` })
   const timed = (program: string, line: string): number => {

@@ -12,7 +12,7 @@ import { openClaims } from '../../src/store/claims.ts'
 import { startSshBox } from '../cli/boxes/sshd.ts'
 import { leaseView, startCoordinator } from '../cli/coordinator.ts'
 import { cleanEnvironment, executable } from '../support/coordinator.ts'
-import { install } from './commands.ts'
+import { installedProgram } from './commands.ts'
 import { placeFor } from './served.ts'
 import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
 
@@ -22,7 +22,7 @@ const manyFiles = 50_000
 export const sync = async (database: BenchDatabase): Promise<Row[]> => {
   if (database.name !== 'sqlite') return []
   const { data, remove } = placeFor(database)
-  const leasehold = process.env['LEASEHOLD_BENCH_PROGRAM'] ?? install(join(data, 'project'))
+  const leasehold = installedProgram()
   const key = sshKeyPair(Buffer.alloc(32, 1))
   const box = await startSshBox(data, key.publicKey, link)
   const coordinator = await startCoordinator()
@@ -47,10 +47,10 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
   const ours = `${leasehold} run --id ${lease.id} --sync -- true`
   const theirs = `git ls-files -z -co --exclude-standard | rsync -az --from0 --files-from=- -e '${ssh}' . box:${copy}; ${ssh} box true`
   const forget = (): void => [folder, copy, own.synced].forEach((path) => rmSync(path, { recursive: true, force: true }))
-  const compare = async (what: string, target: string, before: () => void): Promise<Row> => {
+  const compare = async (what: string, target: string, before: () => void, times = 3 * rounds): Promise<Row> => {
     const [ms, rsyncMs] = [[], []]
     // The first round opens the connections and fills the caches.
-    for (let round = -1; round < 3 * rounds; round++) {
+    for (let round = -1; round < times; round++) {
       before()
       const [reference, measured] = [await timed(theirs), await timed(ours)]
       if (round < 0) continue
@@ -78,7 +78,7 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
     }
     await settle()
     await timed('git add .')
-    const unchanged = await compare(`nothing changed, ${manyFiles} files`, '1.25 and 250 MB', () => {})
+    const unchanged = await compare(`nothing changed, ${manyFiles} files`, '1.25 and 250 MB', () => {}, rounds)
     const report = `process.on('exit', () => require('fs').appendFileSync('${data}/rss', process.resourceUsage().maxRSS + '\\n'))`
     writeFileSync(join(data, 'rss.cjs'), report)
     await timed(`NODE_OPTIONS='--require ${data}/rss.cjs' ${ours}`)

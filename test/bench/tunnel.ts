@@ -6,8 +6,9 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { openClaims } from '../../src/store/claims.ts'
 import { startSshLease } from '../cli/boxes/ssh-lease.ts'
-import { executable, freePort } from '../support/coordinator.ts'
+import { freePort } from '../support/coordinator.ts'
 import { until } from '../support/until.ts'
+import { installedProgram } from './commands.ts'
 import { placeFor } from './served.ts'
 import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
 
@@ -31,7 +32,7 @@ export const tunnel = async (database: BenchDatabase): Promise<Row[]> => {
     `${port}`,
   ]
   const programs = [
-    box.start([process.env['LEASEHOLD_BENCH_PROGRAM'] ?? executable, 'tunnel', box.id, `${ours}:${target}`]),
+    box.start([installedProgram(), 'tunnel', box.id, `${ours}:${target}`]),
     box.start(['ssh', ...login, '-N', '-L', `${theirs}:127.0.0.1:${target}`, `${user}@127.0.0.1`]),
   ]
   const timed = async (local: number, bytes: number): Promise<number> => {
