@@ -4,13 +4,14 @@ import timers from 'node:timers/promises'
 import { onTestFinished, vi } from 'vitest'
 import { runHere } from '../support/run-here.ts'
 
-/** Until the test ends, direct mode moves the clocks forward instead of waiting for its next step. */
-export const skipDirectWaits = (): void => {
+/** Until the test ends, direct mode moves the clocks forward instead of waiting for its next step. @param also a further file whose waits are skipped */
+export const skipDirectWaits = (also?: string): void => {
   let skippedMs = 0
   const [sleep, wall, monotonic] = [timers.setTimeout, Date.now, performance.now.bind(performance)]
   const skip = (ms, value, options) => {
-    if (!new Error('caller').stack.includes('engine/direct/run-steps.ts')) return sleep(ms, value, options)
-    skippedMs += ms
+    const { stack } = new Error('caller')
+    if (!stack.includes('engine/direct/run-steps.ts') && !(also && stack.includes(also))) return sleep(ms, value, options)
+    skippedMs += Math.ceil(ms)
     return sleep(1, value, options)
   }
   const replaced = [

@@ -57,7 +57,10 @@ export const afterRefusal = (facts: Facts, member: Member, refusal: Refusal): St
   if (refusal.rate?.throttled === true) return isOutOfRetries(facts) ? fail(facts, why) : { kind: 'wait', reason: 'throttled' }
   // A member may still appear to be in use by one that was deleted a moment ago.
   const mayBeStale = progress.length > 0 && tries < quickTries && (refusal.kind === 'blocked' || refusal.kind === 'retryLater')
-  if (mayBeStale) return { kind: 'wait', reason: 'quick-retry', why, afterMs: 15_000 }
+  // A refused machine may reserve the resources that were made for it, as Azure does with a NIC for 180 s.
+  const wasRefused = facts.removal.cause === 'leftover' && facts.removal.attempt.machine === null
+  const mayBeReserved = wasRefused && tries < quickTries && refusal.kind === 'retryLater'
+  if (mayBeStale || mayBeReserved) return { kind: 'wait', reason: 'quick-retry', why, afterMs: 15_000 }
   // These retries would end after 15 minutes, and a protection may be lifted much later.
   if (refusal.kind === 'blocked' && facts.removal.kind === 'unleased') {
     const sign = { code: 'protection', member: { kind: member.kind, nativeId: member.nativeId }, detail: refusal.by } as const

@@ -16,9 +16,14 @@ export const defaultTiming: Required<Timing> = {
 export const publicEndpoint = 'https://management.azure.com'
 export const defaultRegion = 'eastus'
 
-export const formerTypes = ['Standard_D2s_v5', 'Standard_D2as_v5']
-/** A subscription may have no quota for a whole generation. */
-const defaultTypes = [...formerTypes, 'Standard_D2s_v4']
+const v5 = ['Standard_D2s_v5', 'Standard_D2as_v5']
+/** The default lists of earlier versions. */
+export const formerTypes = [v5, [...v5, 'Standard_D2s_v4']]
+/** A whole generation may be closed to a subscription. v5 comes first because later ones boot only images with NVMe support. */
+export const defaultTypes = [...v5, 'Standard_D2s_v6', 'Standard_D2as_v6', 'Standard_D2as_v7', 'Standard_D2s_v4']
+
+/** The list is the default one, possibly reordered or extended for the subscription. */
+export const hasDefaultTypes = (types: readonly string[]): boolean => defaultTypes.every((size) => types.includes(size))
 
 /** Azure allows 50 tags, and Leasehold needs up to 30. */
 export const tagRules: TagRules = {

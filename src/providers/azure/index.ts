@@ -10,7 +10,9 @@ import { connect, listPages, type Arm } from './client.ts'
 import {
   defaultRegion,
   defaultTiming,
+  defaultTypes,
   formerTypes,
+  hasDefaultTypes,
   parseAzureConfig,
   subscriptionFormat,
   subscriptionOf,
@@ -22,6 +24,7 @@ import { sdkToken, type TokenSource } from './credentials.ts'
 import { checkBackend } from './doctor.ts'
 import { policiesOf } from './policy.ts'
 import { priceOf } from './price.ts'
+import { usableTypesFirst } from './quota.ts'
 import { findVms, inspectGroup, listGroup, pollOperation, readResource } from './read.ts'
 import { removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
@@ -77,8 +80,12 @@ const checkRegions = async (arm: Arm): Promise<void> => {
   if (unknown) throw new Error(`region ${unknown} does not exist in the subscription. List the regions with "az account list-locations"`)
 }
 
-/** A region's list of sizes is several megabytes, and must not use up the deadline of the whole check. */
+/** A region's list of sizes is several megabytes, and must not use up the deadline of the whole call. */
 const quotaDeadlineMs = 15_000
+const hurried = (context: CallContext): CallContext => ({
+  ...context,
+  signal: AbortSignal.any([context.signal, AbortSignal.timeout(quotaDeadlineMs)]),
+})
 
 export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider => {
   const { timing, configOf, clientOf } = cloudBackends(defaultTiming, parseAzureConfig, (config) => connect(config, tokens))
@@ -107,9 +114,15 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
       const config = { ...configOf(given), subscription: subscriptionOf(configOf(given)) ?? (await onlySubscription(open(given, context))) }
       await identify(open(config, context))
       await checkRegions(open(config, context))
-      return withoutDefaults(config)
+      if (config.types.join() !== defaultTypes.join()) return withoutDefaults(config)
+      // The sizes need an optional permission. Without them, a lease falls back through the list.
+      const types = await usableTypesFirst(open(config, hurried(context))).catch(() => config.types)
+      return withoutDefaults({ ...config, types })
     },
-    keptSettings: (stored) => keptTypes(stored, formerTypes),
+    keptSettings(stored) {
+      const { types } = configOf(stored)
+      return hasDefaultTypes(types) ? { types } : keptTypes(stored, ...formerTypes)
+    },
     locationsOf: (given) => configOf(given).regions,
     async scope(given, context) {
       const arm = open(given, context)
@@ -121,8 +134,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     doctor(given, context) {
       clientOf(given).signOut()
       const arm = open(given, context)
-      const hurried = open(given, { ...context, signal: AbortSignal.any([context.signal, AbortSignal.timeout(quotaDeadlineMs)]) })
-      return checkBackend(arm, hurried, () => identify(arm))
+      return checkBackend(arm, open(given, hurried(context)), () => identify(arm))
     },
     policy: (given) => policiesOf(configOf(given)),
 

@@ -40,6 +40,9 @@ export const neededActions = (config: AzureConfig): [scope: string, actions: str
 /** Without these a lease still works, but learns of a failed operation only from the resource's state. */
 const polling = ['Microsoft.Compute', network].map((namespace) => `${namespace}/locations/operations/read`)
 
+/** Only `doctor` needs this, to compare the identity's permissions with the role. */
+const listPermissions = 'Microsoft.Authorization/permissions/read'
+
 export const policiesOf = (config: AzureConfig): AccessPolicy[] => {
   const role = (name: AccessPolicy['name'], description: string, needed: [string, string[]][]): AccessPolicy => ({
     name,
@@ -56,7 +59,7 @@ export const policiesOf = (config: AzureConfig): AccessPolicy[] => {
     role('report', 'Read-only: sweeps report orphans, and nothing can be created or deleted.', [[groupOf(config), listing]]),
     role('full', 'Also creates and deletes VMs, network interfaces, public IPs and disks in the resource group.', [
       ...neededActions(config),
-      [groupOf(config), polling],
+      [groupOf(config), [...polling, listPermissions]],
     ]),
   ]
 }

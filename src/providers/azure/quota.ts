@@ -1,10 +1,11 @@
-/** Whether the subscription may create the backend's sizes. These reads need a role on the subscription, such as Reader. */
+/** Which sizes the subscription may create. These reads need a role on the subscription, such as Reader. */
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import { checksOf } from '../cloud/checks.ts'
 import { allPages } from '../cloud/pages.ts'
 import { listPages, type Arm } from './client.ts'
+import { defaultTypes, hasDefaultTypes } from './config.ts'
 
-const { quota, problem } = checksOf('azure')
+const { ok, quota, problem } = checksOf('azure')
 
 interface Sku {
   resourceType: string
@@ -20,13 +21,24 @@ interface Usage {
   limit: number
 }
 
-const obstaclesIn = async (arm: Arm, region: string): Promise<(string | null)[]> => {
+interface Offer {
+  region: string
+  /** Why the subscription cannot create this size now; null if it can. */
+  obstacleTo(size: string): string | null
+  /** Up to three sizes without an obstacle, the default ones first. */
+  usable: string[]
+}
+
+/** General-purpose x64 sizes with 2 vCPUs and at least 4 GB of memory. */
+const ordinarySize = /^Standard_[BD]2[adl]*s_v\d+$/
+
+const offerIn = async (arm: Arm, region: string): Promise<Offer> => {
   const compute = `/subscriptions/${arm.subscription}/providers/Microsoft.Compute`
   const [skus, usages] = await Promise.all([
     allPages(listPages<Sku>(arm, `${compute}/skus?$filter=location eq '${region}'`)),
     allPages(listPages<Usage>(arm, `${compute}/locations/${region}/usages`)),
   ])
-  return arm.config.types.map((size) => {
+  const obstacleTo = (size: string): string | null => {
     const sku = skus.find(({ resourceType, name }) => resourceType === 'virtualMachines' && name.toLowerCase() === size.toLowerCase())
     if (!sku) return `${region} does not offer ${size}`
     const restriction = sku.restrictions?.find(({ type }) => type === 'Location')
@@ -35,14 +47,30 @@ const obstaclesIn = async (arm: Arm, region: string): Promise<(string | null)[]>
     const counted = arm.config.spot ? ['lowprioritycores'] : ['cores', sku.family?.toLowerCase()]
     const full = usages.find(({ name, currentValue, limit }) => counted.includes(name.value.toLowerCase()) && limit - currentValue < cores)
     return full ? `quota ${full.name.value} has ${full.limit - full.currentValue} of ${full.limit} vCPUs free in ${region}` : null
-  })
+  }
+  const candidates = new Set([...defaultTypes, ...skus.map(({ name }) => name).filter((name) => ordinarySize.test(name))])
+  return { region, obstacleTo, usable: [...candidates].filter((size) => obstacleTo(size) === null).slice(0, 3) }
 }
 
-export const checkQuotas = async (arm: Arm): Promise<DoctorCheck> =>
-  quota(
-    (await Promise.all(arm.config.regions.map((region) => obstaclesIn(arm, region)))).flat(),
-    "change the backend's types or regions, or request an increase on the Quotas page of the Azure portal",
-  )
+/** The default sizes, after those that the subscription may use in the first region. A refused size costs a create and its rollback. */
+export const usableTypesFirst = async (arm: Arm): Promise<string[]> => {
+  const { usable } = await offerIn(arm, arm.location)
+  return [...new Set([...usable, ...defaultTypes])]
+}
+
+export const checkQuotas = async (arm: Arm): Promise<DoctorCheck> => {
+  const { regions, types } = arm.config
+  const offers = await Promise.all(regions.map((region) => offerIn(arm, region)))
+  const [first = ''] = types
+  // Few subscriptions may use every default size, so only the first has to work.
+  if (hasDefaultTypes(types) && offers.every((offer) => offer.obstacleTo(first) === null)) return ok('quota', `the quotas allow a ${first}`)
+  const obstacles = offers.flatMap((offer) => types.map((size) => offer.obstacleTo(size)))
+  const open = offers.find(({ usable }) => usable.length > 0)
+  const change = open
+    ? `update the backend with "--set types=${open.usable.join()}", which the subscription may use in ${open.region}`
+    : "change the backend's regions"
+  return quota(obstacles, `${change}, or request an increase on the Quotas page of the Azure portal`)
+}
 
 export const checkRegistration = async (arm: Arm, namespace: string): Promise<DoctorCheck[]> => {
   const { body } = await arm.send<{ registrationState?: string }>('get', `/subscriptions/${arm.subscription}/providers/${namespace}`)

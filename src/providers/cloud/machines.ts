@@ -58,8 +58,8 @@ export const readSizeSettings = (read: SettingsReader): SizeSettings => ({
 })
 
 /** For `keptSettings`: a backend that has the default types of an earlier version keeps them. */
-export const keptTypes = (stored: Config, former: readonly string[]): Config =>
-  JSON.stringify(stored['types']) === JSON.stringify(former) ? { types: former } : {}
+export const keptTypes = (stored: Config, ...formerLists: (readonly string[])[]): Config =>
+  formerLists.some((former) => JSON.stringify(former) === JSON.stringify(stored['types'])) ? { types: stored['types'] } : {}
 
 export const choicesOf = (settings: MachineSettings & SizeSettings): MachineChoices => ({
   types: [...settings.types, ...settings.allowedTypes],

@@ -33,12 +33,6 @@ it('sends the purchase plan with its marketplace image, and with no other', asyn
   for (const image of ['vendor:linux:pro:latest', 'ubuntu-24.04']) expect((await create(image, 'vendor:linux:pro')).kind).toBe('created')
 })
 
-it('falls back to another generation if the v5 families have no quota', async () => {
-  const w = await azureEngine()
-  w.fake.quotas = { standardDSv5Family: 0, standardDASv5Family: 0 }
-  expect([(await w.lease()).state, sizes(w).at(-1)]).toEqual(['active', 'Standard_D2s_v4'])
-})
-
 it.each([
   ['AllocationFailed', 'active', ['Standard_D2s_v5', 'Standard_D2as_v5']],
   ['VMMarketplaceInvalidInput', 'failed', ['Standard_D2s_v5']],
@@ -72,7 +66,7 @@ it('retries a failed read, and a change only after a rejected token', async () =
 
 describe('doctor', () => {
   it('finds missing quota, restricted sizes, an unregistered provider and a missing subnet', async () => {
-    const w = await azureWorld()
+    const w = await azureWorld({ types: 'Standard_D2s_v5,Standard_D2as_v5,Standard_D2s_v4' })
     expect(await problems(w)).toEqual([])
     Object.assign(w.fake, { quotas: { standardDSv5Family: 0 }, restricted: ['Standard_D2as_v5'] })
     expect(await problems(w)).toEqual([expect.stringMatching(/^warning: .*standardDSv5Family has 0 of 0.*NotAvailableForSubscription/)])

@@ -141,7 +141,7 @@ describe('a create that fails half-way', () => {
     ],
     ['the operation fails', (w) => (w.fake.allocationError = ({ location }) => (location === 'eastus' ? noCapacity : undefined))],
   ])('falls back over zones, sizes and regions when %s, and remembers that', async (_, arrange) => {
-    const w = await azureEngine({ regions: 'eastus,westeurope', zones: '1,2' })
+    const w = await azureEngine({ regions: 'eastus,westeurope', zones: '1,2', types: 'Standard_D2s_v5,Standard_D2as_v5,Standard_D2s_v4' })
     arrange(w)
     const leases = [await w.lease(), await w.lease()]
     expect(leases.map(({ location }) => location)).toEqual(['westeurope', 'westeurope'])

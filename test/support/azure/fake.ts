@@ -8,7 +8,17 @@ export const refusal = (status, code, message = code, more = {}) => ({ status, b
 const lower = (text) => text?.toLowerCase()
 const last = (id) => id.slice(id.lastIndexOf('/') + 1)
 const parent = (id, levels = 1) => id.split('/').slice(0, -levels).join('/')
-const families = { Standard_D2s_v5: 'standardDSv5Family', Standard_D2as_v5: 'standardDASv5Family', Standard_D2s_v4: 'standardDSv4Family' }
+const families = {
+  Standard_B2ts_v2: 'standardBsv2Family',
+  Standard_D2s_v4: 'standardDSv4Family',
+  Standard_D2s_v5: 'standardDSv5Family',
+  Standard_D2as_v5: 'standardDASv5Family',
+  Standard_D2s_v6: 'StandardDsv6Family',
+  Standard_D2as_v6: 'standardDav6Family',
+  Standard_D2ps_v6: 'StandardDpsv6Family',
+  Standard_D2as_v7: 'StandardDasv7Family',
+  Standard_D2als_v7: 'StandardDalsv7Family',
+}
 const guidKeys = { virtualMachines: 'vmId', disks: 'uniqueId' }
 
 export const fakeArm = () => {
@@ -18,6 +28,7 @@ export const fakeArm = () => {
   const operations = new Map()
   /** The running operation of each resource. */
   const pending = new Map()
+  const reservedUntil = new Map()
   const fake = {
     resources,
     groups,
@@ -37,6 +48,8 @@ export const fakeArm = () => {
     quotas: {},
     /** Sizes that the subscription may not use. */
     restricted: [],
+    /** How long the NIC of a refused VM cannot be deleted. */
+    nicReservedMs: 0,
     unregistered: [],
     named: (name) => [...resources.values()].find((one) => one.name === name),
     /** Completes every running operation. */
@@ -94,6 +107,9 @@ export const fakeArm = () => {
     if (!/^Standard_[A-Z]\d/.test(hardwareProfile.vmSize))
       return refusal(400, 'InvalidParameter', 'The size is not valid.', { target: 'vmSize' })
     const { publisher, offer, sku } = storageProfile.imageReference
+    for (const nic of networkProfile.networkInterfaces) reservedUntil.set(lower(nic.id), Date.now() + fake.nicReservedMs)
+    if (fake.restricted.includes(hardwareProfile.vmSize))
+      return refusal(409, 'SkuNotAvailable', `The requested VM size ${hardwareProfile.vmSize} is currently not available.`)
     if (fake.quotas[families[hardwareProfile.vmSize]] === 0)
       return refusal(409, 'OperationNotAllowed', 'Operation could not be completed as it results in exceeding approved Cores quota.')
     if (publisher === 'vendor' ? body.plan?.product !== offer || body.plan.name !== sku : body.plan)
@@ -109,7 +125,10 @@ export const fakeArm = () => {
     })
     // Links spell the resource group in capitals.
     const link = id.replace(/(?<=resourceGroups\/)[^/]+/, (name) => name.toUpperCase())
-    for (const nic of nicsOf(vm)) nic.properties.virtualMachine = { id: link }
+    for (const nic of nicsOf(vm)) {
+      nic.properties.virtualMachine = { id: link }
+      reservedUntil.delete(lower(nic.id))
+    }
     const { osDisk } = storageProfile
     osDisk.managedDisk = { ...osDisk.managedDisk, id: `${parent(id, 2)}/disks/${osDisk.name}` }
     const accepted = structuredClone(vm)
@@ -154,6 +173,7 @@ export const fakeArm = () => {
     if (!resource) return { status: 204 }
     const { virtualMachine, ipConfiguration } = resource.properties
     if (virtualMachine) return refusal(400, 'NicInUse')
+    if (Date.now() < reservedUntil.get(lower(resource.id))) return refusal(400, 'NicReservedForAnotherVm')
     if (ipConfiguration) return refusal(400, 'PublicIPAddressCannotBeDeleted')
     if (resource.managedBy) return refusal(409, 'OperationNotAllowed', `Disk ${resource.name} is attached to VM ${resource.managedBy}.`)
     const earlier = pending.get(lower(resource.id))

@@ -1,0 +1,76 @@
+/** A new subscription: its older sizes are closed, and no resource provider is registered. */
+import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { context } from '../../../src/plugin/conformance/request.ts'
+import { cliInProcess, skipDirectWaits } from '../../cli/in-process.ts'
+import { subscription } from '../../support/azure/fake.ts'
+import { addBackend } from '../../support/guest/cloud.ts'
+import { azureWorld } from './support.ts'
+
+const older = ['Standard_D2s_v5', 'Standard_D2as_v5', 'Standard_D2s_v4']
+const newer = ['Standard_D2s_v6', 'Standard_D2as_v6', 'Standard_D2as_v7']
+const tried = (w) => w.calls.flatMap(({ body }) => body?.properties?.hardwareProfile?.vmSize ?? [])
+const hideSizes = (w) => w.refuse(/\/skus$/, 403, 'AuthorizationFailed')
+const check = async (w, name, config = w.config) =>
+  (await w.provider.doctor(config, context())).find((one) => one.name === `azure: ${name}`)
+
+/** The commands in direct mode, with a managed identity on loopback. */
+const direct = async (w) => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-azure-new-')))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const identity = { IDENTITY_ENDPOINT: `${w.url}/managed-identity`, IDENTITY_HEADER: 'dummy' }
+  const cli = cliInProcess(root, { ...identity, AZURE_POD_IDENTITY_AUTHORITY_HOST: w.url })
+  skipDirectWaits('client/removal.ts')
+  expect(await cli(addBackend('azure', { ...w.settings, subscription, credential: 'managed-identity' }))).toMatchObject({ status: 0 })
+  return cli
+}
+
+it.each([
+  ['its older sizes are closed', { restricted: older }, 'Standard_D2s_v6'],
+  ['a family has no quota', { quotas: { standardDSv5Family: 0 } }, 'Standard_D2as_v5'],
+  ['every default size is closed', { restricted: [...older, ...newer] }, 'Standard_D2als_v7'],
+  ['nothing is closed', {}, 'Standard_D2s_v5'],
+])('starts with a size that the subscription may use if %s', async (_, limits, size) => {
+  const w = await azureWorld()
+  Object.assign(w.fake, limits)
+  const config = await w.provider.completeConfig(w.config, context())
+  await w.make({ config })
+  expect([tried(w), (await check(w, 'quota', config)).level]).toEqual([[size], 'ok'])
+  expect(w.provider.keptSettings(config)).toEqual({ types: config.types })
+})
+
+it('keeps the sizes that the user chose, and doctor names some that would work', async () => {
+  const w = await azureWorld({ types: older.join() })
+  w.fake.restricted = older
+  expect((await w.provider.completeConfig(w.config, context())).types).toEqual(older)
+  expect(await check(w, 'quota')).toMatchObject({ level: 'error', remedy: expect.stringContaining(`--set types=${newer.join()}`) })
+  expect(w.provider.keptSettings({ types: newer })).toEqual({})
+})
+
+it('falls back to a newer size if the sizes cannot be read, and a direct stop waits for the NICs of the refused ones', async () => {
+  const w = await azureWorld()
+  Object.assign(w.fake, { restricted: older, nicReservedMs: 180_000 })
+  hideSizes(w)
+  const cli = await direct(w)
+  expect(await cli('warmup --backend azure --slug box')).toMatchObject({ status: 0 })
+  expect(tried(w)).toEqual(['Standard_D2s_v5', 'Standard_D2as_v5', 'Standard_D2s_v6'])
+  const { status, err } = await cli('stop box')
+  expect([status, err, w.leftovers()]).toEqual([0, '', []])
+})
+
+it('lets doctor list its own permissions under the full role', async () => {
+  const w = await azureWorld()
+  const { Actions } = w.provider.policy(w.config)[1].document
+  w.fake.permissions = [{ actions: Actions }]
+  if (!Actions.includes('Microsoft.Authorization/permissions/read')) w.refuse(/\/permissions$/, 403, 'AuthorizationFailed')
+  expect((await check(w, 'permissions on leasehold-leases')).level).toBe('ok')
+})
+
+it('is told by the guide to register each resource provider that doctor checks', async () => {
+  const w = await azureWorld()
+  w.fake.unregistered = ['Microsoft.Compute', 'Microsoft.Network']
+  const guide = readFileSync(join(import.meta.dirname, '../../../docs/guide/azure.md'), 'utf8')
+  for (const namespace of w.fake.unregistered) expect(guide).toContain(/"(.*)"/.exec((await check(w, namespace)).remedy)[1])
+})
