@@ -24,7 +24,7 @@ afterEach(async () => {
 })
 const setUp = async (mode, settings = {}) => {
   if (mode === 'brokered') await startCoordinator({ data: root, port: await freePort(), env: cloud.env })
-  else skipDirectWaits()
+  else skipDirectWaits('client/removal.ts')
   expect(await cli(addBackend('hetzner', { ...cloud.settings, ...settings }))).toMatchObject({ status: 0 })
 }
 const warmup = (flags = '') => cli(`warmup --provider hetzner --id ${id}${flags}`)
@@ -96,4 +96,30 @@ it('refuses a fleet, reports a copy without deleting it, and deletes a renamed s
   expect(await cli(`stop ${id}`)).toMatchObject({ status: 0 })
   await expect.poll(fake.left).toEqual([1, 0, 0])
   expect([...fake.servers.keys()]).toEqual([copy.id])
+})
+
+it('deletes at once a server whose address outlives it for a few seconds', async () => {
+  await setUp('direct')
+  await warmup()
+  Object.assign(fake, { hidesDeleting: true, actionMs: 8000 })
+  expect([await cli(`stop ${id} --wait-timeout 1m`), fake.left()]).toMatchObject([{ status: 0 }, [0, 0, 0]])
+})
+
+it('says in doctor what the fallback for a sold-out type costs', async () => {
+  fake.soldOut = ['cx23']
+  expect((await cli('doctor --provider hetzner')).out).toMatch(/cx23 is not available.*cpx22.*3\.0 times as much/)
+})
+
+it.each([
+  ['direct', '', ['cx23', 'cpx22'], 'ok'],
+  ['brokered', '', ['cx23', 'cpx22'], 'ok'],
+  ['direct', ' --type cx23', ['cx23'], 'failed'],
+])('a %s backend test%s tries %j if the smallest type is sold out', async (mode, flags, types, result) => {
+  await setUp(mode, { region: 'nbg1', types: 'cpx22' })
+  fake.soldOut = ['cx23']
+  // Without ssh in its PATH, the test fails to enter the server and deletes it.
+  const { out, err } = await cliInProcess(root, { PATH: root })(`backend test hetzner --yes --json${flags}`)
+  expect(cloud.calls.filter(isCreate).map(({ body }) => body.server_type)).toEqual(types)
+  expect([JSON.parse(out).steps[0].result, err.includes('several times as much')]).toEqual([result, result === 'ok'])
+  await expect.poll(fake.left).toEqual([0, 0, 0])
 })

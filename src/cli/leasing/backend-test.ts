@@ -1,7 +1,9 @@
 /** `leasehold backend test NAME`: takes one real box through its whole life. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import type { AccessAnswer, BackendResources, BackendView, LeaseView } from '../../model/wire/index.ts'
+import { hex } from '../../lib/ids.ts'
+import type { MachineSpec } from '../../model/provision/machine.ts'
+import type { AccessAnswer, BackendResources, BackendView, LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { providerRegistry } from '../../providers/registry.ts'
 import { runInBox } from '../../box/run.ts'
 import { boxContext } from './box-context.ts'
@@ -32,7 +34,7 @@ export const defineTest = (command: Command, cli: Cli): void => {
   command
     .summary('Test a backend with one real box')
     .description(
-      'Create the smallest box, run a command in it, find it in a listing, delete it, and verify that nothing is left. On a cloud this costs money.',
+      "Create the smallest box, run a command in it, find it in a listing, delete it, and verify that nothing is left. If the smallest type is not available, the backend's own types are tried. On a cloud this costs money.",
     )
     .argument('<name>')
     .option('--project <project>', 'project name')
@@ -48,8 +50,7 @@ export const defineTest = (command: Command, cli: Cli): void => {
     if (!backend) throw usageError(`there is no backend "${name}"; see "leasehold backend list"`)
     const { cloud, smallest = {} } = providerRegistry.find((one) => one.name === backend.provider) ?? {}
     if (cloud) await confirmCost(cli, flags, `this test runs a machine in ${backend.scope} for a few minutes, which costs money`)
-    const machine = { ...smallest, ...machineRequest(flags).machine }
-    const steps = await runSteps(cli, flags, session, backend, Object.keys(machine).length === 0 ? {} : { machine })
+    const steps = await runSteps(cli, flags, session, backend, smallest)
     const passed = steps.every(({ result }) => result !== 'failed')
     cli.show(flags, { backend: name, passed, steps }, () => `Backend ${name} ${passed ? 'passed' : 'failed'} the test.\n`)
     cli.exitCode = passed ? 0 : 1
@@ -75,8 +76,15 @@ const listedUntil = async (
   }
 }
 
-const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: BackendView, machine: object): Promise<Step[]> => {
+/** Whether the lease failed for a reason that another type may not have. */
+const lacksType = async ({ client }: Session, id: string): Promise<boolean> => {
+  const answer = await client.get<LeaseAnswer>(leasePath(id)).catch(() => null)
+  return ['capacity', 'quota', 'type_unknown'].includes(answer?.lease.failureCode ?? '')
+}
+
+const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: BackendView, smallest: MachineSpec): Promise<Step[]> => {
   const { client } = session
+  const { machine: chosen = {} } = machineRequest(flags)
   const keeper = keepClaims(cli, session)
   const interrupts = catchInterrupts()
   const steps: Step[] = []
@@ -92,12 +100,21 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
   }
   try {
     const made: LeaseView[] = []
-    await run('create', async () => {
-      const request = { backend: backend.name, project: backend.project, ttlSeconds, ...machine }
-      const { lease } = await createLease(flags, { cli, ...session, keeper, request, fixedID: null, signal: interrupts.abortOnNext() })
+    const create = async (machine: MachineSpec, fixedID: string | null): Promise<string> => {
+      const request = { backend: backend.name, project: backend.project, ttlSeconds, ...(Object.keys(machine).length > 0 && { machine }) }
+      const { lease } = await createLease(flags, { cli, ...session, keeper, request, fixedID, signal: interrupts.abortOnNext() })
       made.push(lease)
       return `lease ${lease.id} on ${lease.cloudID} in ${lease.location}`
-    })
+    }
+    const firstID = `lh_${hex(6)}`
+    await run('create', () =>
+      create({ ...smallest, ...chosen }, firstID).catch(async (error: unknown) => {
+        const mayChangeType = smallest.type !== undefined && chosen.type === undefined && interrupts.total() === 0
+        if (!mayChangeType || !(await lacksType(session, firstID))) throw error
+        cli.warn(`${messageOf(error)}. Trying the backend's own types, which can cost several times as much as ${smallest.type}`)
+        return `${await create(chosen, null)}, with one of the backend's types because ${smallest.type} is not available`
+      }),
+    )
     const [lease] = made
     if (!lease) return steps
     await run('enter', async () => {

@@ -17,15 +17,43 @@ export const checkRegions = async (api: Api, context: CallContext): Promise<void
   if (unknown !== undefined) throw new Error(`location ${unknown} does not exist. Use one of ${known.join(', ')}`)
 }
 
-const checkType = async (api: Api, name: string, context: CallContext): Promise<DoctorCheck> => {
-  type Answer = { server_types: { locations: { name: string; available: boolean }[] }[] }
-  const [type] = (await api.send<Answer>({ path: 'server_types', query: { name } }, context)).server_types
+interface ServerType {
+  locations: { name: string; available: boolean }[]
+  prices: { location: string; price_hourly: { net: string } }[]
+}
+
+interface Stock {
+  name: string
+  /** The backend's regions in which it is available; null if the type does not exist. */
+  regions: string[] | null
+  /** In the first of the backend's regions that has a price. */
+  perHour: number | undefined
+}
+
+const stockOf = async (api: Api, name: string, context: CallContext): Promise<Stock> => {
+  const [type] = (await api.send<{ server_types: ServerType[] }>({ path: 'server_types', query: { name } }, context)).server_types
+  if (!type) return { name, regions: null, perHour: undefined }
+  const regions = api.config.regions.filter((region) => type.locations.some((one) => one.name === region && one.available))
+  const [price] = api.config.regions.flatMap((region) => type.prices.filter(({ location }) => location === region))
+  return { name, regions, perHour: price && Number(price.price_hourly.net) }
+}
+
+const fallbackText = (soldOut: Stock, fallback: Stock): string => {
+  const cost = soldOut.perHour && fallback.perHour ? `, which costs ${(fallback.perHour / soldOut.perHour).toFixed(1)} times as much` : ''
+  return `; leases fall back to ${fallback.name}${cost}`
+}
+
+const checkTypes = async (api: Api, context: CallContext): Promise<DoctorCheck[]> => {
+  const stocks = await Promise.all(api.config.types.map((name) => stockOf(api, name, context)))
   const remedy = 'choose the backend\'s types from "hcloud server-type list"'
-  if (!type) return problem('error', 'type', `server type ${name} does not exist`, remedy)
-  const where = api.config.regions.filter((region) => type.locations.some((one) => one.name === region && one.available))
-  return where.length > 0
-    ? ok('type', `${name} is available in ${where.join(', ')}`)
-    : problem('warning', 'type', `${name} is not available in ${api.config.regions.join(', ')}`, remedy)
+  const used = stocks.find(({ regions }) => regions?.length)
+  return stocks.map((stock, index) => {
+    const { name, regions } = stock
+    if (regions === null) return problem('error', 'type', `server type ${name} does not exist`, remedy)
+    if (regions.length > 0) return ok('type', `${name} is available in ${regions.join(', ')}`)
+    const instead = index === 0 && used ? fallbackText(stock, used) : ''
+    return problem('warning', 'type', `${name} is not available in ${api.config.regions.join(', ')}${instead}`, remedy)
+  })
 }
 
 /** A snapshot has only an id. */
@@ -47,12 +75,12 @@ export const checkBackend = async (open: OpenProject, context: CallContext & { s
       return [failed('project', marker === null ? missingMarker(context.scope) : other)]
     }
     await checkRegions(api, context)
-    const choices = await Promise.all([...api.config.types.map((type) => checkType(api, type, context)), checkImage(api, context)])
+    const choices = await Promise.all([checkTypes(api, context), checkImage(api, context)])
     const project = marker === null ? `a project without the firewall ${markerName}, which a new backend creates` : scope
     const left = `${api.remaining ?? 'an unknown number of'} API requests are left`
     return [
       ok('token', `the token can read ${project}; only "leasehold backend test" shows whether it can write`),
-      ...choices,
+      ...choices.flat(),
       (api.remaining ?? Infinity) < accountBurst
         ? problem('warning', 'rate', `only ${left}`, 'wait, or move other API clients to another project')
         : ok('rate', left),

@@ -11,6 +11,7 @@ const locations = ['fsn1', 'nbg1', 'hel1', 'ash'].map((name, index) => ({
   longitude: 10,
   network_zone: 'eu-central',
 }))
+const price = (type, hours = 1) => ({ net: `${hours * (type === 'cpx22' ? 0.03 : 0.01)}`, gross: '1' })
 const types = ['cx23', 'cpx22', 'cax11'].map((name, index) => ({
   id: index + 1,
   name,
@@ -19,7 +20,13 @@ const types = ['cx23', 'cpx22', 'cax11'].map((name, index) => ({
   memory: 4,
   disk: 40,
   deprecated: false,
-  prices: [],
+  prices: locations.map((one) => ({
+    location: one.name,
+    price_hourly: price(name),
+    price_monthly: price(name, 730),
+    included_traffic: 0,
+    price_per_tb_traffic: price(name),
+  })),
   storage_type: 'local',
   cpu_type: 'shared',
   architecture: 'x86',
@@ -102,6 +109,7 @@ export const fakeProject = () => {
   }
   const createServer = (body) => {
     if (!pick(types, body.server_type)) return invalid('server_type', 'unknown server type')
+    if (fake.soldOut.includes(body.server_type)) return refusal(412, 'resource_unavailable')
     if (!pick(images, body.image)) return invalid('image', 'unknown image')
     if (held.primary_ips.get(body.public_net?.ipv4)?.assignee_id) return refusal(422, 'primary_ip_assigned')
     const { ssh_keys: keys = [], firewalls = [] } = body
@@ -133,6 +141,7 @@ export const fakeProject = () => {
     if (item.status === 'deleting') return refusal(423, 'locked')
     const action = act('delete_server', item, () => drop(item))
     item.status = 'deleting'
+    if (fake.hidesDeleting) held.servers.delete(item.id)
     return { status: 200, body: { action } }
   }
   const list = (path, all, query) => {
@@ -146,7 +155,11 @@ export const fakeProject = () => {
   }
   const route = ({ method, path: whole, query, body }) => {
     const [path, id] = whole.split('/')
-    const fixed = { locations, server_types: types, images }[path]
+    const stocked = (type) => ({
+      ...type,
+      locations: type.locations.map((one) => ({ ...one, available: !fake.soldOut.includes(type.name) })),
+    })
+    const fixed = { locations, server_types: types.map(stocked), images }[path]
     if (!fixed && !held[path]) return refusal(404, 'not_found')
     if (whole === 'actions')
       return {
@@ -170,6 +183,9 @@ export const fakeProject = () => {
     drop,
     actionMs: 0,
     actionError: undefined,
+    /** A server reads as missing as soon as its delete action starts, and its addresses remain until that ends. */
+    hidesDeleting: false,
+    soldOut: [],
     pageSize: 50,
     hasTotals: true,
     created: 0,
