@@ -17,6 +17,8 @@ export interface SshCall {
   socket: string
   /** The options and the destination. */
   args: string[]
+  /** The shell text that a login runs. Default: `true`. If it fails, so does the login. */
+  loginScript?: string
   env?: TransportOptions['env']
 }
 
@@ -87,8 +89,12 @@ export const sshSession = ({ folder, socket, args, env }: SshCall, script: strin
   }
 }
 
-const attempt = async ({ folder, args, env }: SshCall, options: string[], signal: AbortSignal): Promise<string | null> => {
-  const child = spawn('/bin/sh', ['-c', shielded, 'ssh', ...options, '-T', ...args, 'true'], {
+const attempt = async (
+  { folder, args, env, loginScript = 'true' }: SshCall,
+  options: string[],
+  signal: AbortSignal,
+): Promise<string | null> => {
+  const child = spawn('/bin/sh', ['-c', shielded, 'ssh', ...options, '-T', ...args, loginScript], {
     cwd: folder,
     env,
     stdio: ['ignore', 'ignore', 'pipe'],

@@ -2,10 +2,11 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { markedCommands } from '../../lib/remote/marked.ts'
-import { sshLogin, sshSession } from '../../lib/remote/shared-ssh.ts'
+import { closeShared, type SshCall, sshLogin, sshSession } from '../../lib/remote/shared-ssh.ts'
 import type { Commands, Dialer, LoginProblem, Open, TransportOptions } from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { commandLine, hostAlias, keyFile, knownHostsFile, sshCall, type SshTarget } from './client.ts'
+import { awaitFirstBoot, waitedMark } from './first-boot.ts'
 import { loginProblem } from './login-errors.ts'
 
 /** Checks the address, which ssh may put into a `ProxyCommand`, and pins the host key. */
@@ -23,14 +24,24 @@ const pin = (access: Access, { privateFolder }: TransportOptions): SshTarget => 
   return { ...access, privateFolder }
 }
 
+/** The check for cloud-init is the login's own command, so a box that has booted needs no further round trip. */
+const firstLogin = async (call: SshCall, signal: AbortSignal): Promise<string | null> => {
+  const errors = await sshLogin({ ...call, loginScript: commandLine(['/bin/sh', '-c', awaitFirstBoot]) }, signal)
+  if (!errors?.includes(waitedMark)) return errors
+  // A connection keeps the groups that its user had at login, and the boot may have added some.
+  closeShared(call.folder, 'stop')
+  return sshLogin(call, signal)
+}
+
 export const login = async (access: Access, options: TransportOptions, signal: AbortSignal): Promise<LoginProblem | 'reused' | null> => {
   const target = pin(access, options)
   const call = sshCall(target, options.env)
-  // The next session deletes a socket whose connection has ended, and logs in by itself.
-  if (existsSync(join(call.folder, call.socket))) return 'reused'
-  const errors = await sshLogin(call, signal)
   const marker = join(target.privateFolder, 'logged-in')
-  if (errors !== null) return loginProblem(errors, target, existsSync(marker))
+  const hasLoggedIn = existsSync(marker)
+  // The next session deletes a socket whose connection has ended, and logs in by itself.
+  if (hasLoggedIn && existsSync(join(call.folder, call.socket))) return 'reused'
+  const errors = await (hasLoggedIn ? sshLogin : firstLogin)(call, signal)
+  if (errors !== null) return loginProblem(errors, target, hasLoggedIn)
   writeFileSync(marker, '')
   return null
 }

@@ -2,8 +2,9 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
+import { closeShared } from '../../../src/lib/remote/shared-ssh.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
 import { cloudInit, workFolder } from '../../../src/providers/cloud/user-data.ts'
 import { openClaims } from '../../../src/store/claims.ts'
@@ -64,6 +65,20 @@ guestSuite('run on an SSH box', () => {
   it("starts in the working folder with the lease's token, and nothing of the caller's environment", async () => {
     const { out } = await box.sh('pwd; echo "$LEASEHOLD_LEASE_TOKEN ${LEASEHOLD_TOKEN-none}"')
     expect(out).toBe('/home/worker/work\nlt_canary none\n')
+  })
+
+  it('waits for cloud-init at the first login only, and then logs in again for the groups that it added', async () => {
+    const forget = () => closeShared(dirname(keyFile), 'exit')
+    await box.sh('sudo mkdir /run/away && sudo mv /var/lib/cloud/instance/boot-finished /run/cloud-init/result.json /run/away')
+    forget()
+    expect((await box.sh('ls /run/away')).out).toContain('boot-finished')
+    // The boot finishes as soon as a login waits for it.
+    const finish = `until pgrep -u worker -f 'boot-finishe[d].*sleep'; do sleep 0.1; done; usermod -aG adm worker
+      mv /run/away/result.json /run/cloud-init; mv /run/away/boot-finished /var/lib/cloud/instance`
+    await box.cli([...box.prefix.slice(1), 'sudo', 'systemd-run', 'sh', '-c', finish])
+    forget()
+    rmSync(join(dirname(keyFile), 'logged-in'))
+    expect((await box.sh('ls /run/away; id -nG')).out).toBe('worker adm\n')
   })
 
   it("refuses another host key, whatever the user's ssh configuration trusts", async () => {

@@ -1,0 +1,19 @@
+/** sshd can admit logins before cloud-init has finished, while it still rewrites the package sources. The first login waits for it. */
+import { setupFolder } from '../../model/provision/setup.ts'
+
+/** A stuck cloud-init must not make the box unusable, so the wait simply ends. */
+const longestSeconds = 120
+
+/** The script prints this on stderr, and fails, if it had to wait. */
+export const waitedMark = 'leasehold: waited for cloud-init'
+
+/** A setup script is cloud-init's last step. It has a wait of its own, which shows its progress. */
+export const awaitFirstBoot = `booting() {
+  [ -e /run/cloud-init/status.json ] && [ ! -e /run/cloud-init/result.json ] && [ ! -e /var/lib/cloud/instance/boot-finished ] &&
+    ! ls -d ${setupFolder('*')}/started > /dev/null 2>&1
+}
+booting || exit 0
+seconds=0
+while booting && [ $((seconds += 1)) -le ${longestSeconds} ]; do sleep 1; done
+echo '${waitedMark}' >&2
+exit 1`
