@@ -9,8 +9,12 @@ import type { Gcp } from './client.ts'
 export const keyAttribute = 'leasehold-key'
 const statusAttribute = 'leasehold/guard'
 
-/** By default Google's guest agent replaces the host keys at first boot, after cloud-init has installed the pinned one. */
-const append = { '/etc/default/instance_configs.cfg': '\n[InstanceSetup]\nset_host_keys = false\n' }
+/**
+ * By default Google's guest agent replaces the host keys at first boot, after cloud-init has installed the pinned one. The file that it
+ * loads last wins, and which of these two that is depends on its version.
+ */
+const keepHostKeys = '\n[InstanceSetup]\nset_host_keys = false\n'
+const append = { '/etc/default/instance_configs.cfg': keepHostKeys, '/etc/default/instance_configs.cfg.template': keepHostKeys }
 
 /** The scripts parse JSON with Python, which every image with cloud-init has. */
 export const guestOf = ({ config, root }: Gcp, zone: string, name: string, isDirect: boolean): Guest => {

@@ -26,8 +26,8 @@ export const awsWorld = async (settings: Record<string, unknown> = {}) => {
     visibilitySeconds: 0,
     ...settings,
   })
-  const ec2In = (region: string) =>
-    new EC2({ region, endpoint: proxy.url, credentials: { accessKeyId: 'console', secretAccessKey: 'dummy' }, maxAttempts: 1 })
+  const ec2In = (region: string, accessKeyId = 'console') =>
+    new EC2({ region, endpoint: proxy.url, credentials: { accessKeyId, secretAccessKey: 'dummy' }, maxAttempts: 1 })
   const ec2 = ec2In('us-east-1')
   const request = (changes: Partial<CreateRequest> = {}) => createRequest(provider, config, changes)
   /** Launches an instance as the console would, with a client token of its own. */

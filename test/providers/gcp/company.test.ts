@@ -83,11 +83,11 @@ it.each([
   expect([disks[0].initializeParams.diskType.split('/').at(-1), scheduling.onHostMaintenance]).toEqual([disk, onHostMaintenance])
 })
 
-it("keeps Google's guest agent from replacing the host key", async () => {
+it.each(['cfg', 'cfg.template'])("keeps Google's guest agent from replacing the host key, in instance_configs.%s", async (suffix) => {
   const { instance } = await (await testWorld()).make()
   const content = expect.stringContaining('[InstanceSetup]\nset_host_keys = false\n')
   expect(JSON.parse(userDataOf(instance).replace('#cloud-config', '')).write_files).toContainEqual({
-    path: '/etc/default/instance_configs.cfg',
+    path: `/etc/default/instance_configs.${suffix}`,
     content,
     append: true,
   })
@@ -103,4 +103,9 @@ it('retries a failed read, and a change only after a rejected token', async () =
   await make()
   failOnce(isInsert, 503)
   expect((await provider.create(request(), context())).kind).toBe('uncertain')
+})
+
+it('can be installed beside either current major version of google-auth-library', async () => {
+  const { peerDependencies } = (await import('../../../package.json', { with: { type: 'json' } })).default
+  expect(peerDependencies['google-auth-library'].match(/(?<=\^)\d+/g)).toEqual(['10', '11'])
 })
