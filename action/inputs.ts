@@ -1,7 +1,7 @@
 /** Reads and checks the inputs that describe the lease and the script. */
 import { realpathSync } from 'node:fs'
 import { workspaceVariable } from '../src/box/transfer/git.ts'
-import { readSyncTree } from '../src/box/transfer/sync-options.ts'
+import { checkSync } from '../src/box/transfer/sync-options.ts'
 import { readTransfer } from '../src/cli/transfer/options.ts'
 import { messageOf } from '../src/client/errors.ts'
 import type { LeaseRequest } from '../src/client/public.ts'
@@ -72,7 +72,7 @@ export const readRunOptions = async (): Promise<string[]> => {
   const io = { folder: process.cwd(), environment: { ...childEnvironment(), ...workspaceSetting() } }
   try {
     const transfer = readTransfer({ sync, syncGit, env, download, downloadTo }, io)
-    if (transfer.sync) await readSyncTree(io, transfer.sync, null)
+    if (transfer.sync) await checkSync(io, transfer.sync)
   } catch (error) {
     const text = messageOf(error).replace('Change to a repository, or run "git init"', 'Run actions/checkout first, with git installed')
     invalid(/^--(sync|env|download-to|download)/.exec(text)?.[1] ?? 'sync', text)

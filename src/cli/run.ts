@@ -5,7 +5,7 @@ import type { BoxContext } from '../box/context.ts'
 import { hasCode } from '../box/errors.ts'
 import { isGone } from '../box/lease/get.ts'
 import { detachInBox, type Downloaded, type PrepareOptions, runInBox, type RunResult } from '../box/run.ts'
-import { readSyncTree } from '../box/transfer/sync-options.ts'
+import { checkSync } from '../box/transfer/sync-options.ts'
 import { beat } from '../client/heartbeat.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { hex } from '../lib/ids.ts'
@@ -97,7 +97,7 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   const options = readRunOptions(defaulted, purpose, cli.io)
   const folder = options.startFolder ?? cli.io.folder
   // Bad input must not cost a box. With an existing one, the work tree is read only once, during the sync.
-  if (options.id === undefined && options.sync) await readSyncTree({ folder, environment: cli.io.environment }, options.sync, null)
+  if (options.id === undefined && options.sync) await checkSync({ folder, environment: cli.io.environment }, options.sync)
   const session = await cli.session(flags).catch(ownFailure)
   const box = boxContext(cli, session, flags, folder)
   const { token, url } = session.settings

@@ -1,4 +1,5 @@
 /** The parts of `run`'s transfers that need no real box. `boxes/` has the rest. */
+import { randomBytes } from 'node:crypto'
 import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -54,6 +55,15 @@ describe('bad input creates no lease', () => {
     const { status, err } = await box.run(['run', '--sync', '--sync-limit', '1.5kB', '--', 'true'])
     expect([status, err, coordinator.seen]).toEqual([2, expect.stringMatching(/limit of 1.5 kB.*big \(2 kB\)/), []])
     expect((await box.run(['run', '--sync', '--sync-limit', '2kB', '--', 'true'])).status).toBe(0)
+  })
+
+  it('a .git above the limit', async () => {
+    git(folder, 'init', '-q')
+    writeFileSync(join(folder, 'big'), randomBytes(20_000))
+    git(folder, 'add', 'big')
+    const { status, err } = await box.run(['run', '--sync-git', '--sync-limit', '30kB', '--', 'true'])
+    expect([status, err, coordinator.seen]).toEqual([2, expect.stringMatching(/limit of 30 kB.*\.git\/objects/), []])
+    expect((await box.run(['run', '--sync-git', '--sync-limit', '50kB', '--', 'true'])).status).toBe(0)
   })
 })
 

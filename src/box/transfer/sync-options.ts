@@ -1,4 +1,7 @@
 /** Selects the files of a sync. The Action uses this without dependencies. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import type { Environment } from '../context.ts'
 import { checkSize, readWorkTree, type WorkTree } from './work-tree.ts'
 
@@ -22,4 +25,14 @@ export const readSyncTree = async (
   await (await import('./git-folder.ts')).addGitFolder(tree, gitFolder, place.environment)
   checkSize(tree, limitBytes)
   return tree
+}
+
+/** Checks a sync before a box exists. Its `.git` is built only to be measured. @throws BoxError invalid_input */
+export const checkSync = async (place: { folder: string; environment: Environment }, options: SyncOptions): Promise<void> => {
+  const gitFolder = options.git ? mkdtempSync(join(tmpdir(), 'leasehold-git-')) : null
+  try {
+    await readSyncTree(place, options, gitFolder)
+  } finally {
+    if (gitFolder !== null) rmSync(gitFolder, { recursive: true })
+  }
 }
