@@ -9,6 +9,8 @@ export interface Route {
   /** Where the URL came from. */
   origin: string
   proxy: Proxy | null
+  /** The next step if nothing answers at the URL. */
+  connectHint?: string | undefined
   /** The coordinator has responded to this client before, so the URL is right. */
   known: boolean
 }
@@ -36,7 +38,8 @@ export const connectionFailure = (route: Route, { stage, code, message }: Exchan
   // A container's name does not resolve while it restarts.
   const transient = code !== 'ENOTFOUND' || route.known
   if (route.proxy !== null) return failure(message, `Check ${route.proxy.variable}, or ${bypass(route)}`, transient)
-  return failure(message, route.known ? 'It may be restarting' : 'Start one with "leasehold serve", or set --url', transient)
+  const { connectHint = 'Check the URL, or start a coordinator with "leasehold serve"' } = route
+  return failure(message, route.known ? 'It may be restarting' : connectHint, transient)
 }
 
 export const proxyRefusal = (route: Route, proxy: Proxy, status: number): NoAnswer => {

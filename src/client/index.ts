@@ -46,6 +46,8 @@ export interface ClientOptions {
   token: TokenSource | null
   /** Appended to the message of a 401. */
   tokenHint: string
+  /** The next step if nothing answers at the URL. The default names no flag. */
+  connectHint?: string | undefined
   /** Supplies the proxy variables. */
   environment: Environment
 }
@@ -80,7 +82,7 @@ const tokenFrom = async (source: TokenSource | null, stop: AbortSignal): Promise
   }
 }
 
-export const createClient = ({ url, origin, token: source, tokenHint, environment }: ClientOptions): Client => {
+export const createClient = ({ url, origin, token: source, tokenHint, connectHint, environment }: ClientOptions): Client => {
   let known = false
   let connected = false
 
@@ -112,7 +114,7 @@ export const createClient = ({ url, origin, token: source, tokenHint, environmen
       },
       proxy,
     )
-    const route = { url, origin, proxy, known }
+    const route = { url, origin, proxy, known, connectHint }
     connected ||= result.kind !== 'failed' || result.stage === 'sent'
     if (result.kind === 'tunnel-refused') throw proxyRefusal(route, result.proxy, result.status)
     if (result.kind === 'failed') {

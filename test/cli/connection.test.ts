@@ -1,6 +1,8 @@
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { LeaseholdClient } from '../../src/client/leasehold-client.ts'
+import { openBox } from '../../src/library/index.ts'
 import { loadProviders, providerNames } from '../../src/providers/registry.ts'
 import type { InstallationId } from '../../src/model/ids.ts'
 import { leaseView, startCoordinator, type FakeCoordinator } from './coordinator.ts'
@@ -77,6 +79,16 @@ describe('which coordinator and which token', () => {
     expect(err).toMatch(
       /^leasehold: cannot connect .* at http:\/\/127\.0\.0\.1:\d+ \(from environment LEASEHOLD_URL\): .*ECONNREFUSED.*"leasehold serve".*\n$/,
     )
+  })
+
+  it('nothing is listening: --direct is offered only where it works, and a program is offered no flag', async () => {
+    await coordinator.close()
+    expect((await box.run(['list'])).err).toMatch(/--url.*--direct/)
+    expect((await box.run(['fleet', 'list'])).err).toMatch(/--url\n$/)
+    const options = { url: coordinator.url, token: 'token' }
+    const fromLibrary = openBox({ ...options, environment: box.environment })
+    const errors = await Promise.all([new LeaseholdClient(options).get('box'), fromLibrary].map((call) => call.catch(String)))
+    for (const error of errors) expect(error).toMatch(/cannot connect(?!.*--)/)
   })
 
   it('something else listens there: says so', async () => {

@@ -104,11 +104,12 @@ export const createCli = (io: Io): Cli => {
       return loadSettings(cli, settingFlags(flags), flags.unapproved ?? (flags['trust'] ? 'use' : 'ask'))
     },
     session: async (flags) => {
-      const { findCoordinator } = await import('./session.ts')
+      const { connect, findCoordinator } = await import('./session.ts')
       const settings = await cli.settings(flags)
       if (cli.worksDirect && (flags['direct'] || findCoordinator(settings) === null)) return cli.direct(settings)
       if (flags['direct']) throw usageError('direct mode does not support this command, which needs a coordinator: omit --direct')
-      return cli.connect(settings)
+      const others = cli.worksDirect ? 'set --url, or pass --direct to work without one' : 'or set --url'
+      return connect(settings, io.environment, `Start one with "leasehold serve", ${others}`)
     },
     connect: async (settings) => (await import('./session.ts')).connect(settings, io.environment),
     direct: async (settings) => (await import('../serve/direct.ts')).openDirect(cli, settings),

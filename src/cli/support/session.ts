@@ -13,6 +13,8 @@ import { loginFile, readLogin } from './login-file.ts'
 export interface Coordinator {
   url: string
   origin: string
+  /** The next step if nothing answers there. */
+  connectHint?: string | undefined
 }
 export interface Session {
   settings: Settings
@@ -135,7 +137,7 @@ const clientFor = (settings: Settings, coordinator: Coordinator, environment: Io
   withLeaseTokens(clientWith(coordinator, findToken(settings, coordinator), environment))
 
 /** @throws CliError if no coordinator is configured */
-export const connect = (settings: Settings, environment: Io['environment']): Session => {
+export const connect = (settings: Settings, environment: Io['environment'], connectHint?: string): Session => {
   const coordinator = findCoordinator(settings)
   if (coordinator === null) {
     const why =
@@ -148,5 +150,5 @@ export const connect = (settings: Settings, environment: Io['environment']): Ses
       'Start one with "leasehold serve", or set --url. Direct mode does not support this command',
     )
   }
-  return { settings, client: clientFor(settings, coordinator, environment) }
+  return { settings, client: clientFor(settings, { ...coordinator, connectHint }, environment) }
 }
