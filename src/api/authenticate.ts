@@ -53,7 +53,8 @@ export const createAuthenticator = (context: EngineContext, oidc: Oidc | null = 
   const ofPerson = async (hash: string): Promise<Found> => {
     const person = await context.store.read((session) => oidcSession(session, hash))
     const actor = person && oidc?.identifyPerson(person.issuer, person.claims)
-    return actor ? { actor, expiresAt: person.expiresAt } : unauthorized('the session has ended; sign in again')
+    if (!actor) return unauthorized('the session has ended; sign in again')
+    return { actor: person.isReadOnly ? { ...actor, role: 'reader' } : actor, expiresAt: person.expiresAt }
   }
 
   const find = async (hash: string, isSession: boolean): Promise<Found> => {

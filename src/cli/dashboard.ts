@@ -14,7 +14,7 @@ export const define = (command: Command, cli: Cli): void => {
   examples(withJson(withConnection(command)), 'dashboard', 'dashboard --no-open --read-only')
   act(command, async (flags) => {
     const { client, settings } = await cli.session(flags)
-    // A session cannot create a link, but its browser can use single sign-on.
+    // A session can create only a read-only link, but its browser can use single sign-on.
     if (!flags['readOnly'] && findToken(settings, { url: client.url, origin: '' }).token?.startsWith(sessionPrefix)) {
       cli.show(flags, { url: `${client.url}/`, expiresAt: null }, ({ url }) => `${url}\n`)
       if (!flags.json && flags['open'] !== false) await openInBrowser(`${client.url}/`, cli.io.environment)

@@ -1,5 +1,5 @@
 /** Dashboard sign-in against a real local provider. Each `replica` is another API on the same database. */
-import { afterEach, expect, it, onTestFinished } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { createApi } from '../../src/api/index.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 import { elapse } from '../support/elapse.ts'
@@ -106,6 +106,41 @@ eachStore('sign-in with OIDC', (openStore) => {
     expect([(await whoIs(one)).error, (await whoIs(two)).message]).toEqual(['unauthorized', undefined])
     await elapse(bench.store, 2 * 3_600_000)
     expect((await whoIs(two)).message).toContain('expired')
+  })
+
+  describe('a read-only link', () => {
+    const linked = async () => {
+      const { signIn, whoIs } = await open()
+      await setClock(bench.store, await bench.store.now())
+      const person = (await signIn('ann')).body
+      const link = (token) => bench.call('POST', '/v1/sign-in-links', { readOnly: true }, { token })
+      const made = await link(person.secret)
+      expect(made.status).toBe(201)
+      const redeem = () => bench.call('POST', '/v1/session', { secret: made.body.fragment.split('code=')[1] }, { token: null })
+      return { person, link, redeem, whoIs }
+    }
+
+    it('gives once a reader session, which ends with the original and cannot be exchanged for another', async () => {
+      const { person, link, redeem, whoIs } = await linked()
+      await elapse(bench.store, 30_000)
+      const { secret, expiresAt } = (await redeem()).body
+      const { session } = await whoIs(person.secret)
+      expect(session.role).not.toBe('reader')
+      expect([(await whoIs(secret)).session, expiresAt]).toEqual([{ ...session, role: 'reader' }, person.expiresAt])
+      const approval = await bench.call('POST', `/v1/logins/${'a'.repeat(64)}`, {}, { token: secret })
+      expect([(await redeem()).status, (await link(secret)).status, approval.status]).toEqual([401, 403, 403])
+      await bench.call('DELETE', '/v1/session', undefined, { token: secret })
+      expect([(await whoIs(secret)).error, (await whoIs(person.secret)).error]).toEqual(['unauthorized', undefined])
+    })
+
+    it.each([
+      ['after a minute', () => elapse(bench.store, 61_000)],
+      ['once its maker has signed out', (token) => bench.call('DELETE', '/v1/session', undefined, { token })],
+    ])('is refused %s', async (_, end) => {
+      const { person, redeem } = await linked()
+      await end(person.secret)
+      expect((await redeem()).status).toBe(401)
+    })
   })
 
   it.each(['/token', '/jwks', '/me'])('answers 503 while %s is unreachable', async (down) => {

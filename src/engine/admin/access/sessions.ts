@@ -5,7 +5,7 @@ import { LeaseholdError } from '../../../model/errors.ts'
 import { sessionPrefix } from '../../../model/oidc/login.ts'
 import type { Claims } from '../../../model/oidc/match.ts'
 import type { Role } from '../../../model/wire/index.ts'
-import type { SessionsTable } from '../../../store/schema/index.ts'
+import type { OidcSessionsTable, SessionsTable } from '../../../store/schema/index.ts'
 import type { Session, Tx } from '../../../store/store.ts'
 import { tokenByHash, tokenById, type TokenRow } from '../../../store/tokens.ts'
 import type { EngineContext } from '../../context.ts'
@@ -38,11 +38,43 @@ const issue = async (tx: Tx, kind: SessionsTable['kind'], token: TokenRow, role:
   return { secret, expiresAt: iso(expires) }
 }
 
-/** A session cannot create a link, so it cannot extend itself. @throws LeaseholdError forbidden */
+/**
+ * The read-only link and session of a person are rows of `oidc_sessions` under these keys. A lookup by the plain hash misses them, so
+ * neither can approve a login or create a link, and an older replica refuses them instead of granting the person's full role.
+ */
+const linkKey = (hash: string): string => `link:${hash}`
+const readerKey = (hash: string): string => `reader:${hash}`
+
+const personRow = ({ db }: Session, key: string): Promise<OidcSessionsTable | undefined> =>
+  db.selectFrom('oidc_sessions').selectAll().where('hash', '=', key).executeTakeFirst()
+
+/** In place of claims, the row has the hash of the session that made it. */
+const issuePersonLink = async ({ db, now }: Tx, person: OidcSessionsTable): Promise<Issued> => {
+  const secret = newSecret(kinds.link.prefix)
+  const expires = Math.min(now + kinds.link.lastsMs, person.expires_at)
+  const row = { hash: linkKey(hashOfToken(secret)), issuer: person.issuer, claims: JSON.stringify(person.hash), expires_at: expires }
+  await db.insertInto('oidc_sessions').values(row).execute()
+  return { secret, expiresAt: iso(expires) }
+}
+
+/** Uses up a person's link. The new session ends when the one that made the link would. Null if there is no such link. */
+const redeemPersonLink = async (tx: Tx, hash: string): Promise<Issued | null> => {
+  const link = await tx.db.deleteFrom('oidc_sessions').where('hash', '=', linkKey(hash)).returningAll().executeTakeFirst()
+  const person = link && link.expires_at > tx.now ? await personRow(tx, JSON.parse(link.claims) as string) : undefined
+  if (!person) return null
+  const secret = newSecret(sessionPrefix)
+  const row = { ...person, hash: readerKey(hashOfToken(secret)) }
+  await tx.db.insertInto('oidc_sessions').values(row).execute()
+  return { secret, expiresAt: iso(person.expires_at) }
+}
+
+/** No session can extend itself: only a single sign-on session can create a link, and only a read-only one. @throws LeaseholdError forbidden */
 export const createSignInLink = (context: EngineContext, bearer: string, readOnly: boolean): Promise<Issued> =>
   context.store.write(async (tx) => {
+    const person = readOnly ? await personRow(tx, hashOfToken(bearer)) : undefined
+    if (person) return issuePersonLink(tx, person)
     const token = await tokenByHash(tx, hashOfToken(bearer))
-    if (!usable(token, tx.now)) throw new LeaseholdError('forbidden', 'only an API token can create a sign-in link')
+    if (!usable(token, tx.now)) throw new LeaseholdError('forbidden', 'only an API token can create this sign-in link')
     return issue(tx, 'link', token, readOnly ? 'reader' : token.role)
   })
 
@@ -55,6 +87,8 @@ export const startSession = (context: EngineContext, secret: string): Promise<Is
       if (!usable(token, tx.now)) return refuse('the token is not valid for this coordinator, or was revoked or has expired')
       return issue(tx, 'session', token, token.role)
     }
+    const reader = await redeemPersonLink(tx, hash)
+    if (reader) return reader
     const link = await tx.db.deleteFrom('sessions').where('hash', '=', hash).where('kind', '=', 'link').returningAll().executeTakeFirst()
     const token = link && link.expires_at > tx.now ? await tokenById(tx, link.token_id) : undefined
     if (!link || !usable(token, tx.now)) return refuse('the sign-in link was already used or has expired; run "leasehold dashboard" again')
@@ -79,11 +113,11 @@ export const startOidcSession = (context: EngineContext, issuer: string, claims:
   })
 
 export const oidcSession = async (
-  { db }: Session,
+  session: Session,
   hash: string,
-): Promise<{ issuer: string; claims: Claims; expiresAt: number } | undefined> => {
-  const row = await db.selectFrom('oidc_sessions').selectAll().where('hash', '=', hash).executeTakeFirst()
-  return row && { issuer: row.issuer, claims: JSON.parse(row.claims) as Claims, expiresAt: row.expires_at }
+): Promise<{ issuer: string; claims: Claims; expiresAt: number; isReadOnly: boolean } | undefined> => {
+  const row = (await personRow(session, hash)) ?? (await personRow(session, readerKey(hash)))
+  return row && { issuer: row.issuer, claims: JSON.parse(row.claims) as Claims, expiresAt: row.expires_at, isReadOnly: row.hash !== hash }
 }
 
 /**
@@ -108,5 +142,7 @@ export const approveLogin = (context: EngineContext, bearer: string, hash: strin
 
 export const endSession = (context: EngineContext, bearer: string): Promise<void> =>
   context.store.write(async ({ db }) => {
-    for (const table of ['sessions', 'oidc_sessions'] as const) await db.deleteFrom(table).where('hash', '=', hashOfToken(bearer)).execute()
+    const hash = hashOfToken(bearer)
+    const keys = [hash, readerKey(hash)]
+    for (const table of ['sessions', 'oidc_sessions'] as const) await db.deleteFrom(table).where('hash', 'in', keys).execute()
   })
