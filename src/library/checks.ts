@@ -67,6 +67,7 @@ const machineTypes: Record<keyof MachineSpec, string> = {
   region: 'string',
   diskGB: 'number',
   spot: 'boolean',
+  onDemand: 'boolean',
 }
 export const requestTypes: Record<string, string> = {
   provider: 'string',

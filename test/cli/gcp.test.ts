@@ -82,6 +82,15 @@ it.each([
   }
 })
 
+it.each([
+  ['', 'SPOT'],
+  [' --on-demand', undefined],
+])('a lease%s on a spot backend has the provisioning model %s', async (flags, model) => {
+  await setUp('direct', { spot: true })
+  await warmup(flags)
+  expect([...gcp.instances.values()].map(({ scheduling }) => scheduling.provisioningModel)).toEqual([model])
+})
+
 it('sweeps, and reports a copy without deleting it', async () => {
   await setUp('brokered', { marginSeconds: 0 })
   await warmup()

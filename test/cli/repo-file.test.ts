@@ -49,6 +49,8 @@ jobs:\n  test: {run: make test, ttl: 1h, env: {B: 010, C: job}}\n`)
   await run('run -- ls', { folder })
   await run('warmup --provider docker')
   await run('warmup --no-defaults')
+  await run('warmup --on-demand')
+  expect((await run('warmup --on-demand --spot')).status).toBe(2)
   expect(
     created().map(({ backend, machine, ttlSeconds, idleTimeoutSeconds }) => [backend, machine, ttlSeconds, idleTimeoutSeconds]),
   ).toEqual([
@@ -56,6 +58,7 @@ jobs:\n  test: {run: make test, ttl: 1h, env: {B: 010, C: job}}\n`)
     ['ec2', { type: 'big', spot: true }, 7200, 300],
     [undefined, undefined, 7200, 300],
     [undefined, undefined, undefined, undefined],
+    ['ec2', { type: 'big', spot: false, onDemand: true }, 7200, 300],
   ])
   expect(started).toMatchObject([
     { words: ['sh', '-ec', 'make test "$@"', 'test', '-j'], cwd: root, variables: { A: 'file', B: '010', C: 'flag' } },

@@ -70,6 +70,7 @@ export const Machine = closed({
   region: choice("One of the backend's regions. Without it, the others are tried when capacity is lacking."),
   diskGB: may(whole({ description: 'The size of the boot disk.', minimum: 1, maximum: 65_536 })),
   spot: may(flag({ description: 'Use spot capacity, which the provider can terminate at any time.' })),
+  onDemand: may(flag({ description: "Use on-demand capacity, even if the backend's default is spot. `spot: false` does not do that." })),
 })
 
 export const Lease = component(

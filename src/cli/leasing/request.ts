@@ -31,9 +31,11 @@ export const withMachineOptions = (command: Command): Command =>
     .option('--region <region>', "one of the backend's regions")
     .option('--disk <size>', 'boot disk size in GB', gigabytes)
     .option('--spot', 'use spot capacity, which the provider can terminate at any time')
+    .option('--on-demand', "use on-demand capacity, even if the backend's default is spot")
 
 /** Empty without machine options, so that older coordinators accept the request. */
 export const machineRequest = (flags: Flags): { machine?: MachineSpec } => {
+  if (flags['spot'] && flags['onDemand']) throw usageError('--spot cannot be combined with --on-demand: choose one')
   const machine = normaliseMachine({ ...flags, diskGB: flags['disk'] } as MachineSpec)
   return Object.keys(machine).length === 0 ? {} : { machine }
 }

@@ -44,7 +44,7 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
     return
   }
   if (flags.id === '') throw usageError('--id must not be empty')
-  const wrong = onlyForNew.find((name) => flags[name] !== undefined)
+  const wrong = flags['onDemand'] ? 'on-demand' : onlyForNew.find((name) => flags[name] !== undefined)
   if (wrong) throw usageError(`--${wrong} only applies to a new lease and cannot be combined with --id`)
 }
 

@@ -15,7 +15,7 @@ export const withRepoOptions = (command: Command): Command =>
   command
     .optionsGroup("Defaults from the repository's .leasehold.yml (flags win):")
     .option('--trust', "approve this file, and the working directory's leasehold.yml, for this call")
-    .option('--no-spot', "ignore the file's spot; a backend's spot setting still applies")
+    .option('--no-spot', "ignore the file's spot; --on-demand also overrides the backend's")
     .option('--no-defaults', 'ignore the file')
 
 export interface Defaulted {
@@ -37,7 +37,8 @@ export interface Defaulted {
 const givenIn = (flags: Flags): RepoOptions => {
   const sync = flags['syncGit'] ? 'git' : flags['sync']
   const install = flags['install'] === false ? false : undefined
-  const all = { ...flags, install, idle: idleSeconds(flags), sync, env: variablesOf((flags['env'] as string[] | undefined) ?? []) }
+  const spot = flags['spot'] ?? (flags['onDemand'] ? false : undefined)
+  const all = { ...flags, spot, install, idle: idleSeconds(flags), sync, env: variablesOf((flags['env'] as string[] | undefined) ?? []) }
   return Object.fromEntries(Object.entries(all).filter(([key, value]) => key in defaultKeys && value !== undefined))
 }
 

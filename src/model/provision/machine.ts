@@ -6,7 +6,10 @@ export interface MachineSpec {
   image?: string
   region?: string
   diskGB?: number
+  /** In a request, false also means the backend's default. A provider gets false only together with `onDemand`. */
   spot?: boolean
+  /** Never use spot capacity, even if the backend does by default. */
+  onDemand?: boolean
 }
 
 /** What a backend offers. A missing field means that the option is not supported. */
@@ -28,14 +31,19 @@ export interface Placement {
 
 const optionNames = { type: 'type', image: 'image', region: 'region', diskGB: 'disk size', spot: 'spot' } as const
 
-/** Without nulls and `spot: false`, and with its keys in a fixed order, so that equal requests serialise equally. */
-export const normaliseMachine = (given: { [Key in keyof MachineSpec]?: MachineSpec[Key] | null } | null | undefined): MachineSpec =>
-  Object.fromEntries(
+/**
+ * Without nulls and false flags, and with its keys in a fixed order, so that equal requests serialise equally. `onDemand` sets
+ * `spot: false`, which overrides the backend's setting in every provider.
+ */
+export const normaliseMachine = (given: { [Key in keyof MachineSpec]?: MachineSpec[Key] | null } | null | undefined): MachineSpec => {
+  const machine: MachineSpec = Object.fromEntries(
     (Object.keys(optionNames) as (keyof MachineSpec)[]).flatMap((key) => {
       const value = given?.[key] ?? false
       return value === false ? [] : [[key, value]]
     }),
   )
+  return given?.onDemand ? { ...machine, spot: machine.spot ?? false, onDemand: true } : machine
+}
 
 export interface MachineRefusal {
   code: 'bad_request' | 'forbidden'
@@ -50,9 +58,10 @@ export const machineRefusal = (
 ): MachineRefusal | null => {
   const { types, images, maxDiskGB, spot } = backend.choices
   const refusal = (code: MachineRefusal['code'], text: string): MachineRefusal => ({ code, message: `backend "${backend.name}" ${text}` })
+  if (machine.spot && machine.onDemand) return { code: 'bad_request', message: 'a machine cannot be both spot and on-demand; choose one' }
   const offered = { type: types, image: images, diskGB: maxDiskGB, spot }
   for (const key of Object.keys(offered) as (keyof typeof offered)[])
-    if (machine[key] !== undefined && offered[key] === undefined)
+    if (machine[key] !== undefined && machine[key] !== false && offered[key] === undefined)
       return refusal('bad_request', `has no ${optionNames[key]} option; omit it or choose another backend`)
   if (machine.region !== undefined && !backend.locations.includes(machine.region))
     return refusal(

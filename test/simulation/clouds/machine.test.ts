@@ -44,6 +44,12 @@ eachStore('choosing a machine', (open) => {
     await expect(request(one, { machine }, root)).rejects.toMatchObject({ code: 'bad_request', message: expect.stringMatching(message) })
   })
 
+  it('accepts onDemand on a backend without spot, and refuses it together with spot', async () => {
+    expect((await request(await start(), { machine: { onDemand: true } }, ann)).state).toBe('active')
+    const both = request((await watched()).one, { machine: { onDemand: true, spot: true } })
+    await expect(both).rejects.toMatchObject({ code: 'bad_request', message: expect.stringContaining('both spot and on-demand') })
+  })
+
   it('compares the choice when a create is replayed', async () => {
     const { one } = await watched()
     const createAttemptID = requestKey()
