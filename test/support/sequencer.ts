@@ -4,14 +4,12 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 const startFirst = [
   // These replace the global timers and randomness, so they get the workers while those are fresh.
   /\/simulation\/engine\/(worlds|mutants)/,
-  // Chromium aborts a request (ERR_NETWORK_CHANGED) when the host's addresses change, so these finish before Docker adds any bridge.
-  /\/test\/dashboard\//,
   // The longest files mostly wait, so CPU-bound files run beside them.
   /\/test\/(chaos\/chaos|prune\/sweep\/real-swarm|system\/(image|kubernetes))/,
   // These start the most processes, which is cheaper while a worker's memory is small.
   /\/test\/prune\//,
   // The other long files, early enough that no worker is left to finish one alone.
-  /\/test\/(system|conformance|cli\/boxes)\//,
+  /\/test\/(system|conformance|dashboard|cli\/boxes)\//,
   /./,
 ]
 

@@ -1,5 +1,5 @@
 /** The client of an Engine: the ways to one, the version, and what becomes of failures. */
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -102,6 +102,10 @@ describe('a client of an Engine', () => {
 })
 
 withDocker('the ways to an Engine', () => {
+  it("do not lead through this machine's network, in which a new bridge would disturb the browser tests", async () => {
+    expect(readlinkSync((await dockerEngine()).network)).not.toBe(readlinkSync('/proc/self/ns/net'))
+  })
+
   it('TLS with certificates connects, also into a container, and fails without the right ones', async () => {
     const engine = await dockerEngine()
     const client = clientOf(engine.tcp, engine.tls)

@@ -1,8 +1,7 @@
 /** Pulls from a real registry that requires a password, on loopback. */
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { create } from 'tar'
@@ -34,7 +33,7 @@ withDocker('a Docker box without preparation', () => {
   }
 
   it('pulls --image with the stored credentials, and says what to do without them', async () => {
-    const registry = await startLocalRegistry(await freePort())
+    const registry = await startLocalRegistry(await freePort(), engine.network)
     onTestFinished(registry.stop)
     const image = `${registry.host}/private`
     await docker('tag', engine.image, image)
@@ -63,15 +62,14 @@ withDocker('a Docker box without preparation', () => {
   })
 
   it.each(['direct', 'brokered'])('reports a slow pull, which Ctrl-C ends, %s', async (mode) => {
-    const connections = []
-    const silent = createServer((socket) => connections.push(socket.on('error', () => {})))
-    await once(silent.listen(0, '127.0.0.1'), 'listening')
-    onTestFinished(() => {
-      silent.close()
-      for (const socket of connections) socket.destroy()
-    })
+    const listen = `net.createServer((socket) => socket.on('error', () => {})).listen(0, '127.0.0.1', function () {
+      console.log(this.address().port)
+    })`
+    const silent = spawn('nsenter', [`--net=${engine.network}`, process.execPath, '-e', listen], { stdio: ['ignore', 'pipe', 'inherit'] })
+    onTestFinished(() => void silent.kill())
+    const [port] = await once(silent.stdout, 'data')
     if (mode === 'brokered') await brokered()
-    const image = `127.0.0.1:${silent.address().port}/slow:1`
+    const image = `127.0.0.1:${Number(port)}/slow:1`
     const { child, ended, said } = box.start([executable, 'run', '--provider', 'docker', '--image', image, '--', 'true'])
     await until(() => said.err.includes(`pulling image ${image}`), 'it reports the pull')
     child.kill('SIGINT')

@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { accessSync, constants, copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
+import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -19,6 +19,8 @@ export interface DockerEngine {
   /** The image, by its name. */
   image: string
   version: string
+  /** The path of its network namespace, for `nsenter --net`. */
+  network: string
 }
 export interface RunningEngine extends DockerEngine {
   stop(): Promise<void>
@@ -44,7 +46,7 @@ const found = (program: string): string | null => {
 
 /** Null: an Engine can be started here. */
 export const dockerProblem = (): string | null => {
-  const missing = ['dockerd', 'docker', 'openssl', 'tar'].find((program) => found(program) === null)
+  const missing = ['dockerd', 'docker', 'openssl', 'tar', 'ip'].find((program) => found(program) === null)
   if (missing !== undefined) return `${missing} is not installed`
   return process.platform === 'linux' && process.getuid?.() === 0 ? null : 'only root can run an Engine'
 }
@@ -167,8 +169,22 @@ const removeFolder = async (folder: string): Promise<void> => {
   rmSync(folder, { recursive: true, force: true })
 }
 
-/** @throws with what the daemon said, where it does not start */
-export const startDocker = async (): Promise<RunningEngine> => {
+/** Passes each connection to this loopback port on to the same port in a network namespace. */
+const forwardInto = (network: string, port: number): Server => {
+  const bridge = `const near = new net.Socket({ fd: 0, allowHalfOpen: true })
+    near.pipe(net.connect({ host: '127.0.0.1', port: ${port}, allowHalfOpen: true })).pipe(near)`
+  return createServer({ pauseOnConnect: true }, (socket) => {
+    spawn('nsenter', [`--net=${network}`, process.execPath, '-e', bridge], { stdio: [socket, 'ignore', 'ignore'] })
+    socket.destroy()
+  }).listen(port, '127.0.0.1')
+}
+
+/**
+ * @param networking `own` keeps the Engine's bridges out of this machine's network, whose changes make Chromium abort requests. With
+ * `shared`, containers can reach this machine.
+ * @throws with what the daemon said, where it does not start
+ */
+export const startDocker = async (networking: 'shared' | 'own' = 'shared'): Promise<RunningEngine> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-docker-'))
   const socket = join(folder, 'docker.sock')
   const host = `unix://${socket}`
@@ -176,7 +192,8 @@ export const startDocker = async (): Promise<RunningEngine> => {
   let log = ''
   try {
     const { ca, server, client } = await makeCertificates(join(folder, 'tls'))
-    const tcp = `tcp://127.0.0.1:${await freePort()}`
+    const port = await freePort()
+    const tcp = `tcp://127.0.0.1:${port}`
     const values: Record<string, string> = {
       tlscacert: ca,
       tlscert: `${server}.pem`,
@@ -193,7 +210,8 @@ export const startDocker = async (): Promise<RunningEngine> => {
     const args = ['--host', host, '--host', tcp, '--tlsverify', ...Object.entries(values).map(([name, value]) => `--${name}=${value}`)]
     // The kernel ends the daemon, and that its containers, when whoever started it is killed.
     const tied = found('setpriv') === null ? [] : ['setpriv', '--pdeathsig', 'TERM']
-    const [program, ...rest] = [...tied, 'dockerd', ...args]
+    const apart = networking === 'own' ? ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'] : []
+    const [program, ...rest] = [...tied, ...apart, 'dockerd', ...args]
     const daemon = spawn(program as string, rest, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, PATH: path() } })
     child = daemon
     for (const stream of [daemon.stdout, daemon.stderr])
@@ -208,13 +226,17 @@ export const startDocker = async (): Promise<RunningEngine> => {
       ).stdout.trim()
     }
     await makeImage(join(folder, 'image'), host)
+    const network = `/proc/${daemon.pid}/ns/net`
+    const forwarder = networking === 'own' ? forwardInto(network, port) : null
     return {
       host,
+      network,
       tcp,
       tls: { ca, cert: `${client}.pem`, key: `${client}.key` },
       image: imageName,
       version,
       stop: async () => {
+        forwarder?.close()
         await stopDaemon(daemon)
         await removeFolder(folder)
       },

@@ -42,7 +42,7 @@ export default async function setup(project: TestProject): Promise<(() => Promis
     project.provide('postgres', { url: null, problem, ready: null })
     return undefined
   }
-  const docker = await offer(dockerProblem(), startDocker)
+  const docker = await offer(dockerProblem(), () => startDocker('own'))
   const swarm = await offer(null, launchSwarm)
   const moto = await offer(motoProblem(), startMoto)
   const image = await offer(imageProblem(), buildImage)

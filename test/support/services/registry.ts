@@ -50,7 +50,8 @@ const serve = async (host: string, prefixes: string[][]) => {
   return { host, dockerConfig: folder, stop }
 }
 
-export const startLocalRegistry = (port: number) => serve(`127.0.0.1:${port}`, [[]])
+/** On the loopback interface of an Engine. */
+export const startLocalRegistry = (port: number, network: string) => serve(`127.0.0.1:${port}`, [['nsenter', `--net=${network}`]])
 
 /** Each node has its own loopback interface, so each gets a process. */
 export const startRegistry = async (swarm: Swarm, nodes: readonly number[]): Promise<Registry> => {
