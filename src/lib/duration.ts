@@ -39,7 +39,7 @@ export const parseDuration = (text: string, options: DurationOptions = {}): Dura
   const trimmed = text.trim()
   if (trimmed === '') return refused('is empty: use a number and a unit, such as 90s, 30m or 2h')
   if (/^-?\d+(\.\d+)?$/.test(trimmed)) {
-    if (options.bare === 'seconds' || trimmed === '0') return exact(Number(trimmed) * 1000, trimmed)
+    if (options.bare === 'seconds') return exact(Number(trimmed) * 1000, trimmed)
     return refused(`"${trimmed}" has no unit: use ${trimmed}s, ${trimmed}m or ${trimmed}h`)
   }
   if (/^-?[\d.]+\s*M$/.test(trimmed)) return refused(`"${trimmed}" could mean minutes or months: use m for minutes or d for days`)
