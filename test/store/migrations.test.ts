@@ -25,8 +25,10 @@ const tablesOf = async (store: Store): Promise<string[]> => {
 const shapeOf = async (store: Store): Promise<string[]> => {
   const columns =
     store.dialect === 'sqlite'
-      ? sql`select t.name || '.' || c.name as name from sqlite_schema t, pragma_table_info(t.name) c where t.type = 'table' and t.name not like 'sqlite_%'`
-      : sql`select table_name || '.' || column_name as name from information_schema.columns where table_schema = 'public'`
+      ? sql<{
+          name: string
+        }>`select t.name || '.' || c.name as name from sqlite_schema t, pragma_table_info(t.name) c where t.type = 'table' and t.name not like 'sqlite_%'`
+      : sql<{ name: string }>`select table_name || '.' || column_name as name from information_schema.columns where table_schema = 'public'`
   const { rows } = await store.read(({ db }) => columns.execute(db))
   return rows.map((row) => row.name).toSorted()
 }
