@@ -11,6 +11,7 @@ import type * as simulatedCloud from '../providers/simulated/cloud.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { examples, keyValue, positiveDuration, wholeNumber, withConnection, withJson } from './support/options.ts'
+import { changeResource, type Changes } from './support/simulated-change.ts'
 import { relative, type Style } from './output/text.ts'
 
 /** What is printed of a resource with --json. */
@@ -163,6 +164,7 @@ The provider "simulated" stores its cloud in a file. These commands change that 
   defineList(command.command('list'), cli)
   defineLaunch(command.command('launch'), cli)
   defineCopy(command.command('copy'), cli)
+  defineSet(command.command('set'), cli)
   defineRemove(command.command('remove'), cli)
   const fault = command
     .command('fault')
@@ -243,6 +245,31 @@ const defineCopy = (command: Command, cli: Cli): void => {
   act(command, async (flags, id = '') => {
     const made = (await withCloud(cli, flags, 'look', (cloud) => cloud.copy(id))) ?? (await noAccount(cli, flags))
     cli.show(flags, resourceView(made), (one) => shown(cli, one))
+  })
+}
+
+const defineSet = (command: Command, cli: Cli): void => {
+  command
+    .summary("Change a resource's tags or delete-with-machine flag")
+    .description("Change a resource's tags or its delete-with-machine flag, as in a cloud console. Other tags stay.")
+    .argument('<id>')
+    .option('--tag <key=value>', 'add or replace a tag; repeatable', keyValue)
+    .option('--untag <key>', 'remove a tag; repeatable', (key, before?: string[]) => [...(before ?? []), key])
+    .addOption(new Option('--delete-with-machine <state>', 'whether it is deleted with its machine').choices(['on', 'off']))
+  withPath(command)
+  examples(
+    command,
+    'admin simulate set d-00000002 --delete-with-machine off',
+    'admin simulate set i-00000001 --tag DoNotDelete=true',
+    'admin simulate set i-00000001 --untag DoNotDelete',
+  )
+  act(command, async (flags, id = '') => {
+    const changes = flags as Changes
+    if (!(changes.tag ?? changes.untag ?? changes.deleteWithMachine))
+      throw usageError('nothing to change: pass --tag, --untag or --delete-with-machine')
+    const changed = await withCloud(cli, flags, 'look', (cloud) => changeResource(cloud, id, changes))
+    if (changed === null) throw new CliError(`resource ${id} not found in ${await pathOf(cli, flags)}`, exitCodes.notFound)
+    cli.show(flags, resourceView(changed), () => `Updated ${id}.\n`)
   })
 }
 

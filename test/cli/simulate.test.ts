@@ -26,7 +26,7 @@ const json = async <T>(...words: string[]): Promise<T> => {
 const launch = (...words: string[]) =>
   json<{ id: string; tags: Record<string, string> }>('launch', '--kind', 'machine', '--location', 'sim-a', '--name', 'box', ...words)
 
-const commands = [['list'], ['launch'], ['copy'], ['remove'], ['fault', 'add'], ['fault', 'list'], ['fault', 'clear']]
+const commands = [['list'], ['launch'], ['copy'], ['set'], ['remove'], ['fault', 'add'], ['fault', 'list'], ['fault', 'clear']]
 
 describe('leasehold simulate', () => {
   it.each(commands.map((words) => [words.join(' '), words] as const))(
@@ -84,6 +84,31 @@ describe('leasehold simulate', () => {
     const copy = await json<{ id: string }>('copy', original?.id ?? '')
     expect(copy).toMatchObject({ tags: original?.tags, clientToken: null, kind: 'machine', attachedTo: [] })
     expect(copy.id).not.toBe(original?.id)
+  })
+
+  it('sets and removes tags, and changes nothing if a part of the request is wrong', async () => {
+    const { id } = await launch('--tag', 'team=web', '--tag', 'old=1')
+    const tags = { team: 'web', DoNotDelete: 'true' }
+    expect((await json('set', id, '--tag', 'DoNotDelete=true', '--untag', 'old')).tags).toEqual(tags)
+    expect(await simulate('set', id, '--tag', 'a=1', '--untag', 'old')).toMatchObject({
+      status: 2,
+      err: expect.stringContaining('no tag "old"'),
+    })
+    expect((await simulate('set', id, '--tag', 'a=1', '--delete-with-machine', 'off')).status).toBe(2)
+    expect((await simulate('set', id)).status).toBe(2)
+    expect((await simulate('set', 'i-00000009', '--tag', 'a=1')).status).toBe(4)
+    expect((await json('list'))[0].tags).toEqual(tags)
+  })
+
+  it.each([
+    ['off', ['d-00000002']],
+    ['on', []],
+  ])('with --delete-with-machine %s, deleting the machine leaves the disks %j', async (state, disks) => {
+    const provider = createSimulatedProvider({ dataFolder: box.data })
+    await provider.create(createRequest(provider, { cascade: state === 'off' ? 'auto-delete' : 'keep' }), context())
+    await json('set', 'd-00000002', '--delete-with-machine', state)
+    await json('remove', 'i-00000001')
+    expect((await json('list')).filter(({ kind }) => kind === 'disk').map(({ id }) => id)).toEqual(disks)
   })
 
   it('removes at once, unless the resource is still attached', async () => {
