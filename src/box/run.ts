@@ -113,7 +113,7 @@ const downloadResults = async (
   } catch (error) {
     return { state: 'failed', error, missing: [] }
   } finally {
-    if (isNewFolder) hideFromGit(to)
+    if (isNewFolder) hideFromGit(to, (text) => reporter.warn(text))
   }
 }
 

@@ -19,12 +19,13 @@ export const isSame = (a: string, b: string): boolean => existsSync(a) && exists
 const isCovered = (path: string, tops: ReadonlySet<string>): boolean =>
   tops.has(path) || (path !== '.' && isCovered(parentOf(path) || '.', tops))
 
-/** Keeps a new download folder out of commits and of the next `--sync`. An empty one is deleted. */
-export const hideFromGit = (folder: string): void => {
+/** Keeps a new download folder out of commits and of the next `--sync`. An empty one is deleted. A downloaded file is never changed. */
+export const hideFromGit = (folder: string, warn: (text: string) => void): void => {
   if (!existsSync(folder)) return
   const names = readdirSync(folder)
   if (names.length === 0) rmdirSync(folder)
   else if (!names.includes('.gitignore')) writeFileSync(join(folder, '.gitignore'), '*\n')
+  else warn(`git and --sync do not ignore ${folder}, because it has a downloaded .gitignore; move the folder before you commit or sync`)
 }
 
 /** Drops `.` and `..`, which a shell matches with `.*`. @throws if the box names a path that was not requested */

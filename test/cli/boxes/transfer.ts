@@ -41,6 +41,14 @@ export const passesVariablesAndDownloads = (box) => {
     rmSync(folder, { recursive: true })
   })
 
+  it('saves a .gitignore unchanged, and warns that the new folder is then not ignored', async () => {
+    const { err } = await box().sh('echo dist > .gitignore', ['--download', '.gitignore'])
+    const [, folder] = /do not ignore (.*\/leasehold-[\w-]+),/.exec(err) ?? [err]
+    expect(readFileSync(join(folder, '.gitignore'), 'utf8')).toBe('dist\n')
+    await box().sh('rm .gitignore')
+    rmSync(folder, { recursive: true })
+  })
+
   it('does not write through a link in the folder of --download-to', async () => {
     const [to, outside] = ['to', 'outside'].map((name) => join(box().root, name))
     for (const folder of [to, outside]) mkdirSync(folder)
