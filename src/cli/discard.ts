@@ -13,12 +13,12 @@ interface Answer {
 }
 
 const question = ({ members, signs }: KeepingView): string =>
-  printable(`this deletes ${members.join(', ')}, kept by ${signs.map(({ text }) => text).join('; ')}`)
+  printable(`this deletes ${members.join(', ')} and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')})`)
 
-const outcome = ({ name, instanceID, isOrphan }: KeepingView): string =>
+const outcome = ({ name, instanceID, isOrphan }: KeepingView, isDirect: boolean): string =>
   isOrphan
     ? `Approved the deletion of ${printable(name)} for a day. Sweeps in delete mode will delete it after a quarantine.\n`
-    : `Approved the deletion of ${printable(name)}. Follow it with "leasehold explain ${instanceID}", or in direct mode run "leasehold cleanup".\n`
+    : `Approved the deletion of ${printable(name)}. ${isDirect ? 'Run "leasehold cleanup" to delete it' : `Follow it with "leasehold explain ${instanceID}"`}.\n`
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -30,13 +30,13 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, key = '') => {
     const { reason } = flags
     if (typeof reason !== 'string') throw usageError('--reason TEXT is required')
-    const { client } = await cli.session(flags)
+    const { client, direct } = await cli.session(flags)
     const path = `/v1/keeping/${segment(key)}`
     const { keeping } = await cli.waiting(flags, 'Reading the resources', client.get<Answer>(path))
     const refusal = discardRefusal(keeping)
     if (refusal !== null) throw usageError(refusal)
     await confirm(cli, flags, question(keeping), 'deleted')
     const { body } = await client.call<Answer>('POST', `${path}/discard`, { body: { fingerprint: keeping.fingerprint, reason } })
-    cli.show(flags, body.keeping, outcome)
+    cli.show(flags, body.keeping, (one) => outcome(one, direct !== undefined))
   })
 }

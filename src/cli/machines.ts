@@ -1,5 +1,5 @@
 /** `leasehold machines`: every running machine, whatever keeps it running. */
-import { Option, type Command } from 'commander'
+import { InvalidArgumentError, Option, type Command } from 'commander'
 import { briefDuration } from '../lib/duration.ts'
 import { machineEnds, machineKinds } from '../model/cost.ts'
 import type { BackendView, Costs, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
@@ -21,6 +21,14 @@ interface Options {
 
 const pageSize = 500
 const orders: Record<MachineSort, 'asc' | 'desc'> = { cost: 'desc', name: 'asc', kind: 'asc', owner: 'asc', backend: 'asc', created: 'asc' }
+
+const kinds = Object.keys(machineKinds) as MachineKind[]
+
+const parseKind = (text: string): MachineKind => {
+  const kind = kinds.find((one) => one === text || machineKinds[one] === text)
+  if (kind === undefined) throw new InvalidArgumentError(`Allowed choices are ${kinds.join(', ')}.`)
+  return kind
+}
 
 const readMachines = async (client: Client, { kind, owner, project, search, sort }: Options): Promise<MachineView[]> => {
   const all: MachineView[] = []
@@ -53,7 +61,7 @@ const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<Mach
 export const define = (command: Command, cli: Cli): void => {
   command
     .description('List every running machine, also those without a live lease. "leasehold explain" shows when one will be deleted.')
-    .addOption(new Option('--kind <kind>', 'filter by kind').choices(Object.keys(machineKinds)))
+    .addOption(new Option('--kind <kind>', 'filter by kind; the words in the KIND column work too').choices(kinds).argParser(parseKind))
     .option('--owner <name>', 'filter by owner')
     .option('--project <project>', 'filter by project')
     .option('--backend <backend>', 'filter by backend')

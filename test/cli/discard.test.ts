@@ -8,13 +8,17 @@ it('deletes a labelled box that stop and cleanup leave, after a confirmation', a
   world.cloud.addTags(cloudID, { DoNotDelete: 'true' })
   const stopped = await world.run(`stop ${id}`)
   expect(stopped.status).not.toBe(0)
+  expect(stopped.err).toContain(`are kept (machine ${cloudID}: `)
   expect(stopped.err).toContain(`leasehold discard ${id}`)
   expect(await world.cleanup()).toMatchObject({ status: 0, reasons: ['held'] })
   expect(await world.run(`discard ${id} --yes`)).toMatchObject({ status: 2, err: expect.stringContaining('--reason') })
   expect(await world.run(`discard ${id} --reason copied`)).toMatchObject({ status: 2, err: expect.stringContaining('DoNotDelete') })
   await world.cleanup()
   expect(world.machines()).toEqual([cloudID])
-  expect(await world.run(`discard ${id} --reason copied --yes`)).toMatchObject({ status: 0 })
+  expect(await world.run(`discard ${id} --reason copied --yes`)).toMatchObject({
+    status: 0,
+    out: expect.stringContaining('Run "leasehold cleanup"'),
+  })
   await world.cleanup()
   expect(world.machines()).toEqual([])
 })

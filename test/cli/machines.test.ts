@@ -46,6 +46,8 @@ lost        orphaned  -      lab      5m      unknown  a sweep in delete mode
   })
   expect((await box.run(['machines', '--backend', 'lab'])).err).toContain('1 of 2 machines')
   expect((await box.run(['machines', '--kind', 'lost'])).status).toBe(2)
+  await box.run(['machines', '--kind', 'orphaned', '--json'])
+  expect(coordinator.seen.at(-1).query.kind).toBe('orphan')
 })
 
 it('tells an unknown backend from one without machines', async () => {

@@ -239,6 +239,7 @@ describe('prune apply against a fake coordinator', () => {
     play({ request }, ended(outcome))
     const { status, out } = await box.run(['prune', 'apply', 'edge'])
     expect({ status, out: out.split(';')[0]?.trim() }).toEqual({ status: code, out: `edge: ${outcome}: so it is` })
+    expect(out.includes('pending prune')).toBe(outcome === 'unchanged')
   })
 
   it('retries if the coordinator is briefly unavailable', async () => {

@@ -143,7 +143,7 @@ describe('what is kept', () => {
     await e.pass(30 * 60, 120)
     const [{ code, message }] = await e.findings()
     expect([code, e.exists(box.machine)]).toEqual(['kept-overdue', true])
-    expect(message).toMatch(/\(owner root\) has been kept since .* by hold hd_\w+\. Its machine costs 12\.00 USD a day/)
+    expect(message).toMatch(/\(owner root\) has been kept since .* \(hold hd_\w+\)\. Its machine costs 12\.00 USD a day/)
     expect(await events(e, 'finding.standing')).toHaveLength(1)
   })
 
@@ -325,4 +325,16 @@ it('a dropped removal is not a failure', async () => {
   await drain(e.engine)
   expect(await events(e, 'removal.dropped')).toHaveLength(1)
   expect(await e.store.read((session) => countTroubles(session, null))).toEqual({ failing: 0, stuck: 0, gaveUp: 0 })
+})
+
+it.each([true, false])('offers a hold for an orphan only if that can postpone its backstop (%s)', async (canMove) => {
+  const e = await simulated()
+  reportOnly(e)
+  const box = await e.box()
+  await e.abandon(box.lease)
+  await e.sweep(1)
+  if (!canMove) await e.store.write(({ db }) => db.updateTable('attempts').set({ backstop: 'fixed' }).execute())
+  const target = `simulated/sim-a/${box.machine}`
+  const [first] = await answer(e, target, 'next')
+  expect(first).toContain(canMove ? `leasehold hold add ${target}` : 'Copy any data')
 })

@@ -162,7 +162,7 @@ export const blockedText = (lease: LeaseView, direct: boolean): string =>
   lease.cleanup.needsPerson ? keptText(lease, direct) : heldText(lease, direct)
 
 const keptText = (lease: LeaseView, direct: boolean): string =>
-  `lease ${lease.id} is ${lease.state}, and its resources are kept by ${lease.cleanup.heldBy}.${remainingText(lease)} ` +
+  `lease ${lease.id} is ${lease.state}, but some of its resources are kept (${lease.cleanup.heldBy}).${remainingText(lease)} ` +
   `"leasehold explain ${lease.id}" shows how to lift that; ${direct ? '"leasehold cleanup"' : 'the coordinator'} then deletes them. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
 
 const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>

@@ -17,7 +17,7 @@ const became = (plan: PlanView, target: string): string => {
 
 const nextStep = (plan: PlanView): string => {
   if (plan.project === noProject && plan.state === 'waiting')
-    return `Approve: leasehold swarm apply --approve ${shortPlanId(plan.id)}   (resources that change before then are skipped)`
+    return `Approve: leasehold swarm apply --approve ${shortPlanId(plan.id)} --reason TEXT   (resources that change before then are skipped)`
   if (plan.project === noProject) return 'Check a target: leasehold swarm explain TARGET'
   switch (plan.state) {
     case 'waiting':

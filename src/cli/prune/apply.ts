@@ -36,6 +36,7 @@ const waitForEnd = async (client: Client, name: string, id: string, waitMs: numb
 }
 
 const remedies: Readonly<Record<string, string>> = {
+  unchanged: '; a sync never deletes, so run "leasehold swarm status" to see any pending prune',
   changed: '; run "leasehold swarm plan" to see the current plan',
   refused: '; run "leasehold swarm status" to see what blocks the sync',
 }

@@ -38,6 +38,6 @@ export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => 
     ...items.flatMap(itemLines).map((line) => `  ${line}`),
     ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
     ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),
-    ...(plan === null ? [] : [`A plan needs approval: ${plan.why}`, `${plan.command}  # approves exactly this plan`]),
+    ...(plan === null ? [] : [`A plan needs approval: ${plan.why}`, `${plan.command} --reason TEXT  # approves exactly this plan`]),
   ])
 }

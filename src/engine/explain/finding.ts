@@ -236,5 +236,6 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const answer = explanationOf(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && isOwn && members.some(({ kind }) => kind === scene.provider?.ownerKind)
   const isPostponed = stops.length > 0 || (attempt?.backstop === 'moved' && verdict.kind === 'protected') || attempt?.power != null
-  return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed, seenAt: row.last_seen_at }) : answer
+  const orphan = verdict.kind === 'orphan' ? row.target_id : undefined
+  return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed, seenAt: row.last_seen_at, orphan }) : answer
 }

@@ -139,11 +139,17 @@ export const blocksOfAttempt = (
  * Adds when the backstop destroys the attempt's machine.
  * @param isPostponed the engine keeps postponing it, where it can
  * @param seenAt when a sweep last listed the machine
+ * @param orphan names the machine in a hold, if it is an orphan
  */
 export const withBackstopOf = <C extends Pick<Conclusion, 'outlook' | 'heldBack'>>(
   scene: Scene,
   conclusion: C,
-  { attempt, isPostponed, seenAt = 0 }: { attempt: AttemptRow | undefined; isPostponed: boolean; seenAt?: number },
+  {
+    attempt,
+    isPostponed,
+    seenAt = 0,
+    orphan,
+  }: { attempt: AttemptRow | undefined; isPostponed: boolean; seenAt?: number; orphan?: string | undefined },
 ): C => {
   const { provider, owner, now } = scene
   if (provider?.backstop !== 'destroys' || !attempt || !conclusion.outlook || attempt.backstop === 'off' || attempt.power === 'stopped')
@@ -152,5 +158,5 @@ export const withBackstopOf = <C extends Pick<Conclusion, 'outlook' | 'heldBack'
   if (isPostponed && moves) return conclusion
   const at = backstopAt(provider, { ...owner, attempt })
   if (at === null || seenAt > at + firesWithinMs) return conclusion
-  return { ...conclusion, outlook: withBackstop(conclusion.outlook, at, now) }
+  return { ...conclusion, outlook: withBackstop(conclusion.outlook, at, now, moves ? orphan : undefined) }
 }

@@ -27,7 +27,7 @@ export const reportKept = async (
   const owner = lease ? `lease ${lease.id} (owner ${lease.owner})` : `project ${row.project}`
   const hasMachine = remainingMachine(pass.facts) !== null && pass.attempt.machine_ended_at === null
   const codes = signs.map((sign) => sign.code)
-  const kept = `${row.name} of ${owner} has been kept since ${iso(since)} by ${row.held_by}`
+  const kept = `${row.name} of ${owner} has been kept since ${iso(since)} (${row.held_by})`
   await reportKeptFinding(tx, {
     code,
     project: row.project,

@@ -80,8 +80,11 @@ export const whileBlocked = (blocks: readonly Blocker[], then: Outlook, now: num
   }
 }
 
-/** The backstop, which fires at `at`, comes first in the answer, unless Leasehold is expected to delete the machine before then. */
-export const withBackstop = (outlook: Outlook, at: number, now: number): Outlook => {
+/**
+ * The backstop, which fires at `at`, comes first in the answer, unless Leasehold is expected to delete the machine before then.
+ * @param holdTarget given if a hold on it would postpone the backstop
+ */
+export const withBackstop = (outlook: Outlook, at: number, now: number, holdTarget?: string): Outlook => {
   const isEarlier = outlook.at === undefined ? /^Will be deleted (?!only)/.test(outlook.result) : outlook.at <= at
   if (isEarlier && outlook.at !== undefined && !outlook.mayFail) return outlook
   if (at <= now)
@@ -94,9 +97,16 @@ export const withBackstop = (outlook: Outlook, at: number, now: number): Outlook
       ...outlook,
       result: `${outlook.result} If the machine still runs at ${stamp(at)}, its backstop (the machine's own shutdown timer) destroys it with its disk.`,
     }
+  const next =
+    holdTarget === undefined
+      ? [`Copy any data that you need before then: the backstop is not being postponed.`, ...outlook.next]
+      : [
+          step(`hold add ${holdTarget} --reason TEXT`, 'keep the machine and postpone its backstop'),
+          ...outlook.next.filter((one) => one !== keep(holdTarget)),
+        ]
   return {
     result: `Will be destroyed with its disk at ${stamp(at)} by its backstop (the machine's own shutdown timer). If it is stopped before then, ${continued(outlook.result)}`,
-    next: [`Copy any data that you need before then: the backstop is not being postponed.`, ...outlook.next],
+    next,
   }
 }
 

@@ -25,5 +25,5 @@ export interface KeepingView {
 export const discardRefusal = ({ name, signs }: KeepingView): string | null => {
   if (signs.length === 0) return `nothing keeps ${name}, so there is nothing to discard; "leasehold explain" shows when it will be deleted`
   const firm = signs.find(({ discardable }) => !discardable)
-  return firm ? `${name} is kept by ${firm.text}, which a discard does not override. First ${firm.remedy}` : null
+  return firm ? `${name} is kept for a reason that a discard does not override (${firm.text}). First ${firm.remedy}` : null
 }

@@ -70,7 +70,9 @@ export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, n
   if (unit.waitsFor !== null) return item(unit.waitsFor)
   const reason = unit.needsPerson === null ? '' : `${unit.needsPerson}, so `
   if (waiting?.entries.includes(one))
-    return item(`${reason}its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)}`)
+    return item(
+      `${reason}its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)} --reason TEXT`,
+    )
   if (isEligible(quarantine, graceMs, now)) return item('the first removals of this kind have not finished yet')
   const nextAt = eligibleAt(quarantine, graceMs)
   return { ...item(`in quarantine until ${iso(nextAt)}`), stage: 'quarantine', nextAt }

@@ -134,7 +134,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     project: null,
     scope,
     target: { type: 'controller', id: backend.name, name: sweep.controllerId },
-    message: `${why}; review it with "leasehold plans ${shortPlanId(id)}", then approve it with "${approveCommand(id)}"`,
+    message: `${why}; review it with "leasehold plans ${shortPlanId(id)}", then approve it with "${approveCommand(id)} --reason TEXT"`,
     evidence: { plan: id },
   })
 }

@@ -168,6 +168,8 @@ export const gateOf = (snapshot: GateSnapshot, clusterId: string): Gate => {
 
 const fixed = (code: HoldCode, application: string | null, why: string): GateHold => ({ code, application, why, overridable: null })
 
+export const emptySetText = 'needs-approval(empty set): the app set declares no releases'
+
 /**
  * One readable line, with the next command.
  * @param plan the hash of the sweep's plan; null if there is none yet
@@ -177,9 +179,7 @@ export const gateText = (gate: Gate, plan: string | null): string => {
     case 'open':
       return 'open'
     case 'needs-approval':
-      return plan === null
-        ? 'needs-approval(empty set): the app set is empty'
-        : `needs-approval(empty set): the app set is empty; leasehold swarm apply --approve ${plan}`
+      return plan === null ? emptySetText : `${emptySetText}; leasehold swarm apply --approve ${plan} --reason TEXT`
     case 'held':
       return `blocked: ${gate.by.map((one) => one.why).join('; ')}`
   }

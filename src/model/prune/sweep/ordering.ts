@@ -1,6 +1,7 @@
 /** Decides whether the apply or the prune runs first, and when a prune needs approval regardless of the limits. */
 import type { SyncPolicy } from '../app-set.ts'
 import type { ServiceHealth } from '../health.ts'
+import { emptySetText } from './gate.ts'
 import { objectText, type PruneRule, type Unit } from './unit.ts'
 
 /**
@@ -25,7 +26,7 @@ export interface OrderingInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
 }
 
 const whyApproval = ({ rule, application, emptySet, appSetChanged, volumeNames }: OrderingInput): string | null => {
-  if (emptySet) return 'needs-approval(empty set): the app set is empty'
+  if (emptySet) return emptySetText
   if (appSetChanged) return "the controller's app set source has changed"
   if (rule === 'moved' && volumeNames.length > 0) return `the data in ${volumeNames.join(', ')} did not move with its application`
   // Dropping a release gives a sync nothing to write, so no operator has reviewed it yet.

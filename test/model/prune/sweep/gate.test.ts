@@ -117,7 +117,7 @@ describe('the gate of a sweep', () => {
       const gate = gateOf(snapshot({ applications }), 'A')
       expect(gate).toMatchObject({ kind: 'needs-approval', reason: 'empty set' })
       expect(gateText(gate, 'abc')).toContain('needs-approval(empty set)')
-      expect(gateText(gate, 'abc')).toContain('leasehold swarm apply --approve abc')
+      expect(gateText(gate, 'abc')).toContain('declares no releases; leasehold swarm apply --approve abc --reason TEXT')
     }
     // Only the whole app set counts as empty, not its part for one Swarm.
     expect(gateOf(snapshot(), 'B').kind).toBe('open')
