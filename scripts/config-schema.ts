@@ -49,7 +49,7 @@ const shapes: Partial<Record<SettingName, Schema>> = {
     setup: text("A script that each box runs at boot, in place of the backend's. It must contain no secret."),
   }),
   runners: entries(declaredKey, ['github'], {
-    github: text('The address of an organisation or repository, also on GitHub Enterprise Server.'),
+    github: text('The address of an enterprise, organisation or repository, also on GitHub Enterprise Server.'),
     app: {
       type: 'object',
       required: ['clientId', 'installationId', 'keyFile'],
@@ -70,8 +70,21 @@ const shapes: Partial<Record<SettingName, Schema>> = {
     region: text("One of the backend's regions."),
     diskGB: { type: 'integer', minimum: 1 },
     spot: { type: 'boolean' },
+    labels: { type: 'array', items: { type: 'string' }, description: "Labels for runs-on, besides the set's name." },
+    env: {
+      type: 'object',
+      additionalProperties: { type: ['string', 'number', 'boolean'] },
+      description: "Variables for the runner's installation, the runner and its jobs.",
+    },
+    prepare: { type: 'boolean', description: 'Install git, unzip and Docker in each box that lacks them.' },
+    min: { type: 'integer', minimum: 0, maximum: mostRunners, default: 0, description: 'Idle runners to keep registered.' },
     max: { type: 'integer', minimum: 0, maximum: mostRunners, default: 10, description: 'The most runners at a time.' },
-    jobTimeout: { type: ['string', 'integer'], default: '1h', description: "The longest job. A lease's TTL is 15 minutes more." },
+    jobTimeout: {
+      type: ['string', 'integer'],
+      default: '1h',
+      description: "The longest job. A lease's TTL is 15 minutes more, or 1 hour with min.",
+    },
+    allowPublic: { type: 'boolean', description: 'Do not warn that public repositories can use the set.' },
     allowProcess: { type: 'boolean', description: "Allow process boxes, whose jobs can read this machine's files and credentials." },
   }),
   projects: {

@@ -25,19 +25,27 @@ export const define = (command: Command, cli: Cli): void => {
       'Give each GitHub Actions job a new box, for the sets under "runners" in leasehold.yml. Runs until it is stopped. This preview has not run against GitHub.',
     )
     .option('--check', 'test the credentials, permissions and limits, and create nothing; exits 3 if a check fails')
+    .option('--boot', 'with --check: also lease one box for each set, try the runner in it, and delete it')
+    .option('--delete-set <name>', "delete this set's scale set at GitHub and release its idle boxes; its controller must be stopped")
     .option('--metrics-port <port>', 'serve Prometheus metrics at /metrics, without authentication', wholeNumber(1, 65_535))
     .option('--metrics-host <address>', 'address for the metrics', '127.0.0.1')
     .option('--log-level <level>', 'trace, debug, info, warn, error or silent (default info)')
   examples(
     withJson(withConnection(command)),
     'runners --check',
+    'runners --check --boot',
     'runners',
     'runners --config /etc/leasehold/leasehold.yml --metrics-port 7401',
+    'runners --delete-set leasehold',
   )
   act(command, async (given) => {
     const flags: Flags = { ...given, unapproved: 'use' }
-    if (flags.json && !flags['check']) throw usageError('--json needs --check. The log is JSON whenever stderr is not a terminal')
-    await (flags['check'] ? check : run)(cli, flags).catch((error: unknown) => {
+    const isDelete = flags['deleteSet'] !== undefined
+    if (flags['boot'] && !flags['check']) throw usageError('--boot needs --check')
+    if (isDelete && flags['check']) throw usageError('--delete-set cannot be combined with --check')
+    if (flags.json && !flags['check'] && !isDelete)
+      throw usageError('--json needs --check or --delete-set. The log is JSON whenever stderr is not a terminal')
+    await (flags['check'] ? check : isDelete ? deleteSet : run)(cli, flags).catch((error: unknown) => {
       if (!(error instanceof RunnersError)) throw error
       throw new CliError(error.message, error.code === 'invalid_settings' ? exitCodes.usage : exitCodes.failure)
     })
@@ -58,9 +66,32 @@ const readOptions = async (cli: Cli, flags: Flags): Promise<RunnersOptions & { s
 
 const check = async (cli: Cli, flags: Flags): Promise<void> => {
   const { checkRunners } = await import('../runners/controller.ts')
-  const checks = await cli.waiting(flags, 'Running checks', checkRunners(await readOptions(cli, flags)))
+  const options = await readOptions(cli, flags)
+  const boot = flags['boot'] === true
+  const stopping = new AbortController()
+  const interrupts = boot ? catchInterrupts() : null
+  interrupts?.handle((signal, count) => {
+    if (count > 1) process.exit(signalStatus(signal))
+    cli.say('interrupted; releasing the boxes')
+    stopping.abort(new Error('interrupted'))
+  })
+  const checking = checkRunners({ ...options, boot, signal: stopping.signal }).finally(() => interrupts?.close())
+  const checks = await cli.waiting(flags, boot ? 'Running checks and booting a box' : 'Running checks', checking)
   cli.list(flags, checks, columns, '')
   if (checks.some(({ level }) => level === 'error')) cli.exitCode = exitCodes.checkFailed
+}
+
+const deleteSet = async (cli: Cli, flags: Flags): Promise<void> => {
+  const { deleteRunnerSet } = await import('../runners/controller.ts')
+  const options = await readOptions(cli, flags)
+  const name = String(flags['deleteSet'])
+  const set = options.sets.find((one) => `${one.project}/${one.name}` === (name.includes('/') ? name : `default/${name}`))
+  if (!set) throw usageError(`no runner set "${name}" is declared. Its entry under "runners" must stay until the scale set is deleted`)
+  cli.show(flags, await deleteRunnerSet(options, set), ({ scaleSetID, releasedLeases }) =>
+    scaleSetID === null
+      ? `Runner group "${set.group}" has no scale set ${set.name}.\n`
+      : `Deleted scale set ${set.name} (id ${scaleSetID}). Leases released: ${releasedLeases.length}.\n`,
+  )
 }
 
 const run = async (cli: Cli, flags: Flags): Promise<void> => {

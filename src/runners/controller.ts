@@ -1,6 +1,6 @@
 /** Wires the parts of the runners controller together. */
 import { once } from 'node:events'
-import { type Environment, silentReporter } from '../box/context.ts'
+import { type Environment, type Reporter, silentReporter } from '../box/context.ts'
 import { openClaimKeeper } from '../box/lease/claims.ts'
 import { messageOf } from '../client/errors.ts'
 import type { Client } from '../client/index.ts'
@@ -9,13 +9,15 @@ import { errorText } from '../lib/redact.ts'
 import type { RunnerSet } from '../model/settings/runners.ts'
 import type { Logger } from '../telemetry/log.ts'
 import { createRunnerMetrics } from '../telemetry/runner-metrics.ts'
-import { checkCoordinator, checkSet, isPassing, type RunnerCheck } from './check.ts'
+import { checkBoot, checkCoordinator, checkSet, isPassing, publicWarnings, timeoutWarnings, type RunnerCheck } from './check.ts'
+import { deleteScaleSet, type SetDeletion } from './delete-set.ts'
 import { RunnersError } from './errors.ts'
 import { networkTransport } from './github/http.ts'
-import { createGitHub } from './github/index.ts'
+import { createGitHub, type GitHub } from './github/index.ts'
 import { listen } from './listen.ts'
-import { createMachines } from './machines.ts'
+import { createMachines, type Machines } from './machines.ts'
 import { pause } from './pause.ts'
+import { openSetMemory } from './set-memory.ts'
 
 export interface RunnersOptions {
   sets: RunnerSet[]
@@ -33,12 +35,46 @@ export interface ControllerOptions extends RunnersOptions {
   signal: AbortSignal
 }
 
-const withGitHub = ({ sets, environment }: RunnersOptions, stop: AbortSignal) =>
-  sets.map((set) => ({ set, github: createGitHub(set, environment, networkTransport(environment), stop) }))
+const openGitHub = ({ environment, data }: RunnersOptions, set: RunnerSet, stop: AbortSignal): GitHub =>
+  createGitHub(set, environment, networkTransport(environment), openSetMemory(data.value, set), stop)
 
-export const checkRunners = async (options: RunnersOptions): Promise<RunnerCheck[]> => {
-  const sets = withGitHub(options, new AbortController().signal)
-  return (await Promise.all(sets.map(({ set, github }) => checkSet(options.client, github, set)))).flat()
+/** @throws unless the coordinator can give the set its boxes */
+const openMachines = async (
+  options: RunnersOptions,
+  set: RunnerSet,
+  github: GitHub,
+  reporter: Reporter = silentReporter,
+): Promise<Machines> => {
+  const { client, data, environment, folder } = options
+  const backend = await checkCoordinator(client, set)
+  const keeper = openClaimKeeper({ client, data, folder, reporter })
+  const context = { client, claims: keeper.store, environment, folder, reporter }
+  return createMachines(context, keeper, set, backend.name, () => github.downloads())
+}
+
+const ofSet = (set: RunnerSet, error: unknown): RunnersError =>
+  new RunnersError(error instanceof RunnersError ? error.code : 'start_failed', `runner set "${set.name}": ${errorText(error)}`)
+
+/** @param options `boot`: also try a box for each set that passes the other checks */
+export const checkRunners = async (options: RunnersOptions & { boot: boolean; signal: AbortSignal }): Promise<RunnerCheck[]> => {
+  const check = async (set: RunnerSet): Promise<RunnerCheck[]> => {
+    const github = openGitHub(options, set, options.signal)
+    const results = await checkSet(options.client, github, set)
+    if (options.boot && results.every(({ level }) => level !== 'error'))
+      results.push(...(await checkBoot(await openMachines(options, set, github), set, options.signal)))
+    return results.map((result) => ({ project: set.project, set: set.name, ...result }))
+  }
+  return (await Promise.all(options.sets.map(check))).flat()
+}
+
+/** @throws RunnersError */
+export const deleteRunnerSet = async (options: RunnersOptions, set: RunnerSet): Promise<SetDeletion> => {
+  try {
+    const github = openGitHub(options, set, new AbortController().signal)
+    return await deleteScaleSet(set, github, await openMachines(options, set, github))
+  } catch (error) {
+    throw ofSet(set, error)
+  }
 }
 
 const serveMetrics = async ({ registry }: ReturnType<typeof createRunnerMetrics>, host: string, port: number): Promise<() => void> => {
@@ -52,40 +88,50 @@ const serveMetrics = async ({ registry }: ReturnType<typeof createRunnerMetrics>
   return () => server.close().closeAllConnections()
 }
 
-/** Resolves when `signal` aborts. @throws RunnersError */
+const retryMs = { outage: 5000, refusal: 30_000 }
+
+/** Resolves when `signal` aborts. A set that cannot start is retried while the others are served. @throws RunnersError if none can */
 export const runRunners = async (options: ControllerOptions): Promise<void> => {
-  const { client, data, environment, folder } = options
   const finished = new AbortController()
   const stop = AbortSignal.any([options.signal, finished.signal])
-  const sets = withGitHub(options, stop)
   const metrics = createRunnerMetrics()
   const closeMetrics = options.metrics && (await serveMetrics(metrics, options.metrics.host, options.metrics.port))
+  const refused = new Set<RunnerSet>()
 
-  const prepare = async ({ set, github }: (typeof sets)[number]) => {
-    const [log, meter] = [options.log.child({ set: set.name }), metrics.meter(set.project, set.name)]
+  const awaitMachines = async (set: RunnerSet, github: GitHub, log: Logger): Promise<Machines> => {
     const reporter = { ...silentReporter, notice: (text: string) => log.info(text), warn: (text: string) => log.warn(text) }
-    const keeper = openClaimKeeper({ client, data, folder, reporter })
-    const context = { client, claims: keeper.store, environment, folder, reporter }
-    for (; ; await pause(5000, stop)) {
+    for (;;) {
       try {
-        const backend = await checkCoordinator(client, set)
-        // An outage at GitHub is left to the listener, so that it delays no other set.
-        await github.findSet().catch((error: unknown) => (isPassing(error) ? null : Promise.reject(error as Error)))
-        return { max: set.max, github, log, meter, machines: createMachines(context, keeper, set, backend.name, () => github.downloads()) }
+        const machines = await openMachines(options, set, github, reporter)
+        await github.findSet()
+        refused.delete(set)
+        return machines
       } catch (error) {
-        const code = error instanceof RunnersError ? error.code : 'start_failed'
-        if (!isPassing(error)) throw new RunnersError(code, `runner set "${set.name}": ${errorText(error)}`)
-        log.warn(`${errorText(error)}; retrying`)
+        if (!isPassing(error)) refused.add(set)
+        if (refused.size === options.sets.length) throw ofSet(set, error)
+        if (isPassing(error)) log.warn(`${errorText(error)}; retrying`)
+        else log.error(`the set is not served: ${errorText(error)}; retrying`)
+        await pause(isPassing(error) ? retryMs.outage : retryMs.refusal, stop)
       }
     }
   }
+  const serve = async (set: RunnerSet): Promise<void> => {
+    const log = options.log.child({ set: set.name })
+    const meter = metrics.meter(set.project, set.name)
+    const github = openGitHub(options, set, stop)
+    const machines = await awaitMachines(set, github, log)
+    for (const { message } of [...timeoutWarnings(set), ...(await publicWarnings(github, set))]) log.warn(message)
+    await listen({ set, github, machines, log, meter }, stop)
+  }
+  const serving = options.sets.map(serve)
   try {
-    const parts = await Promise.all(sets.map(prepare))
-    await Promise.all(parts.map((one) => listen(one, stop)))
+    await Promise.all(serving)
   } catch (error) {
     if (!stop.aborted) throw error
   } finally {
     finished.abort()
+    // The other sets close their sessions.
+    await Promise.allSettled(serving)
     closeMetrics?.()
   }
 }

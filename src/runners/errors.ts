@@ -9,3 +9,6 @@ export class RunnersError extends Error {
 }
 
 export const invalidSettings = (message: string): RunnersError => new RunnersError('invalid_settings', message)
+
+/** The cloud refused a box for lack of quota or capacity. */
+export class NoCapacity extends Error {}

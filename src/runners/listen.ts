@@ -3,6 +3,7 @@ import { hostname } from 'node:os'
 import { errorText } from '../lib/redact.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { jobLabels } from '../model/runners/jobs.ts'
+import { createAcquirer } from './acquire.ts'
 import { GitHubError, isRefusal } from './github/http.ts'
 import type { Session } from './github/session.ts'
 import { pause } from './pause.ts'
@@ -16,22 +17,15 @@ export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void>
   const pool = createPool(parts)
   let failures = 0
 
-  /** A refusal would recur with the repeated message, and block the queue. */
-  const warnOfRefusal = (error: unknown): void => {
-    if (!isRefusal(error)) throw error
-    log.warn(error.message)
-  }
+  const warn = (text: string): void => log.warn(text)
 
   /** A message is acknowledged last, so that GitHub repeats it after a crash. */
-  const receive = async (session: Session, tenure: Tenure): Promise<void> => {
-    const message = await session.next(tenure.end.signal)
+  const receive = async (session: Session, tenure: Tenure, acquire: ReturnType<typeof createAcquirer>): Promise<void> => {
+    const message = await session.next(pool.capacity(), tenure.end.signal)
+    await acquire(message)
     if (message !== null) {
-      const available = message.jobs.filter(({ messageType }) => messageType === 'JobAvailable')
       const started = message.jobs.filter(({ messageType, runnerName = '' }) => messageType === 'JobStarted' && isLeaseId(runnerName))
-      await Promise.all([
-        ...(available.length > 0 ? [session.acquire(available.map((job) => job.runnerRequestId)).catch(warnOfRefusal)] : []),
-        ...started.map((job) => machines.label(job.runnerName ?? '', jobLabels(job))),
-      ])
+      await Promise.all(started.map((job) => machines.label(job.runnerName ?? '', jobLabels(job))))
       pool.update(message.statistics, message.jobs)
     }
     tenure.healthy = true
@@ -50,10 +44,12 @@ export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void>
       tenure.healthy = true
       pool.reconcile()
       log.info({ scaleSet: session.setId }, 'listening for jobs')
+      const acquire = createAcquirer(session, warn)
+      await acquire({ statistics: session.statistics, jobs: [] }).catch((error: unknown) => warn(`${errorText(error)}; retrying`))
       for (;;) {
         meter.connected(tenure.healthy)
         try {
-          await receive(session, tenure)
+          await receive(session, tenure, acquire)
           failures = 0
         } catch (error) {
           tenure.end.signal.throwIfAborted()
@@ -77,7 +73,7 @@ export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void>
   const timer = setInterval(() => pool.reconcile(), 1000)
   while (!stop.aborted) {
     try {
-      await serve(await github.connect(hostname()))
+      await serve(await github.connect(await github.ensureSet(warn), hostname()))
     } catch (error) {
       if (stop.aborted) break
       const isTaken = error instanceof GitHubError && error.status === 409

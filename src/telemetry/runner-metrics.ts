@@ -9,6 +9,8 @@ export interface SetMeter {
   runners(phases: readonly RunnerFacts['phase'][]): void
   started(job: JobMessage): void
   failed(): void
+  timedOut(): void
+  refused(): void
 }
 
 export const createRunnerMetrics = (): { registry: Registry; meter(project: string, set: string): SetMeter } => {
@@ -23,6 +25,8 @@ export const createRunnerMetrics = (): { registry: Registry; meter(project: stri
   const waiting = new Gauge(about('runner_jobs_waiting', 'Jobs that GitHub has offered or assigned and no runner has taken.'))
   const runners = new Gauge(about('runners', 'Runners by phase.', 'phase'))
   const failures = new Counter(about('runner_failures_total', 'Runners that failed to start or got no job.'))
+  const timeouts = new Counter(about('runner_job_timeouts_total', 'Jobs that were stopped because they outlasted jobTimeout.'))
+  const refusals = new Counter(about('runner_capacity_refusals_total', 'Boxes that the cloud refused for lack of quota or capacity.'))
   const pickup = new Histogram({
     ...about('runner_pickup_seconds', "Time from a job's assignment to the set until a runner takes it."),
     buckets: [1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800],
@@ -32,11 +36,13 @@ export const createRunnerMetrics = (): { registry: Registry; meter(project: stri
     meter(project, set) {
       const labels = { project, set }
       connected.set(labels, 0)
-      failures.inc(labels, 0)
+      for (const counter of [failures, timeouts, refusals]) counter.inc(labels, 0)
       return {
         connected: (is) => connected.set(labels, Number(is)),
         statistics: (statistics) => waiting.set(labels, waitingJobs(statistics)),
         failed: () => failures.inc(labels),
+        timedOut: () => timeouts.inc(labels),
+        refused: () => refusals.inc(labels),
         runners(phases) {
           for (const phase of ['starting', 'listening', 'busy', 'done'])
             runners.set({ ...labels, phase }, phases.filter((one) => one === phase).length)

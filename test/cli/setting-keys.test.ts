@@ -47,7 +47,7 @@ const entries = {
   backends: { provider: 'simulated' },
   fleets: { size: 1 },
   projects: { monthlyCap: 1, currency: 'USD' },
-  runners: { github, app: { clientId: 'c', installationId: 1, keyFile: '/k' } },
+  runners: { github, max: 100, app: { clientId: 'c', installationId: 1, keyFile: '/k' } },
   notifications: { type: 'webhook', url: 'https://hooks.invalid/canary', secretFile: '/s' },
   oidc: { type: 'github', rules: [{ claims: { repository_id: '1' }, project: 'web' }] },
 }

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest'
 import { keepLabel } from '../../src/model/labels/keep.ts'
 import { checkUserLabels } from '../../src/model/labels/index.ts'
 import { jobLabels, pickupSeconds } from '../../src/model/runners/jobs.ts'
+import { condense } from '../../src/model/runners/output.ts'
 import { githubScope } from '../../src/model/runners/scope.ts'
 import { parseRunners } from '../../src/model/settings/runners.ts'
 
@@ -10,6 +11,7 @@ it.each([
   ['https://github.com/acme/web.git', 'https://github.com/acme/web', 'https://api.github.com', 'repos/acme/web'],
   ['https://acme.ghe.com/tools', 'https://acme.ghe.com/tools', 'https://api.acme.ghe.com', 'orgs/tools'],
   ['https://git.example.org:8443/acme', 'https://git.example.org:8443/acme', 'https://git.example.org:8443/api/v3', 'orgs/acme'],
+  ['https://github.com/enterprises/acme', 'https://github.com/enterprises/acme', 'https://api.github.com', 'enterprises/acme'],
 ])('finds the API of %s', (text, url, api, path) => {
   expect(githubScope(text)).toEqual({ url, api, path })
 })
@@ -25,13 +27,17 @@ it('gives a set its defaults', () => {
 it.each([
   [{ github: 'http://git.example.org/acme' }, 'github must be'],
   [{ github: 'https://user:password@git.example.org/acme' }, 'github must be'],
-  [{ github: 'https://git.example.org/enterprises/acme' }, 'github must be'],
+  [{ github: 'https://git.example.org/enterprises' }, 'github must be'],
   [{ tokenEnv: null }, 'exactly one of'],
   [{ tokenFile: '/token' }, 'exactly one of'],
   [{ tokenEnv: null, app: { clientId: 'a', installationId: 1, keyFile: 'relative.pem' } }, 'app must be'],
   [{ fleet: 'warm', image: 'other' }, 'a fleet determines'],
   [{ jobTimeout: '24h' }, 'from 1m to 23h45m'],
   [{ max: -1 }, 'max must be'],
+  [{ min: 11 }, 'min must not exceed max, which is 10'],
+  [{ min: 1, jobTimeout: '23h30m' }, 'at most 23h'],
+  [{ labels: 'self-hosted, linux' }, 'labels must be a list'],
+  [{ env: { 'A B': 'c' } }, 'env must be'],
 ])('refuses a set with %j', (change, message) => {
   expect(() => parseRunners(JSON.stringify({ big: { ...set, ...change } }))).toThrow(message)
 })
@@ -52,4 +58,10 @@ it('measures the pick-up only if GitHub gave both times', () => {
   const runnerAssignTime = '2030-01-01T00:00:30Z'
   const times = ['2030-01-01T00:00:00Z', '0001-01-01T00:00:00Z', undefined]
   expect(times.map((scaleSetAssignTime) => pickupSeconds({ scaleSetAssignTime, runnerAssignTime }))).toEqual([30, null, null])
+})
+
+it("keeps a crash's cause and drops its stack", () => {
+  const frames = Array.from({ length: 20 }, (_, index) => `   at System.Globalization.Frame${index}()`)
+  const output = ['Process terminated. No valid ICU package.', ...frames, 'Exiting with unknown error code: 134', 'Exiting runner...']
+  expect(condense(output.join('\n'))).toBe('Process terminated. No valid ICU package.')
 })

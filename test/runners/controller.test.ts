@@ -1,6 +1,7 @@
 /** The controller's failure cases, in virtual time. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { runnerWorld } from '../support/github/world.ts'
+import { tier } from '../support/tiers.ts'
 
 let world, github, controller
 const pass = (seconds) => vi.advanceTimersByTimeAsync(seconds * 1000)
@@ -90,27 +91,33 @@ describe('a job that is cancelled before pick-up', () => {
   it('has its runner deregistered, and then its lease released', async () => {
     await begin()
     github.cancel(await listening())
-    await pass(1)
+    await pass(110)
+    expect(states()).toEqual(['active'])
+    await pass(15)
     expect([states(), github.runners.size, count(removals)]).toEqual([['released'], 0, 1])
   })
 
   it('ends the start of its box without a registration', async () => {
     await begin()
+    world.bootMs = 300_000
     const job = github.queue()
     await pass(5)
     github.cancel(job)
-    await pass(1)
+    await pass(125)
     expect([states(), count(/jitconfig/), logged()]).toEqual([['released'], 0, expect.not.stringContaining('failed')])
   })
 
   it('leaves no registration if that was just being requested', async () => {
     await begin()
+    world.bootMs = 115_000
     const job = github.queue()
+    await pass(1)
+    github.cancel(job)
     github.intercept = async (line, proceed) => {
-      if (/jitconfig/.test(line)) await new Promise((resolve) => (github.cancel(job), setTimeout(resolve, 5000)))
+      if (/jitconfig/.test(line)) await new Promise((resolve) => setTimeout(resolve, 20_000))
       return proceed()
     }
-    await pass(60)
+    await pass(160)
     expect([states(), github.secrets.length, github.runners.size]).toEqual([['released'], 1, 0])
   })
 })
@@ -163,7 +170,7 @@ describe('a busy runner', () => {
     const job = await listening()
     github.intercept = (line, proceed) => (pattern.test(line) ? response : proceed())
     github.cancel(job)
-    await pass(100)
+    await pass(220)
     expect([states(), logged()]).toEqual([['active'], expect.stringContaining('lease not released')])
     github.intercept = (_line, proceed) => proceed()
     await pass(20)
@@ -277,7 +284,7 @@ describe('three failures in a row', () => {
     expect(logged()).not.toContain('in a row')
     await pass(50)
     expect(logged()).toContain(
-      '3 runners in a row failed or got no job; pausing for 30s, then starting one at a time. Last cause: libicu is missing',
+      '3 runners in a row failed or got no job; pausing for 30s, then starting one at a time. Last cause: the runner exited with status 0: its own words',
     )
     expect(states()).toEqual(['released', 'released', 'released'])
     await pass(3600)
@@ -294,7 +301,7 @@ describe('three failures in a row', () => {
     await begin()
     await listening()
     await pass(1000)
-    expect(logged()).toMatch(/3 runners in a row .* it got no job within 5m/)
+    expect(logged()).toMatch(/3 runners in a row .* it got no job within 5m: its own words/)
   })
 
   it('include boxes that never become ready', async () => {
@@ -326,5 +333,176 @@ describe('the scale set', () => {
     github.finish(job)
     await pass(1)
     expect([job.runs, states(), [...github.sets.values()]]).toMatchObject([1, ['released', 'released'], [{ runnerGroupId: 3 }]])
+  })
+})
+
+const metric = async (name) => Number(new RegExp(`leasehold_runner_${name}\\S+ (\\d+)`).exec(await world.metrics.registry.metrics())?.[1])
+const restart = async (changes) => {
+  controller.stop()
+  await pass(1)
+  controller = world.start(changes)
+  await pass(2)
+}
+
+describe('a changed setting', () => {
+  it('moves the scale set to its new group, and gives it its labels', async () => {
+    await begin()
+    const job = github.queue({ runsOn: ['self-hosted', 'linux'], ms: 1000 })
+    await pass(60)
+    expect(job.state).toBe('queued')
+    await restart({ group: 'private builds', labels: ['self-hosted', 'linux'] })
+    await pass(60)
+    expect([job.result, [...github.sets.values()]]).toMatchObject(['succeeded', [{ runnerGroupId: 3 }]])
+    expect(logged()).not.toContain('instead of')
+  })
+
+  it("leaves another controller's set of the same name in its group", async () => {
+    await begin()
+    world.remembered = null
+    await restart({ group: 'private builds' })
+    expect([...github.sets.values()]).toMatchObject([{ runnerGroupId: 1 }, { runnerGroupId: 3 }])
+  })
+
+  it('warns of labels that GitHub drops', async () => {
+    await begin()
+    github.customLabels = false
+    await restart({ labels: ['linux'] })
+    expect(logged()).toContain('has the labels [leasehold] instead of [leasehold, linux]')
+  })
+})
+
+describe('a job that outlasts jobTimeout', () => {
+  it('is stopped before the TTL, named in a warning and counted, unlike one that fails in time', async () => {
+    await begin()
+    const [long, short] = [github.queue({ name: 'nightly' }), github.queue()]
+    await pass(3700)
+    github.finish(short, 'failed')
+    await pass(650)
+    expect([long.state, await metric('job_timeouts_total')]).toEqual(['running', 0])
+    await pass(60)
+    expect([long.result, states(), await metric('job_timeouts_total')]).toEqual(['failed', ['released', 'released'], 1])
+    expect(logged()).toMatch(/"job":"nightly"\} job stopped: it ran longer than jobTimeout, 1h/)
+  })
+
+  it('is reported too if the TTL deletes its box', async () => {
+    await begin()
+    world.fault = 'unstoppable'
+    github.queue()
+    await pass(5000)
+    expect([await metric('job_timeouts_total'), logged()]).toEqual([1, expect.not.stringContaining('its box stays')])
+  })
+})
+
+it('keeps a slow box while GitHub withdraws its job and assigns it again', async () => {
+  await begin()
+  world.bootMs = 360_000
+  const job = github.queue({ ms: 1000 })
+  for (let round = 0; round < 3; round++) {
+    await pass(300)
+    if (job.state === 'assigned') github.withdraw(job, 90_000)
+  }
+  expect([job.result, states(), logged()]).toEqual(['succeeded', ['released'], expect.stringContaining('after waiting 5m for a runner')])
+})
+
+describe('a job that could not be acquired', () => {
+  const refuse = (pattern) => {
+    github.intercept = (line, proceed) => (pattern.test(line) ? { status: 404, text: '{"message":"not now"}' } : proceed())
+  }
+
+  it.each([
+    ['is acquired later', /^$/, () => pass(60)],
+    ['is acquired later if GitHub does not list such jobs', /acquirablejobs/, () => pass(60)],
+    ['is acquired after a restart', /^$/, restart],
+  ])('%s', async (_, stillRefused, wait) => {
+    await begin()
+    refuse(/acquirejobs/)
+    const job = github.queue({ ms: 1000 })
+    await pass(5)
+    expect([job.state, logged()]).toEqual(['available', expect.stringContaining('404: not now')])
+    refuse(stillRefused)
+    await wait()
+    await pass(40)
+    expect(job.result).toBe('succeeded')
+    const calls = count(/acquir/)
+    await pass(300)
+    expect(count(/acquir/)).toBe(calls)
+  })
+})
+
+describe('a quota', () => {
+  const crowd = async (max) => {
+    await begin({ max })
+    Object.assign(world, { quota: 16, bootMs: 45_000, deleteMs: 30_000 })
+    const start = Date.now()
+    const jobs = Array.from({ length: 200 }, (_, index) => github.queue({ ms: 180_000 + ((index * 7919) % 240) * 1000 }))
+    while (jobs.some(({ result }) => result !== 'succeeded') && Date.now() - start < 3 * 3_600_000) await pass(60)
+    controller.stop()
+    await pass(1)
+    expectSafety()
+    return { minutes: (Math.max(...jobs.map(({ finishedAt }) => finishedAt)) - start) / 60_000, refusals: world.refusals }
+  }
+
+  it.skipIf(tier === 'quick')('of 16 delays 200 jobs no more than a max of 16', { timeout: 90_000 }, async () => {
+    const [fitting, exceeding] = [await crowd(16), await crowd(200)]
+    expect(exceeding.minutes).toBeLessThanOrEqual(1.1 * fitting.minutes)
+    expect(exceeding.refusals).toBeLessThan(100)
+    expect([await metric('capacity_refusals_total'), await metric('failures_total')]).toEqual([exceeding.refusals, 0])
+    expect(logged()).toContain('the vCPU quota is used up')
+  })
+
+  it('stops limiting the set once it is raised', async () => {
+    await begin({ max: 40 })
+    world.quota = 0
+    for (let index = 0; index < 40; index++) github.queue()
+    await pass(900)
+    world.quota = Infinity
+    await pass(600)
+    expect(world.live()).toHaveLength(40)
+  })
+})
+
+describe('min', () => {
+  const idle = () => [...github.runners.values()].filter(({ online, job }) => online && !job)
+
+  it('starts a job on a runner that was ready before it came, and then replaces that runner', async () => {
+    await begin({ min: 2 })
+    await pass(1800)
+    const before = [...world.leases.keys()]
+    const job = github.queue({ ms: 100_000 })
+    await pass(1)
+    expect([job.state, before, count(/jitconfig/)]).toEqual(['running', expect.arrayContaining([job.runner.name]), 2])
+    expect([...world.leases.values()].filter(({ createdAt }) => createdAt >= job.queuedAt && createdAt <= job.startedAt)).toEqual([])
+    await pass(300)
+    expect([idle().length, states().length, await metric('failures_total')]).toEqual([2, 3, 0])
+  })
+
+  it('always has idle runners whose TTL covers a whole job, also across a restart', async () => {
+    await begin({ min: 2, jobTimeout: '6h' })
+    world.bootMs = 240_000
+    for (let minute = 0; minute < 180; minute++) {
+      await pass(60)
+      if (minute === 30) await restart()
+      if (minute < 5) continue
+      const left = idle().map(({ name }) => world.leases.get(name).createdAt + 7 * 3_600_000 - Date.now())
+      expect([left.length >= 2, Math.min(...left) > 6 * 3_600_000], `minute ${minute}`).toEqual([true, true])
+    }
+    expect([world.leases.size, world.live().length, await metric('failures_total')]).toEqual([8, 2, 0])
+  })
+
+  it('stays within max, and then replaces a runner after its removal', async () => {
+    await begin({ min: 1, max: 1 })
+    await pass(3450)
+    expect(states()).toEqual(['active'])
+    await pass(100)
+    expect([states(), idle().length]).toEqual([['released', 'active'], 1])
+  })
+
+  it('replaces an idle runner that takes no waiting job', async () => {
+    await begin({ min: 1, max: 1 })
+    await pass(600)
+    idle()[0].online = false
+    const job = github.queue({ ms: 1000 })
+    await pass(350)
+    expect([job.result, await metric('failures_total')]).toEqual(['succeeded', 1])
   })
 })

@@ -90,7 +90,8 @@ withDocker('runners in Docker boxes', () => {
       controller = start()
     }
     await until(() => open().length === 0, `every job has ended (${replay})`, 120_000)
-    await until(async () => (await leases()).every(({ cleanup }) => cleanup.state === 'gone'), `every box is deleted (${replay})`, 120_000)
+    // Surplus runners are kept for two minutes.
+    await until(async () => (await leases()).every(({ cleanup }) => cleanup.state === 'gone'), `every box is deleted (${replay})`, 240_000)
     await until(() => readdirSync(join(home, 'claims')).every((name) => name.startsWith('.')), `no claim is left (${replay})`)
 
     const remaining = github.jobs.filter(({ result }) => result !== 'canceled')

@@ -9,14 +9,20 @@ import { freePort, request, startCoordinator } from '../support/coordinator.ts'
 import { dummyApp, dummyToken } from '../support/github/fake.ts'
 import { runnersEnvironment, startRunners } from '../support/github/program.ts'
 import { startGitHub } from '../support/github/server.ts'
+import { cloudGuest } from '../support/guest/cloud.ts'
+import { refusal } from '../support/hetzner/fake.ts'
+import { isCreate, startHetzner } from '../support/hetzner/server.ts'
 import { runHere } from '../support/run-here.ts'
 import { until } from '../support/until.ts'
 
-let root, home, coordinator, token, github, controllers, app
+let root, home, cloud, coordinator, token, github, controllers, app
 const api = async (method, path, body) => (await request(coordinator, coordinator.token(), method, path, body)).body
 const leases = async () => (await api('GET', '/v1/leases')).leases
 const allGone = () =>
-  until(async () => (await leases()).every(({ cleanup }) => ['gone', 'returned'].includes(cleanup.state)), 'every box is deleted')
+  until(
+    async () => (await leases()).every(({ state, cleanup }) => ['gone', 'returned'].includes(cleanup.state) || state === 'failed'),
+    'every box is deleted',
+  )
 const environment = (set) => ({
   LEASEHOLD_URL: coordinator.url,
   LEASEHOLD_TOKEN: token,
@@ -31,7 +37,8 @@ beforeAll(async () => {
   root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-runners-')))
   home = join(root, 'controller')
   mkdirSync(home)
-  coordinator = await startCoordinator({ data: root, port: await freePort() })
+  cloud = await startHetzner()
+  coordinator = await startCoordinator({ data: root, port: await freePort(), env: cloud.env })
   token = (await api('POST', '/v1/tokens', { name: 'runners', role: 'user', project: 'default' })).secret
   app = { ...dummyApp, keyFile: join(root, 'app.pem') }
   writeFileSync(app.keyFile, privateKey.export({ type: 'pkcs1', format: 'pem' }))
@@ -48,17 +55,19 @@ afterEach(async () => {
 }, 60_000)
 afterAll(async () => {
   await coordinator.stop()
+  await cloud.stop()
   rmSync(root, { recursive: true })
 })
 
-it('checks an App and a token for an organisation and a repository, and creates nothing', async () => {
-  for (const set of [{ app, tokenEnv: null }, { github: `${github.origin}/acme/web` }]) {
+it('checks an App and a token for an organisation, a repository and an enterprise, and creates nothing', async () => {
+  for (const set of [{ app, tokenEnv: null }, { github: `${github.origin}/acme/web` }, { github: `${github.origin}/enterprises/acme` }]) {
     const { status, out } = await cli(['runners', '--check', '--json'], set)
     expect([status, JSON.parse(out)]).toMatchObject([
       0,
       [
         { name: 'coordinator', level: 'ok' },
         { name: 'github', level: 'ok' },
+        { name: 'jobTimeout', level: 'warning' },
       ],
     ])
   }
@@ -73,6 +82,8 @@ it('reports each problem in the check, and refuses to start with it', async () =
     [{ allowProcess: false }, {}, 2, 'set allowProcess: true'],
     [{ jobTimeout: '2h' }, {}, 2, 'exceed the maxTtl of project "default", 2h'],
     [{ fleet: 'short' }, {}, 2, 'exceed the TTL of fleet "short", 1h'],
+    [{ min: 1, jobTimeout: '90m' }, {}, 2, '1h for the start and the wait for a job exceed'],
+    [{ prepare: true }, {}, 2, 'would install packages on this machine'],
     [{ backend: 'none' }, {}, 2, 'has no backend "none"'],
     [{}, { LEASEHOLD_TOKEN: reader }, 2, 'cannot create leases'],
     [{}, { FAKE_GITHUB_TOKEN: '' }, 2, 'FAKE_GITHUB_TOKEN contains no token'],
@@ -159,13 +170,114 @@ it('registers no runner if its download has another checksum', { timeout: 90_000
   await allGone()
 })
 
-it("reports a failed runner's output without its secret", { timeout: 90_000 }, async () => {
-  github.publish(`#!/bin/sh\necho "cannot use $ACTIONS_RUNNER_INPUT_JITCONFIG"\n`)
+it("reports a failed runner's output and diagnostic log without its secret", { timeout: 90_000 }, async () => {
+  github.publish(`#!/bin/sh
+echo "cannot use $ACTIONS_RUNNER_INPUT_JITCONFIG"
+for frame in 1 2 3 4 5; do echo "   at Runner.Frame$frame()"; done
+mkdir _diag
+printf '[2030-01-01 00:00:00Z %s Listener] %s\\n' INFO starting 'ERR ' 'no route to host' > _diag/Runner_1.log
+`)
   const first = start()
   github.queue()
   await until(() => first.log().includes('runner started'), 'the runner was started')
   // A new controller checks each box at once.
   await first.end('SIGTERM')
   const second = start()
-  await until(() => second.log().includes('the runner exited with status 0: cannot use ***'), 'the failure is reported')
+  await until(
+    () => second.log().includes('the runner exited with status 0: cannot use ***; in _diag: no route to host'),
+    'the failure is reported',
+  )
+})
+
+const checks = async (words, set) => {
+  const { status, out } = await cli(['runners', '--check', '--json', ...words], { jobTimeout: '45m', ...set })
+  return { status, ...Object.fromEntries(JSON.parse(out).map(({ name, level, message }) => [name, `${level}: ${message}`])) }
+}
+
+it('warns of public repositories unless the set allows them, and fails the check without a download', async () => {
+  expect(Object.keys(await checks([]))).toEqual(['status', 'coordinator', 'github'])
+  github.isPublic = true
+  expect(await checks([])).toMatchObject({ status: 0, public: expect.stringMatching(/^warning: runner group "default" admits public/) })
+  expect((await checks([], { github: `${github.origin}/acme/web` })).public).toContain('acme/web is public')
+  expect(await checks([], { allowPublic: true })).not.toHaveProperty('public')
+  github.intercept = (line, proceed) => (line.endsWith('runner-groups') ? { status: 403, text: '' } : proceed())
+  github.downloads = []
+  expect(await checks([])).toMatchObject({
+    status: 3,
+    public: expect.stringContaining('could not check'),
+    download: expect.stringContaining('error: GitHub lists no Linux runner'),
+  })
+})
+
+it('boots a box in the check, says why its runner cannot start, and deletes it', { timeout: 90_000 }, async () => {
+  const cleanup = expect.stringMatching(/^ok: deletion of lh_\w+ verified/)
+  const tools = expect.stringMatching(/^warning: the box lacks .*docker.*will fail/i)
+  const set = { env: { DOCKER_HOST: `unix://${root}/none.sock` } }
+  github.downloadFaults = ['cut']
+  expect(await checks(['--boot'], set)).toMatchObject({
+    status: 0,
+    boot: expect.stringContaining('ok: runner 2.0.0 started'),
+    tools,
+    cleanup,
+  })
+  github.publish('', '#!/bin/sh\necho "No valid ICU package." >&2; exit 134')
+  expect(await checks(['--boot'], set)).toMatchObject({
+    status: 3,
+    boot: 'error: failed to install the runner: No valid ICU package.',
+    cleanup,
+  })
+  expect([github.downloadFaults, github.sets.size, github.secrets]).toEqual([[], 0, []])
+  expect((await leases()).filter(({ labels }) => labels.runner_check).map((lease) => lease.cleanup.state)).toEqual(['gone', 'gone'])
+})
+
+it("downloads the runner through the proxy in the set's env, which the job gets too", { timeout: 90_000 }, async () => {
+  // Nothing listens at this address, and the fake also answers as a proxy.
+  for (const download of github.downloads) download.download_url = 'http://127.0.0.1:1/runner.tar.gz'
+  start({ env: { HTTP_PROXY: github.origin, JOBS: 4 } })
+  const job = github.queue({ run: 'echo "$HTTP_PROXY $JOBS"' })
+  await until(() => job.result, 'the job has ended')
+  expect(job.output).toBe(`${github.origin} 4`)
+})
+
+it('serves one set while the credential of another is refused', { timeout: 90_000 }, async () => {
+  github.isPublic = true
+  const { leasehold } = JSON.parse(environment().LEASEHOLD_RUNNERS)
+  const sets = JSON.stringify({ revoked: { ...leasehold, tokenEnv: 'REVOKED' }, leasehold })
+  const controller = startRunners(home, { ...environment(), REVOKED: 'dummy-revoked', LEASEHOLD_RUNNERS: sets })
+  controllers.push(controller)
+  const job = github.queue()
+  await until(() => job.result, 'the job has ended')
+  for (const line of [/"revoked".*the set is not served: .*401: Bad credentials/, /jobTimeout is not set/, /admits public repositories/])
+    expect(controller.log()).toMatch(line)
+})
+
+it('moves a scale set, and deletes it with its idle boxes once it has no controller or job', { timeout: 90_000 }, async () => {
+  const first = start()
+  await until(() => first.log().includes('listening for jobs'), 'the set exists')
+  await first.end('SIGTERM')
+  const set = { group: 'private builds', min: 1, jobTimeout: '10m' }
+  const remove = () => cli(['runners', '--delete-set', 'leasehold', '--json'], set)
+  expect([JSON.parse((await remove()).out).scaleSetID, github.sets.size]).toEqual([null, 1])
+  const second = start(set)
+  const runner = await until(() => [...github.runners.values()].find(({ online }) => online), 'a runner is idle')
+  expect([...github.sets.values()]).toMatchObject([{ runnerGroupId: 3 }])
+  expect(await remove()).toMatchObject({ status: 1, err: expect.stringContaining("Stop the set's controller first") })
+  await second.end('SIGTERM')
+  github.miscount = 1
+  expect(await remove()).toMatchObject({ status: 1, err: expect.stringContaining('still has jobs') })
+  github.miscount = 0
+  expect([JSON.parse((await remove()).out).releasedLeases, github.sets.size]).toEqual([[runner.name], 0])
+  await allGone()
+})
+
+it("tells a cloud's quota from a failed runner", { timeout: 90_000 }, async () => {
+  await api('POST', '/v1/backends', { name: 'cloud', provider: 'hetzner', config: cloud.settings })
+  cloud.inject((call) => isCreate(call) && refusal(403, 'resource_limit_exceeded', 'server limit reached'))
+  // Without a guest, this `ssh` connects nowhere.
+  const controller = startRunners(home, { ...environment({ backend: 'cloud' }), ...cloudGuest(root).env })
+  controllers.push(controller)
+  github.queue()
+  await until(() => controller.log().includes('lease released'), 'the create has failed', 60_000)
+  expect(controller.log()).toMatch(/the cloud refused a box.*server limit reached/)
+  expect(controller.log()).not.toContain('runner failed')
 })

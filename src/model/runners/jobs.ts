@@ -21,6 +21,7 @@ export interface JobMessage {
   result?: string
   scaleSetAssignTime?: string
   runnerAssignTime?: string
+  finishTime?: string
 }
 
 export const jobKey = (job: JobMessage): string => job.jobId || String(job.runnerRequestId)
@@ -33,6 +34,10 @@ export const pickupSeconds = ({ scaleSetAssignTime = '', runnerAssignTime = '' }
   const [from, to] = [Date.parse(scaleSetAssignTime), Date.parse(runnerAssignTime)]
   return from > 0 && to >= from ? (to - from) / 1000 : null
 }
+
+/** When a completed job ended; `now` if GitHub left the time out. */
+export const finishedAt = ({ finishTime = '' }: JobMessage, now: number): number =>
+  Date.parse(finishTime) > 0 ? Date.parse(finishTime) : now
 
 /** A name such as "Skip cleanup" would read as a keep label and protect the box. A value of seven words or more never does. */
 const inert = (name: string): string => {

@@ -2,9 +2,9 @@
 import { formatDuration } from '../../lib/duration.ts'
 import type { RunnerSet } from '../settings/runners.ts'
 import type { BackendView, FleetView, ProjectView } from '../wire/index.ts'
-import { overheadSeconds } from './scale.ts'
+import { overheadSeconds, standbySeconds } from './scale.ts'
 
-export const ttlSecondsOf = (set: RunnerSet): number => set.jobTimeoutSeconds + overheadSeconds
+export const ttlSecondsOf = (set: RunnerSet): number => set.jobTimeoutSeconds + overheadSeconds + (set.min > 0 ? standbySeconds : 0)
 
 const text = (seconds: number): string => formatDuration(seconds * 1000)
 
@@ -29,6 +29,10 @@ export const placeRunners = (
     return {
       problem: `backend "${backend.name}" uses the process provider, so jobs could read this machine's files and credentials. Choose another backend, or set allowProcess: true`,
     }
+  if (backend.provider === 'process' && set.prepare)
+    return {
+      problem: `backend "${backend.name}" uses the process provider, so prepare would install packages on this machine. Remove prepare`,
+    }
   const limits = [
     [project.maxTtlSeconds, `the maxTtl of project "${set.project}"`],
     [fleet?.ttlSeconds ?? null, `the TTL of fleet "${set.fleet}"`],
@@ -36,7 +40,7 @@ export const placeRunners = (
   for (const [limit, what] of limits)
     if (limit !== null && ttlSecondsOf(set) > limit)
       return {
-        problem: `jobTimeout ${text(set.jobTimeoutSeconds)} and ${text(overheadSeconds)} for the start exceed ${what}, ${text(limit)}. Shorten jobTimeout or raise that limit`,
+        problem: `jobTimeout ${text(set.jobTimeoutSeconds)} and ${text(ttlSecondsOf(set) - set.jobTimeoutSeconds)} for the ${set.min > 0 ? 'start and the wait for a job' : 'start'} exceed ${what}, ${text(limit)}. Shorten jobTimeout or raise that limit`,
       }
   return { backend }
 }

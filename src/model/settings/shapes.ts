@@ -39,11 +39,12 @@ export const shapes: Partial<Record<SettingName, Shape>> = {
   runners: {
     '*': {
       ...machine,
-      ...all('text', 'group', 'fleet'),
+      ...all('text', 'group', 'fleet', 'labels'),
+      env: { '*': 'text' },
       app: { clientId: 'number', installationId: 'number', keyFile: 'path' },
       tokenFile: 'path',
-      max: 'number',
-      allowProcess: 'boolean',
+      ...all('number', 'min', 'max'),
+      ...all('boolean', 'prepare', 'allowPublic', 'allowProcess'),
     },
   },
   notifications: { '*': { type: 'word', urlFile: 'path', secretFile: 'path' } },

@@ -42,6 +42,8 @@ export interface Call {
   headers?: Record<string, string>
   /** The status that means success without a body. */
   expects?: 202 | 204
+  /** Although 204 is expected, 200 with a body is a success too. */
+  mayHaveBody?: true
   deadlineMs?: number
   signal?: AbortSignal
 }
@@ -52,7 +54,8 @@ export type Send = <T>(call: Call) => Promise<T | null>
 /** @param stop ends a wait for a rate limit */
 export const createSender = (transport: Transport, stop: AbortSignal): Send => {
   let limitedUntil = 0
-  return async <T>({ what, method, url, authorization, body, headers, expects, deadlineMs = 30_000, signal }: Call): Promise<T | null> => {
+  return async <T>(call: Call): Promise<T | null> => {
+    const { what, method, url, authorization, body, headers, expects, deadlineMs = 30_000, signal } = call
     while (Date.now() < limitedUntil) await pause(limitedUntil - Date.now(), signal ?? stop)
     const text = body === undefined ? undefined : JSON.stringify(body)
     const all = {
@@ -74,7 +77,7 @@ export const createSender = (transport: Transport, stop: AbortSignal): Send => {
     const { status } = result
     const answer = result.text.replace(/^\uFEFF/, '')
     if (status === expects) return null
-    if (expects !== 204 && (status === 200 || status === 201)) {
+    if ((expects !== 204 || call.mayHaveBody) && (status === 200 || status === 201)) {
       // The parser's message would quote the body, which may hold a secret.
       try {
         return JSON.parse(answer) as T

@@ -2,6 +2,7 @@
 import type { Environment } from '../../client/proxy.ts'
 import type { RunnerSet } from '../../model/settings/runners.ts'
 import { createSender, GitHubError, incomplete, isException, type Call, type Transport } from './http.ts'
+import { createScaleSets, findNamed, setsPath, type ScaleSets, type SetMemory } from './scale-set.ts'
 import { openSession, type ServiceCall, type Session } from './session.ts'
 import { cached, createSignIn } from './sign-in.ts'
 
@@ -14,22 +15,34 @@ export interface Download {
   temp_download_token?: string
 }
 
-export interface GitHub {
-  /** Creates nothing. `id` is null if the set does not exist. */
-  findSet(): Promise<{ groupId: number; id: number | null }>
-  /** Creates the set if it is missing. @throws GitHubError with status 409 while another session is open */
-  connect(owner: string): Promise<Session>
+export interface GitHub extends ScaleSets {
+  /** @throws GitHubError with status 409 while another session is open */
+  connect(setId: number, owner: string): Promise<Session>
   /** Replaces an idle runner of the same name. @returns the runner's single-use secret */
   register(setId: number, name: string): Promise<string>
   /** Only `removed` and `absent` prove that the runner has no job and can get none. */
   remove(name: string): Promise<'removed' | 'absent' | 'busy'>
   downloads(): Promise<Download[]>
+  /** Whether the repository is public, or the runner group admits public repositories. */
+  admitsPublic(): Promise<boolean>
 }
 
-const sets = '_apis/runtime/runnerscalesets'
+interface RunnerGroup {
+  name: string
+  default: boolean
+  allows_public_repositories?: boolean
+}
+
+const pageSize = 100
 const agents = '_apis/distributedtask/pools/0/agents'
 
-export const createGitHub = (set: RunnerSet, environment: Environment, transport: Transport, stop: AbortSignal): GitHub => {
+export const createGitHub = (
+  set: RunnerSet,
+  environment: Environment,
+  transport: Transport,
+  memory: SetMemory,
+  stop: AbortSignal,
+): GitHub => {
   const send = createSender(transport, stop)
   const signIn = createSignIn(set, environment, send)
 
@@ -46,34 +59,14 @@ export const createGitHub = (set: RunnerSet, environment: Environment, transport
       return attempt()
     })
   }
-  /** The id of the one entry with this name; null if GitHub lists none. */
-  const find = async (what: string, path: string, name: string): Promise<number | null> => {
-    const answer = await call<{ count?: number; value?: { id?: number; name?: string }[] | null }>(
-      what,
-      'GET',
-      path + encodeURIComponent(name),
-    )
-    if (answer?.count === 0 && !answer.value?.length) return null
-    return answer?.value?.find((one) => one.name?.toLowerCase() === name.toLowerCase())?.id ?? incomplete(what)
-  }
+  const read = async <T>(what: string, path: string): Promise<T | null> =>
+    send<T>({ what, method: 'GET', url: `${set.github.api}/${set.github.path}${path}`, authorization: await signIn.rest() })
 
-  const findSet: GitHub['findSet'] = async () => {
-    // The default group has this id everywhere, and a repository has no other.
-    const groupId = set.group === 'default' ? 1 : await find('find the runner group', '_apis/runtime/runnergroups/?groupName=', set.group)
-    if (groupId === null) throw new GitHubError(`${set.github.url} has no runner group "${set.group}". Create it, or correct group`, 404)
-    return { groupId, id: await find('find the scale set', `${sets}?runnerGroupId=${groupId}&name=`, set.name) }
-  }
-  const createSet = async (runnerGroupId: number): Promise<number> => {
-    const what = 'create the scale set'
-    // Each runner has one job, so an update would only delay it.
-    const body = { name: set.name, runnerGroupId, labels: [{ name: set.name, type: 'System' }], RunnerSetting: { disableUpdate: true } }
-    return (await call<{ id?: number }>(what, 'POST', sets, { body }))?.id ?? incomplete(what)
-  }
   const remove: GitHub['remove'] = async (name) => {
-    const id = await find(`find runner ${name}`, `${agents}?agentName=`, name)
-    if (id === null) return 'absent'
+    const runner = await findNamed(call, `find runner ${name}`, `${agents}?agentName=`, name)
+    if (runner === null) return 'absent'
     try {
-      await call(`remove runner ${name}`, 'DELETE', `${agents}/${id}`, { expects: 204 })
+      await call(`remove runner ${name}`, 'DELETE', `${agents}/${runner.id}`, { expects: 204 })
       return 'removed'
     } catch (error) {
       if (isException(error, 'JobStillRunningException')) return 'busy'
@@ -83,26 +76,34 @@ export const createGitHub = (set: RunnerSet, environment: Environment, transport
   }
   const downloads = cached(async () => {
     const what = 'list the runner downloads'
-    const url = `${set.github.api}/${set.github.path}/actions/runners/downloads`
-    const value = await send<Download[]>({ what, method: 'GET', url, authorization: await signIn.rest() })
+    const value = await read<Download[]>(what, '/actions/runners/downloads')
     return { value: Array.isArray(value) ? value : incomplete(what), expiresAt: Date.now() + 300_000 }
   })
 
   return {
-    findSet,
+    ...createScaleSets(set, call, memory),
     remove,
     downloads: () => downloads.get(),
-    async connect(owner) {
-      const { groupId, id } = await findSet()
-      const setId = id ?? (await createSet(groupId))
-      // A rate limit on other calls must not pause the queue, or the session would expire.
-      return openSession({ call, send: createSender(transport, stop), setId, path: `${sets}/${setId}`, owner, max: set.max })
+    // A rate limit on other calls must not pause the queue, or the session would expire.
+    connect: (setId, owner) => openSession({ call, send: createSender(transport, stop), setId, path: `${setsPath}/${setId}`, owner }),
+    async admitsPublic() {
+      if (set.github.path.startsWith('repos/')) {
+        const what = 'read the repository'
+        return !((await read<{ private?: boolean }>(what, ''))?.private ?? incomplete(what))
+      }
+      const what = 'list the runner groups'
+      for (let page = 1; ; page++) {
+        const answer = await read<{ runner_groups?: RunnerGroup[] }>(what, `/actions/runner-groups?per_page=${pageSize}&page=${page}`)
+        const groups = answer?.runner_groups ?? []
+        const group = groups.find((one) => (set.group === 'default' ? one.default : one.name.toLowerCase() === set.group.toLowerCase()))
+        if (group || groups.length < pageSize) return group?.allows_public_repositories ?? incomplete(what)
+      }
     },
     async register(setId, name) {
       const what = `register runner ${name}`
       const generate = async (): Promise<string> =>
         (
-          await call<{ encodedJITConfig?: string }>(what, 'POST', `${sets}/${setId}/generatejitconfig`, {
+          await call<{ encodedJITConfig?: string }>(what, 'POST', `${setsPath}/${setId}/generatejitconfig`, {
             body: { name, workFolder: '_work' },
           })
         )?.encodedJITConfig || incomplete(what)

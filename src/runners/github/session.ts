@@ -16,9 +16,11 @@ export interface Session {
   /** As of the session's start. */
   statistics: Statistics
   /** Null if nothing happened within GitHub's wait of about 50 s. A message is repeated until it is acknowledged. */
-  next(signal: AbortSignal): Promise<Message | null>
+  next(capacity: number, signal: AbortSignal): Promise<Message | null>
   acknowledge(message: Message): Promise<void>
   acquire(requestIds: number[]): Promise<void>
+  /** The request ids of the jobs that are offered and not acquired. */
+  acquirable(): Promise<number[]>
   close(): Promise<void>
 }
 
@@ -39,9 +41,8 @@ export const openSession = async (given: {
   /** Of the set. */
   path: string
   owner: string
-  max: number
 }): Promise<Session> => {
-  const { call, send, setId, path, owner, max } = given
+  const { call, send, setId, path, owner } = given
   const open = async (what: string, method: Call['method'], at: string, body?: unknown): Promise<Opened> => {
     const answer = await call<Opened>(what, method, at, { body })
     return answer?.sessionId && answer.messageQueueUrl && answer.messageQueueAccessToken ? answer : incomplete(what)
@@ -61,9 +62,9 @@ export const openSession = async (given: {
   return {
     setId,
     statistics: statisticsOf('open a session', opened),
-    async next(signal) {
+    async next(capacity, signal) {
       const what = 'read the job queue'
-      const headers = { accept: 'application/json; api-version=6.0-preview', 'x-scalesetmaxcapacity': String(max) }
+      const headers = { accept: 'application/json; api-version=6.0-preview', 'x-scalesetmaxcapacity': String(capacity) }
       const answer = await withQueue((url, authorization) => {
         if (lastId > 0) url.searchParams.set('lastMessageId', String(lastId))
         const request = { what, method: 'GET', url, authorization, headers, signal, deadlineMs: 120_000, expects: 202 } as const
@@ -83,6 +84,15 @@ export const openSession = async (given: {
     },
     async acquire(body) {
       await withQueue((_, authorization) => call('acquire jobs', 'POST', `${path}/acquirejobs`, { body, authorization }))
+    },
+    async acquirable() {
+      const what = 'list the acquirable jobs'
+      const answer = await call<{ count?: number; value?: JobMessage[] }>(what, 'GET', `${path}/acquirablejobs`, {
+        expects: 204,
+        mayHaveBody: true,
+      })
+      if (answer === null || answer.count === 0) return []
+      return (answer.value ?? incomplete(what)).map((job) => job.runnerRequestId)
     },
     close: async () => void (await call('close the session', 'DELETE', own(), { deadlineMs: 5000, expects: 204 })),
   }

@@ -45,6 +45,12 @@ const readKey = (file: string): KeyObject => {
   throw invalidSettings(`keyFile ${file} is not an RSA private key in PEM format. Generate one in the settings of the GitHub App`)
 }
 
+const permissions: Record<string, string> = {
+  enterprises: 'the scope manage_runners:enterprise',
+  orgs: 'write access to the organisation\'s "Self-hosted runners", or the scope admin:org',
+  repos: 'write access to the repository\'s "Administration", or the scope repo',
+}
+
 export interface SignIn {
   /** The `Authorization` header for the REST API. */
   rest(): Promise<string>
@@ -90,9 +96,7 @@ export const createSignIn = ({ github, app, tokenEnv, tokenFile }: RunnerSet, en
     return `Bearer ${token}`
   }
 
-  const needs = github.path.startsWith('orgs/')
-    ? 'write access to the organisation\'s "Self-hosted runners", or the scope admin:org'
-    : 'write access to the repository\'s "Administration", or the scope repo'
+  const needs = permissions[github.path.split('/')[0] ?? '']
   const service = cached(async () => {
     installation?.forget()
     const path = `${github.path}/actions/runners/registration-token`

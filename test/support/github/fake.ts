@@ -1,5 +1,5 @@
 /**
- * A GitHub Enterprise Server with the organisation `acme`, as far as runner scale sets need it. Routes, statuses and exception names follow
+ * A GitHub Enterprise Server with the enterprise and organisation `acme`, as far as runner scale sets need it. Routes, statuses and exception names follow
  * the source of the actions/scaleset client. It has no sockets, so it also works in virtual time.
  */
 import { randomUUID, verify } from 'node:crypto'
@@ -32,6 +32,10 @@ export const fakeGitHub = (origin = 'http://127.0.0.1:1') => {
       { id: 1, name: 'Default', size: 0, isDefaultGroup: true },
       { id: 3, name: 'private builds', size: 0, isDefaultGroup: false },
     ],
+    /** The repository is public, and the runner groups admit public repositories. */
+    isPublic: false,
+    /** False: only a set's name is kept as its label, as on older servers. */
+    customLabels: true,
     downloads: [],
     pollMs: 50_000,
     /** How long a session outlives its last poll. */
@@ -71,15 +75,20 @@ export const fakeGitHub = (origin = 'http://127.0.0.1:1') => {
       return isApp(headers) ? json(201, issue('rest')) : json(401, { message: 'A JSON web token could not be decoded' })
     if (line === 'POST /actions/runner-registration') {
       if (!has(headers, 'registration', 'RemoteAuth')) return refused
-      if (body?.runner_event !== 'register' || !body.url?.startsWith(`${fake.origin}/acme`))
+      if (body?.runner_event !== 'register' || !body.url?.replace('/enterprises', '').startsWith(`${fake.origin}/acme`))
         return json(422, { message: 'Invalid request' })
       return json(200, { url: `${fake.origin}/tenant/`, token: issue('admin').token })
     }
-    const [, method, route] = /^(\w+) \/(?:orgs\/acme|repos\/acme\/web)\/actions\/runners\/(.*)$/.exec(line) ?? []
+    const [, method, route] = /^(\w+) \/(?:enterprises\/acme|orgs\/acme|repos\/acme\/web)(?:\/actions\/(.*))?$/.exec(line) ?? []
     if (method && !has(headers, 'rest')) return refused
     if (method && !fake.permitted) return json(403, { message: 'Resource not accessible by integration' })
-    if (method === 'POST' && route === 'registration-token') return json(201, issue('registration'))
-    return method === 'GET' && route === 'downloads' ? json(200, fake.downloads) : json(404, { message: 'Not Found' })
+    if (method === 'POST' && route === 'runners/registration-token') return json(201, issue('registration'))
+    if (line === 'GET /repos/acme/web') return json(200, { full_name: 'acme/web', private: !fake.isPublic })
+    if (method === 'GET' && route === 'runner-groups') {
+      const view = ({ id, name, isDefaultGroup }) => ({ id, name, default: isDefaultGroup, allows_public_repositories: fake.isPublic })
+      return json(200, { total_count: fake.groups.length, runner_groups: fake.groups.map(view) })
+    }
+    return method === 'GET' && route === 'runners/downloads' ? json(200, fake.downloads) : json(404, { message: 'Not Found' })
   }
 
   const setView = ({ id, name, runnerGroupId, labels, RunnerSetting }) => ({
@@ -103,9 +112,19 @@ export const fakeGitHub = (origin = 'http://127.0.0.1:1') => {
   const noSet = (id) => exception(404, 'RunnerScaleSetNotFoundException', `No runner scale set found with identifier ${id}.`)
   const noSession = () => exception(404, 'RunnerScaleSetSessionNotFoundException', 'The session does not exist.')
 
+  const keptLabels = (name, labels) => (fake.customLabels ? labels : [{ name, type: 'System' }])
   const ofSet = (method, set, route, body) => {
     if (route === '' && method === 'GET') return marked(200, setView(set))
     if (route === '' && method === 'DELETE') return (fake.deleteSet(set), empty(204))
+    if (route === '' && method === 'PATCH') {
+      Object.assign(set, body, { labels: keptLabels(set.name, body.labels ?? set.labels) })
+      fake.dispatch()
+      return marked(200, setView(set))
+    }
+    if (route === '/acquirablejobs' && method === 'GET') {
+      const jobs = fake.available(set).map(({ id }) => ({ messageType: 'JobAvailable', runnerRequestId: id }))
+      return jobs.length > 0 ? list(jobs) : empty(204)
+    }
     if (route === '/acquirejobs' && method === 'POST') return list(fake.acquire(set, body))
     if (route === '/generatejitconfig' && method === 'POST') {
       if (recent(/generatejitconfig/, 300_000) >= 1500) return json(429, { message: 'Too many registrations' }, { 'retry-after': '60' })
@@ -139,8 +158,10 @@ export const fakeGitHub = (origin = 'http://127.0.0.1:1') => {
           .map(setView),
       )
     if (line === 'POST runtime/runnerscalesets') {
-      if (fake.setNamed(body.name)) return exception(400, 'RunnerScaleSetExistsException', 'The scale set already exists.')
-      return body.labels?.length ? marked(200, setView(fake.addSet(body))) : exception(400, 'ArgumentException', 'Labels are required.')
+      if ([...fake.sets.values()].some(({ name, runnerGroupId }) => name === body.name && runnerGroupId === body.runnerGroupId))
+        return exception(400, 'RunnerScaleSetExistsException', 'The scale set already exists.')
+      if (!body.labels?.length) return exception(400, 'ArgumentException', 'Labels are required.')
+      return marked(200, setView(fake.addSet({ ...body, labels: keptLabels(body.name, body.labels) })))
     }
     const [, setId, route] = /^runtime\/runnerscalesets\/(\d+)(.*)$/.exec(path) ?? []
     if (setId) return fake.sets.has(Number(setId)) ? ofSet(method, fake.sets.get(Number(setId)), route, body) : noSet(setId)

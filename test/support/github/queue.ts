@@ -20,13 +20,17 @@ export const createQueue = () => {
     stalled: false,
     /** Called when a job is given to a runner. */
     onStart: (_job, _runner) => {},
+    /** Called before a running job is cancelled. True: its runner is told, and reports the end. */
+    onCancel: (_job) => false,
+    secretFor: (_runner) => randomBytes(600).toString('base64'),
   }
   const setNamed = (name) => [...state.sets.values()].find((set) => set.name === name)
-  const jobsOf = (set, ...states) => state.jobs.filter((job) => job.runsOn === set.name && states.includes(job.state))
+  const jobsOf = (set, ...states) => state.jobs.filter((job) => job.set === set && states.includes(job.state))
+  const matches = (set, job) => [job.runsOn].flat().every((label) => set.labels.some(({ name }) => name === label))
   const runnersOf = (set) => [...state.runners.values()].filter((runner) => runner.runnerScaleSetId === set.id)
 
   const tell = (job, messageType, more = {}) => {
-    const set = setNamed(job.runsOn)
+    const { set } = job
     set?.pending.push({
       messageType,
       runnerRequestId: job.id,
@@ -37,7 +41,7 @@ export const createQueue = () => {
       jobDisplayName: job.name,
       workflowRunId: 9000 + job.id,
       eventName: 'push',
-      requestLabels: [job.runsOn],
+      requestLabels: [job.runsOn].flat(),
       queueTime: time(job.queuedAt),
       scaleSetAssignTime: time(job.assignedAt),
       runnerAssignTime: time(job.startedAt),
@@ -51,7 +55,8 @@ export const createQueue = () => {
   /** Offers queued jobs, assigns acquired ones up to the set's capacity, and gives those to idle runners. */
   const dispatch = () => {
     for (const set of state.sets.values()) {
-      for (const job of jobsOf(set, 'queued')) tell(Object.assign(job, { state: 'available' }), 'JobAvailable', { acquireJobUrl: '' })
+      for (const job of state.jobs.filter((one) => one.state === 'queued' && matches(set, one)))
+        tell(Object.assign(job, { state: 'available', set }), 'JobAvailable', { acquireJobUrl: '' })
       const room = Math.max(0, set.capacity - jobsOf(set, 'assigned', 'running').length)
       for (const job of jobsOf(set, 'acquired').slice(0, room))
         tell(Object.assign(job, { state: 'assigned', assignedAt: Date.now() }), 'JobAssigned')
@@ -77,7 +82,16 @@ export const createQueue = () => {
     dispatch,
     finish,
     setNamed,
-    cancel: (job) => finish(job, 'canceled'),
+    cancel: (job) => (job.state === 'running' && state.onCancel(job)) || finish(job, 'canceled'),
+    /** GitHub cancels the assignment of a job that no runner takes in time, and queues the job again. */
+    withdraw(job, forMs) {
+      tell(Object.assign(job, { state: 'withdrawn' }), 'JobCompleted', { result: 'canceled', ...onRunner(job) })
+      setTimeout(() => {
+        job.state = 'queued'
+        dispatch()
+      }, forMs)
+    },
+    available: (set) => jobsOf(set, 'available'),
     queue({ runsOn = 'leasehold', repository = 'acme/web', workflow = 'ci.yml', name = 'test', ...more } = {}) {
       const job = { id: ++ids, state: 'queued', runs: 0, queuedAt: Date.now(), runsOn, repository, workflow, name, ...more }
       state.jobs.push(job)
@@ -104,7 +118,8 @@ export const createQueue = () => {
       set.wake()
     },
     addRunner(set, name) {
-      const runner = { id: ++ids, name, runnerScaleSetId: set.id, secret: randomBytes(600).toString('base64'), online: false, job: null }
+      const runner = { id: ++ids, name, runnerScaleSetId: set.id, online: false, job: null }
+      runner.secret = state.secretFor(runner)
       state.runners.set(runner.id, runner)
       state.secrets.push(runner.secret)
       return runner
