@@ -31,6 +31,7 @@ need busybox-static dpkg -s busybox-static
 need docker-registry command -v docker-registry
 need openssl command -v openssl
 need iproute2 command -v ip
+need libicu-dev sh -c 'ls /usr/lib/*/libicuuc.so.*'
 need git command -v git
 need openssh-server command -v sshd
 need age command -v age-keygen
@@ -59,7 +60,9 @@ unpack_promtool() (
 from_debian() {
   [ "${#packages[@]}" -eq 0 ] || install "${packages[*]}" apt_install "${packages[@]}" || return
   [ -x .tmp/prometheus/usr/bin/promtool ] || install promtool unpack_promtool || return
-  [ -d .tmp/guest ] || install 'the SSH guest' test/support/guest/build.sh .tmp/guest
+  [ -d .tmp/guest ] || install 'the SSH guest' test/support/guest/build.sh .tmp/guest || return
+  [ "$tier" != release ] || [ -d .tmp/guest-packages ] ||
+    install "the guest's packages" test/support/github/packages.sh .tmp/guest .tmp/guest-packages
 }
 
 conda() { # conda FOLDER PROGRAM PACKAGE...
@@ -70,6 +73,7 @@ from_conda_forge() {
   conda sops sops go-sops &&
     conda aws moto_server moto=5.1.22 flask flask-cors awscli &&
     conda k8s kubelet kubernetes-server=1.34 kubernetes-client=1.34 etcd &&
+    conda runner actions-runner actions-runner=2.324 &&
     conda deploy helm kubernetes-helm actionlint docker-compose &&
     { [ "$tier" != release ] || conda gcp gcloud google-cloud-sdk; }
 }

@@ -39,7 +39,7 @@ const releaseOnly = [
 
 /** Files that run other or more tests in the release tier. */
 const partlyRelease = [
-  'test/system/{install,kubernetes}.test.ts',
+  'test/system/{install,kubernetes,runners-real}.test.ts',
   'test/deploy/files.test.ts',
   'test/library/boxes.test.ts',
   'test/prune/apply/pairs.test.ts',

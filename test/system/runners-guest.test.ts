@@ -1,20 +1,33 @@
-/** A job on a real SSH guest, behind a server of the fake Hetzner project. */
-import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
+/** A job under GitHub's own runner on a real SSH guest without ICU, git or Docker, behind a server of the fake Hetzner project. */
+import { globSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { freePort, killCoordinators, request, startCoordinator } from '../support/coordinator.ts'
 import { runnersEnvironment, startRunners } from '../support/github/program.ts'
-import { startGitHub } from '../support/github/server.ts'
+import { startGitHubWithRunner } from '../support/github/real-runner.ts'
 import { cloudGuest } from '../support/guest/cloud.ts'
 import { guestSuite } from '../support/guest/index.ts'
 import { startHetzner } from '../support/hetzner/server.ts'
+import { runHere } from '../support/run-here.ts'
 import { until } from '../support/until.ts'
 
+const built = join(import.meta.dirname, '../../.tmp')
+/** Gives the guest apt with a local repository, a Docker configuration that works in a container, and a background job with apt's lock. */
+const setup = `dpkg -i /packages/apt/*.deb
+echo 'deb [trusted=yes] file:/packages ./' > /etc/apt/sources.list
+mkdir -p /etc/docker
+echo '{"iptables": false, "bridge": "none", "storage-driver": "vfs"}' > /etc/docker/daemon.json
+systemd-run python3 -c 'import fcntl, time; f = open("/var/lib/apt/lists/lock", "w"); fcntl.lockf(f, fcntl.LOCK_EX); time.sleep(6)'`
+
 guestSuite('runners with a guest', () => {
-  it('install the runner over SSH, run a job that outlives the controller, and delete the server', { timeout: 400_000 }, async () => {
+  it('check a bare machine, prepare another, and run a job that outlives the controller', { timeout: 400_000 }, async () => {
     const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-runners-guest-')))
-    const [cloud, github, machine] = [await startHetzner(), Object.assign(await startGitHub(), { sessionMs: 500 }), cloudGuest(root)]
+    const [cloud, github, machine] = [
+      await startHetzner(),
+      Object.assign(await startGitHubWithRunner(), { sessionMs: 500 }),
+      cloudGuest(root),
+    ]
     let controller, userData
     onTestFinished(async () => {
       await controller?.end()
@@ -23,26 +36,43 @@ guestSuite('runners with a guest', () => {
       await Promise.all([cloud.stop(), github.stop()])
       rmSync(root, { recursive: true })
     }, 60_000)
-    cloud.onCreate = (body) => machine.boot((userData = body.user_data), { ports: [github.port] })
-    const backends = JSON.stringify({ cloud: { provider: 'hetzner', config: cloud.settings } })
+    cloud.onCreate = (body) =>
+      machine.boot((userData = body.user_data), { ports: [github.port], binds: [`${built}/guest-packages:/packages`] })
+    const backends = JSON.stringify({ cloud: { provider: 'hetzner', config: { ...cloud.settings, setup } } })
     const coordinator = await startCoordinator({ data: root, port: await freePort(), env: { ...cloud.env, LEASEHOLD_BACKENDS: backends } })
     const lease = async () => (await request(coordinator, coordinator.token(), 'GET', '/v1/leases')).body.leases[0]
-    const start = () => startRunners(root, { LEASEHOLD_DATA: root, ...machine.env, ...runnersEnvironment(github, { backend: 'cloud' }) })
+    const env = (set) => ({ LEASEHOLD_DATA: root, ...machine.env, ...runnersEnvironment(github, { backend: 'cloud', ...set }) })
+    const start = (set) => startRunners(root, env(set))
 
-    controller = start()
+    expect(globSync('usr/lib/*/lib{icuuc,c}.so.*', { cwd: `${built}/guest` })).toEqual([expect.stringContaining('libc.so')])
+    const { status, out } = await runHere(root, root, ['runners', '--check', '--boot'], env())
+    expect([status, out]).toEqual([
+      0,
+      expect.stringMatching(/runner [\d.]+ started.*the box lacks git, unzip, docker\. Set prepare.*verified/s),
+    ])
+    await machine.stop()
+
+    github.downloadFaults = ['stall']
+    controller = start({ prepare: true })
     const wait = `until curl -s ${github.origin}/jobs | grep -q 'may[ ]end'; do sleep 0.2; done`
-    const job = github.queue({ run: `id -un; pwd; env; ${wait}; cat /proc/[0-9]*/cmdline; true` })
-    await until(async () => (await lease())?.labels.job, 'the job has started', 100_000)
+    const job = github.queue({
+      run: `echo "$(id -un) on $ImageOS in $PWD"; git --version; unzip -v; docker version; env; ${wait}; cat /proc/[0-9]*/cmdline || true`,
+    })
+    await until(async () => (await lease())?.labels.job || controller.log().includes('runner failed'), 'the job has started', 240_000)
+    expect(controller.log()).not.toContain('runner failed')
     await controller.end()
     machine.guest().cut()
     job.note = 'may end'
-    await until(() => job.result, 'the job has ended')
-    expect([job.result, job.output]).toEqual(['succeeded', expect.stringMatching(/^ubuntu\n\/home\/ubuntu\/work\/actions-runner\n/)])
+    await until(() => job.result, 'the job has ended', 100_000)
+    expect([job.result, job.output]).toEqual([
+      'succeeded',
+      expect.stringMatching(/ubuntu on debian12 in \/home\/ubuntu\/work\/actions-runner\/_work/),
+    ])
     for (const hidden of [github.secrets[0].slice(0, 40), 'lht_']) expect(job.output + userData).not.toContain(hidden)
     expect((await lease()).state).toBe('active')
 
     controller = start()
     await until(async () => (await lease()).cleanup.state === 'gone', 'the deletion is verified', 60_000)
-    expect([cloud.fake.created, cloud.fake.left(), github.runners.size]).toEqual([1, [0, 0, 0], 0])
+    expect([cloud.fake.created, cloud.fake.left(), github.runners.size]).toEqual([2, [0, 0, 0], 0])
   })
 })
