@@ -65,3 +65,28 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Target {{ $labels.target }} refused notifications in the last day, and they are not sent again. See "leasehold notify list".
+  # These need the metrics of "leasehold runners --metrics-port".
+  - name: leasehold-runners
+    rules:
+      - alert: LeaseholdRunnerSetDisconnected
+        expr: max by (project, set) (leasehold_runner_set_connected) == 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: The job queue of runner set {{ $labels.set }} is not read, so its jobs do not start. See the controller's log.
+      - alert: LeaseholdRunnerJobsWaiting
+        expr: max by (project, set) (leasehold_runner_jobs_waiting) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Runner set {{ $labels.set }} has had waiting jobs for 30 minutes. Check its max and the cloud's quota.
+      - alert: LeaseholdRunnersFailing
+        expr: sum by (project, set) (increase(leasehold_runner_failures_total[30m])) >= 3
+        labels: { severity: warning }
+        annotations:
+          summary: Runners of set {{ $labels.set }} keep failing. Run "leasehold runners --check --boot".
+      - alert: LeaseholdRunnerJobTimedOut
+        expr: sum by (project, set) (increase(leasehold_runner_job_timeouts_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A job of runner set {{ $labels.set }} was stopped by jobTimeout. The controller's log names it.

@@ -18,6 +18,10 @@ tests:
       - { series: leasehold_notification_failures, values: 0x600 }
       - { series: leasehold_notification_set_aside_total, values: 0x10 4x590 }
       - { series: leasehold_freezes, values: 1x200 0x400 }
+      - { series: leasehold_runner_set_connected, values: 1x600 }
+      - { series: leasehold_runner_jobs_waiting, values: 0x570 2x4 0x25 }
+      - { series: leasehold_runner_failures_total, values: 0x585 1x14 }
+      - { series: leasehold_runner_job_timeouts_total, values: 0x10 1x590 }
     promql_expr_test:
       - { expr: ALERTS, eval_time: 49h, exp_samples: [] }
   - name: everything is wrong
@@ -36,5 +40,9 @@ tests:
       - { series: leasehold_notification_failures, values: 3x600 }
       - { series: leasehold_notification_set_aside_total, values: 0+1x600 }
       - { series: leasehold_freezes, values: 1x400 stale 1x199 }
+      - { series: leasehold_runner_set_connected, values: 0x600 }
+      - { series: leasehold_runner_jobs_waiting, values: 2x600 }
+      - { series: leasehold_runner_failures_total, values: 0+1x600 }
+      - { series: leasehold_runner_job_timeouts_total, values: 0+1x600 }
     promql_expr_test:
-      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 49h, exp_samples: [{ labels: '{}', value: 11 }] }
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 49h, exp_samples: [{ labels: '{}', value: 15 }] }

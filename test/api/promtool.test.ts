@@ -6,6 +6,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { dashboardSettings, populate } from '../../scripts/demo/dashboard.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
+import { createRunnerMetrics } from '../../src/telemetry/runner-metrics.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { patience } from '../support/until.ts'
 
@@ -41,7 +42,15 @@ serviceOr(
       cloud.close()
       await stage.ask('/v1/sweeps', { backend: 'cloud' })
       const { secret } = await stage.ask('/v1/tokens', { name: 'prometheus', role: 'reader' })
-      const text = await (await fetch(`http://127.0.0.1:${stage.port}/metrics`, { headers: { authorization: `Bearer ${secret}` } })).text()
+      const runners = createRunnerMetrics()
+      const meter = runners.meter('default', 'leasehold')
+      meter.statistics({ totalAssignedJobs: 0 })
+      meter.runners([])
+      meter.started({ scaleSetAssignTime: '2030-01-01T00:00:00Z', runnerAssignTime: '2030-01-01T00:00:30Z' })
+      const served = await (
+        await fetch(`http://127.0.0.1:${stage.port}/metrics`, { headers: { authorization: `Bearer ${secret}` } })
+      ).text()
+      const text = `${served}\n${await runners.registry.metrics()}`
       // The client library's own gauges break a naming rule, and are kept because they were released.
       const checked = text.replaceAll(/^.*nodejs_active_\w+_total.*\n/gm, '')
       expect(promtool(['check', 'metrics'], checked)).toBe('ok')
