@@ -4,6 +4,7 @@ import { hashOfToken, tokenPrefix } from '../engine/admin/index.ts'
 import { oidcSession, sessionPrefix, tokenOfSession } from '../engine/admin/access/sessions.ts'
 import type { EngineContext } from '../engine/context.ts'
 import { leaseOfToken } from '../engine/identity/lease-token.ts'
+import { steadyNow } from '../lib/clock.ts'
 import { LeaseholdError } from '../model/errors.ts'
 import { tokenByHash } from '../store/tokens.ts'
 import type { Oidc } from './oidc/index.ts'
@@ -47,7 +48,7 @@ export const createAuthenticator = (context: EngineContext, oidc: Oidc | null = 
 
   const remember = (hash: string, actor: Actor, ms: number): void => {
     if (remembered.size >= mostRemembered) remembered.delete(remembered.keys().next().value as string)
-    remembered.set(hash, { actor, until: performance.now() + ms })
+    remembered.set(hash, { actor, until: steadyNow() + ms })
   }
 
   const ofPerson = async (hash: string): Promise<Found> => {
@@ -96,7 +97,7 @@ export const createAuthenticator = (context: EngineContext, oidc: Oidc | null = 
       if (!isSession && !token.startsWith(tokenPrefix)) return ofLease(token)
       const hash = hashOfToken(token)
       const known = remembered.get(hash)
-      if (known && known.until > performance.now()) return known.actor
+      if (known && known.until > steadyNow()) return known.actor
       remembered.delete(hash)
       return lookUp(hash, isSession)
     },

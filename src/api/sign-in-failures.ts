@@ -1,4 +1,5 @@
 /** Failed sign-ins per address: 20 at once, then 10 a minute. A valid token is never slowed down, so no heartbeat is lost to somebody else's mistakes. */
+import { steadyNow } from '../lib/clock.ts'
 
 const burst = 20
 const perMs = 10 / 60_000
@@ -10,7 +11,7 @@ export interface SignInFailures {
 }
 
 /** @param now monotonic, ms */
-export const createSignInFailures = (now: () => number = () => performance.now()): SignInFailures => {
+export const createSignInFailures = (now: () => number = steadyNow): SignInFailures => {
   const buckets = new Map<string, { left: number; at: number }>()
   return {
     count: (address) => {

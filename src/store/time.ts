@@ -10,7 +10,7 @@ export const postgresClock = `select ${postgresTime} as now from clock where id 
 export const timeNow = async (tx: Tx): Promise<number> =>
   tx.dialect === 'sqlite' ? tx.now : ((await sql.raw<{ now: number }>(postgresClock).execute(tx.db)).rows[0]?.now ?? tx.now)
 
-/** Moves a SQLite file's clock forward to the wall clock, in ms. A process's own clock stands still while its machine sleeps. */
+/** Moves a SQLite file's clock forward to the wall clock, in ms. A process's own clock ignores jumps. */
 export const catchUp = async (tx: Tx, wallMs: number): Promise<void> => {
   await sql`update clock set newest = max(newest, ${wallMs} + offset_ms) where id = 1`.execute(tx.db)
 }

@@ -1,6 +1,7 @@
 /** Reads the metadata of a configured issuer. Nothing in a token decides which address is contacted. */
 import type { ServerMetadata } from 'openid-client'
 import type { Log } from '../../engine/context.ts'
+import { steadyNow } from '../../lib/clock.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isSecureUrl, type Issuer } from '../../model/oidc/issuers.ts'
@@ -50,7 +51,7 @@ export const withMetadata = <T>(issuer: Issuer, fetch: Fetch, build: (metadata: 
     }
   }
   return () => {
-    if (!known || known.until <= performance.now()) known = { result: load(), until: performance.now() + keepMs }
+    if (!known || known.until <= steadyNow()) known = { result: load(), until: steadyNow() + keepMs }
     return known.result
   }
 }

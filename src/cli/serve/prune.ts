@@ -1,8 +1,8 @@
 /** Applications beside the pipelines: made from the settings here, with what the process needs of its machine. */
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join, resolve as resolvePath } from 'node:path'
-import { performance } from 'node:perf_hooks'
 import type { EngineContext } from '../../engine/context.ts'
+import { steadyNow } from '../../lib/clock.ts'
 import { createEngineClient } from '../../lib/docker/client.ts'
 import { loginsFrom } from '../../lib/docker/logins.ts'
 import type { Prune } from '../../prune/loop/index.ts'
@@ -98,7 +98,7 @@ export const openPrune = async (
       webhookSecret: readWebhookSecret(settings.webhookSecretFile),
       logins: (secret) => loginsFrom(environment, secret),
       environment,
-      time: { monotonic: () => performance.now(), pause },
+      time: { monotonic: steadyNow, pause },
     })
     return {
       prune,

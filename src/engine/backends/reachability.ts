@@ -2,6 +2,7 @@
  * Checks which account this process's credentials reach. Rows of another account, such as a box on another machine, are left to replicas
  * that reach it, because a not-found in one account proves nothing about another.
  */
+import { steadyNow } from '../../lib/clock.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { otherAccount } from '../../model/account.ts'
@@ -48,7 +49,7 @@ export const createReach = (
   const report = async ({ project, backend }: BackendKey, reached: string, scope: string): Promise<void> => {
     const key = `${project}/${backend} ${scope}`
     const before = reported.get(key)
-    const now = performance.now()
+    const now = steadyNow()
     if (before?.scope === reached && before.until > now) return
     reported.set(key, { scope: reached, until: now + rememberMs })
     try {
@@ -62,7 +63,7 @@ export const createReach = (
     const { provider, config } = access
     const key = `${provider.name} ${JSON.stringify(config)}`
     const remembered = known.get(key)
-    if (as === 'remembered' && remembered && remembered.until > performance.now()) {
+    if (as === 'remembered' && remembered && remembered.until > steadyNow()) {
       if (access.backendMissing !== true) await report(access, remembered.scope, scope)
       return elsewhere(remembered, scope)
     }
@@ -78,7 +79,7 @@ export const createReach = (
     if (answer.kind === 'unknown')
       return { why: `could not read the account: ${answer.error}`, reached: null, ...(answer.missing ? { missing: answer.missing } : {}) }
     // Cache a mismatch only briefly, so that restored credentials are noticed soon.
-    known.set(key, { ...answer, until: performance.now() + (answer.scope === scope ? rememberMs : outOfReachMs) })
+    known.set(key, { ...answer, until: steadyNow() + (answer.scope === scope ? rememberMs : outOfReachMs) })
     if (access.backendMissing !== true) await report(access, answer.scope, scope)
     return elsewhere(answer, scope)
   }

@@ -3,8 +3,10 @@
  * heartbeats are extended before the API responds and before expiry runs, whether the process was down, stopped or suspended. A clock jump
  * pauses expiry.
  */
+import { steadyNow } from '../../lib/clock.ts'
 import { downtimeExtension } from '../../model/lease/clocks.ts'
 import { errorText } from '../../lib/redact.ts'
+import { recordJump, redateAfterJump } from '../../store/clock-jump.ts'
 import { appendEvents } from '../../store/events.ts'
 import { extendIdleDeadlines } from '../../store/leases.ts'
 import { lastAliveMark, markAlive } from '../../store/replicas.ts'
@@ -22,7 +24,7 @@ export interface Liveness extends Pick<Periodic, 'runDue'> {
   /** Registers this process, and extends the idle deadlines that fell into the preceding downtime. */
   start(): Promise<void>
   stop(): Promise<void>
-  /** After a stall, records a heartbeat and extends idle deadlines. Undefined if there was no stall. */
+  /** After a stall or a clock jump, records a heartbeat and extends idle deadlines. Undefined if there was neither. */
   catchUp(): Promise<void> | undefined
   /**
    * Why expiry is paused, or null.
@@ -46,7 +48,7 @@ const extendDeadlines = async (tx: Tx, last: number | null, self: Self): Promise
 
 /** @param watch false: record heartbeats only at start and stop, for tests that move the clock */
 export const createLiveness = (store: Store, self: Self, log: Log, watch: boolean): Liveness => {
-  let markedAt = performance.now()
+  let markedAt = steadyNow()
   let ownMark: number | null = null
   let marking: Promise<void> | undefined
   let pausedBecause: string | null = null
@@ -58,7 +60,7 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
   let start = { reference: 0, monotonic: 0 }
 
   const aheadMs = (now: number): number =>
-    (store.dialect === 'sqlite' ? Date.now() : now) - start.reference - (performance.now() - start.monotonic)
+    (store.dialect === 'sqlite' ? Date.now() : now) - start.reference - (steadyNow() - start.monotonic)
   const jumpText = (ahead: number): string =>
     `the ${store.dialect === 'sqlite' ? 'wall' : "database's"} clock ran ${Math.round(ahead / 1000)} s ahead of the monotonic one`
 
@@ -73,9 +75,11 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
     if (ahead > jumpMs && pausedBecause === null) {
       log.error({ aheadMs: ahead }, 'a clock jumped; expiry is paused')
       await appendEvents(tx, [event(tx, 'clock.jumped', { seconds: Math.round(ahead / 1000) }, about)])
+      await recordJump(tx, self.id, tx.now)
       return jumpText(ahead)
     }
     if (ahead > jumpMs || pausedBecause === null) return pausedBecause
+    await recordJump(tx, self.id, null)
     await appendEvents(tx, [event(tx, 'clock.agreed', {}, about)])
     return null
   }
@@ -98,14 +102,17 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
         handledOutages = seen
         pausedBecause = why
         ownMark = now
-        markedAt = performance.now()
+        markedAt = steadyNow()
       })
       .finally(() => {
         marking = undefined
       })
     return marking
   }
-  const stalled = (): boolean => watch && (outages() !== handledOutages || performance.now() - markedAt > gapMs)
+  const stalled = (): boolean => watch && (outages() !== handledOutages || steadyNow() - markedAt > gapMs)
+  /** A lease that is created after a jump keeps its time across a restart only if the jump was recorded first. */
+  const hasUnrecordedJump = (): boolean =>
+    watch && store.dialect === 'sqlite' && ownMark !== null && pausedBecause === null && aheadMs(ownMark) > jumpMs
 
   const task = periodic({
     everyMs: markEveryMs,
@@ -116,15 +123,16 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
   return {
     runDue: async (now) => watch && task.runDue(now),
     async start() {
-      start = { reference: await reference(), monotonic: performance.now() }
+      start = { reference: await reference(), monotonic: steadyNow() }
       ownMark = await store.write(async (tx) => {
         await releaseDeadReplicas(tx, self)
+        await redateAfterJump(tx)
         await extendDeadlines(tx, await lastAliveMark(tx, self.id), self)
         skew = Date.now() - tx.now
         await register(tx, self, skew)
         return tx.now
       })
-      markedAt = performance.now()
+      markedAt = steadyNow()
       if (watch) task.start()
     },
     async stop() {
@@ -135,7 +143,7 @@ export const createLiveness = (store: Store, self: Self, log: Log, watch: boolea
         await tx.db.updateTable('replicas').set({ stopped_at: tx.now }).where('id', '=', self.id).execute()
       })
     },
-    catchUp: () => (stalled() ? mark() : undefined),
+    catchUp: () => (stalled() || hasUnrecordedJump() ? mark() : undefined),
     paused: (now) => {
       if (stalled()) return 'the coordinator or its database was unavailable; extending idle deadlines first'
       if (pausedBecause !== null || !watch || now === undefined) return pausedBecause

@@ -9,7 +9,7 @@ import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import type { RetainPolicy } from './retention.ts'
 
-export type Self = Omit<ReplicaRow, 'started_at' | 'alive_at' | 'stopped_at' | 'skew_ms'>
+export type Self = Omit<ReplicaRow, 'started_at' | 'alive_at' | 'stopped_at' | 'skew_ms' | 'jumped_at'>
 
 /** The identity of this process. If the host does not provide it, other replicas can only wait for its locks to expire. */
 export const describeSelf = (id: string, version: string, settings: ReplicaSettings): Self => ({

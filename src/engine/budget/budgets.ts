@@ -2,6 +2,7 @@
  * One replica's use of the accounts' rate budgets. It reserves a second's worth of calls at once, so a call needs no write, and an
  * unlimited account costs one small read per second. The budgets are in the database, so replicas share the limits that any of them learns.
  */
+import { steadyNow } from '../../lib/clock.ts'
 import {
   burstOf,
   classOf,
@@ -111,10 +112,10 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     local.turn = result.catch(() => {})
     return result
   }
-  const isFresh = (local: Local): boolean => performance.now() - local.readAt < freshMs
+  const isFresh = (local: Local): boolean => steadyNow() - local.readAt < freshMs
   const keep = (local: Local, budget: Budget, now: number): void => {
     local.budget = budget
-    local.readAt = performance.now()
+    local.readAt = steadyNow()
     local.now = now
   }
   const limits = (local: Local, account: Account, demand: Demand): boolean =>
@@ -127,7 +128,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
   const take = async (local: Local, account: Account, demand: Demand, most = Infinity): Promise<boolean> => {
     if (!isFresh(local)) keep(local, await store.read((session) => readBudget(session, account.provider, account.scope)), await store.now())
     if (!limits(local, account, demand)) return false
-    const kept = performance.now() - local.reservedSince[demand] < keepMs
+    const kept = steadyNow() - local.reservedSince[demand] < keepMs
     if (kept && local.reserved[demand] >= 1) {
       local.reserved[demand]--
       return true
@@ -145,7 +146,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     })
     keep(local, answer.budget, answer.now)
     local.reserved[demand] = answer.granted
-    local.reservedSince[demand] = performance.now()
+    local.reservedSince[demand] = steadyNow()
     if (answer.until !== null) {
       local.waitsUntil[demand] = answer.until
       throw new WaitsForBudget(answer.until + Math.floor(Math.random() * Math.min(spreadMs, answer.until - answer.now)))
@@ -169,10 +170,10 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
   }
 
   const observed = (local: Local, demand: Demand): number => {
-    const since = performance.now() - observedSeconds * 1000
+    const since = steadyNow() - observedSeconds * 1000
     local.made[classOf(demand)] = local.made[classOf(demand)].filter((at) => at > since)
     const made = local.made[classOf(demand)]
-    const span = Math.max(1, (performance.now() - (made[0] ?? performance.now())) / 1000)
+    const span = Math.max(1, (steadyNow() - (made[0] ?? steadyNow())) / 1000)
     return made.length / span
   }
 
@@ -180,7 +181,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
     const made = local.made[classOf(demand)]
     // The newer half is enough to measure the rate.
     if (made.length >= mostCounted) made.splice(0, mostCounted / 2)
-    made.push(performance.now())
+    made.push(steadyNow())
   }
 
   return {
@@ -203,7 +204,7 @@ export const createBudgets = (store: Store, limitOf: (provider: string) => numbe
       }
       const blocked = local.budget[classOf(demand)]?.blockedUntil ?? 0
       // Estimate the database's time from the last read and the monotonic clock.
-      if (blocked > local.now + (performance.now() - local.readAt)) throw new WaitsForBudget(blocked)
+      if (blocked > local.now + (steadyNow() - local.readAt)) throw new WaitsForBudget(blocked)
       if (limits(local, account, demand)) local.reserved[demand]--
     },
     async pace(account, demand, isAdmitted = false) {

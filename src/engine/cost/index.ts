@@ -1,4 +1,5 @@
 /** What machines cost now and in a period. Only stored prices are read. */
+import { steadyNow } from '../../lib/clock.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { machineKinds, monthStart, storedPrice, sumByCurrency, usageRows } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -51,10 +52,10 @@ const recent = new WeakMap<Store, Map<string | null, { costs: Costs; until: numb
 export const readCosts = async ({ store }: EngineContext, actor: Actor): Promise<Costs> => {
   requireFull(actor)
   const known = recent.get(store)?.get(actor.project)
-  if (known && known.until > performance.now()) return known.costs
+  if (known && known.until > steadyNow()) return known.costs
   const costs = await sumCosts(store, actor.project)
   if (Math.max(costs.leases.count, costs.running.count) >= reuse.fromCount)
-    recent.set(store, new Map(recent.get(store)).set(actor.project, { costs, until: performance.now() + reuse.forMs }))
+    recent.set(store, new Map(recent.get(store)).set(actor.project, { costs, until: steadyNow() + reuse.forMs }))
   return costs
 }
 

@@ -2,6 +2,7 @@
  * Refreshes access to a box after a heartbeat has committed. It holds no lock and never fails the heartbeat. An unreachable box becomes a
  * warning on the lease, shown by the next heartbeat or read.
  */
+import { steadyNow } from '../../lib/clock.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { yieldToBursts } from '../../lib/turns.ts'
@@ -100,7 +101,7 @@ export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
     for (const [id, [lease, attempt]] of queue) {
       queue.delete(id)
       lastRefreshed.delete(id)
-      lastRefreshed.set(id, performance.now())
+      lastRefreshed.set(id, steadyNow())
       if (lastRefreshed.size > remembered) lastRefreshed.delete(lastRefreshed.keys().next().value as string)
       const refresh: Promise<unknown> = refreshAccess(context, lease, attempt)
         .catch((error: unknown) => context.log.debug({ lease: id, error: errorText(error) }, 'failed to record an access warning'))
@@ -114,7 +115,7 @@ export const createAccessRefresh = (context: EngineContext): AccessRefresh => {
   }
 
   return (lease, attempt) => {
-    const isRecent = performance.now() - (lastRefreshed.get(lease.id) ?? -Infinity) < everyMs
+    const isRecent = steadyNow() - (lastRefreshed.get(lease.id) ?? -Infinity) < everyMs
     if (isRecent || lease.state !== 'active' || !attempt || queue.size >= remembered) return undefined
     if (!queue.has(lease.id) && context.providers.get(lease.provider)?.refreshAccess === undefined) return undefined
     queue.set(lease.id, [lease, attempt])

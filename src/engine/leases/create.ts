@@ -140,6 +140,8 @@ export const reserve = async (
   const lease: LeaseRow = {
     id: leaseId,
     slug,
+    asked_slug: slug === request.slug ? null : request.slug,
+    slug_ceded_at: 0,
     project: request.project,
     owner: ownerOf(actor),
     provider: place.backend.provider,
@@ -298,6 +300,7 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
   if (usesSsh && asked.sshKey === null)
     bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`, sshKeyMissing)
   const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)
+  await context.catchUp()
   const { lease, replayed, view, warning } = await context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
     const project = await lockLivingProject(tx, actor, request.project, capped)

@@ -2,6 +2,7 @@
  * The worker loop over a queue table. It locks due rows in one short transaction, processes them outside any transaction, and writes each
  * result only if its fence still matches. Rows run independently, so a slow one delays no other.
  */
+import { steadyNow } from '../../lib/clock.ts'
 import { fairShares, shareAlone } from '../../model/pipeline/fair.ts'
 import { longestTickMs, pollInMs } from '../../model/pipeline/poll.ts'
 import { dueProjects, extendLocks, lockDue, nextDueAt, deferForRateLimit, takeDue, type Locked, type QueueTable } from '../../store/due.ts'
@@ -27,8 +28,7 @@ export interface RowLock extends Locked {
 }
 
 /** Check this right before a call that creates or deletes: a stalled process may have lost its lock without knowing (I3). */
-export const isLockValid = (lock: RowLock): boolean =>
-  !lock.signal.aborted && performance.now() < (lock.validUntil ?? Number.POSITIVE_INFINITY)
+export const isLockValid = (lock: RowLock): boolean => !lock.signal.aborted && steadyNow() < (lock.validUntil ?? Number.POSITIVE_INFINITY)
 
 /** The result of `take`. */
 export interface Taken {
@@ -135,7 +135,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     const taken = await take(choose)
     if (taken) return taken.length
     // Computed before the write, so that the local deadline is never later than the lock's.
-    const validUntil = performance.now() + lockMs
+    const validUntil = steadyNow() + lockMs
     const locked = await store.write((tx) =>
       choose((limit, project) => lockDue(tx, spec.table, context.replicaId, limit, lockMs, project, skipped?.())),
     )
@@ -234,7 +234,7 @@ export const createPipeline = (context: EngineContext, spec: PipelineSpec, pause
     // Rows that remain from a `take` have no lock to renew.
     const locks = [...inProgress.values()].map((entry) => entry.lock).filter((one) => one.validUntil !== Number.POSITIVE_INFINITY)
     if (locks.length === 0) return
-    const validUntil = performance.now() + lockMs
+    const validUntil = steadyNow() + lockMs
     const kept = await store.write((tx) => extendLocks(tx, spec.table, locks, context.replicaId, lockMs))
     for (const entry of inProgress.values()) {
       if (!locks.includes(entry.lock)) continue

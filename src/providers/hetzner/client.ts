@@ -1,6 +1,7 @@
 /** Sends requests to the Hetzner Cloud API with one token. Only reads are retried. */
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { steadyNow } from '../../lib/clock.ts'
 import { errorText } from '../../lib/redact.ts'
 import { CloudError, hasCode } from '../cloud/errors.ts'
 import { connectionProblem } from '../cloud/outbound.ts'
@@ -52,8 +53,8 @@ const probing = (send: Api['send']): Api['send'] => {
   let probe: Promise<unknown> = Promise.resolve()
   let lastAt = -Infinity
   return async <T>(request: Request, context: CallContext): Promise<T> => {
-    const isProbe = performance.now() - lastAt > quietMs
-    lastAt = performance.now()
+    const isProbe = steadyNow() - lastAt > quietMs
+    lastAt = steadyNow()
     if (!isProbe) await probe
     const answer = send<T>(request, context)
     if (isProbe) probe = Promise.race([answer.catch(() => {}), sleep(longestProbeMs, undefined, { ref: false })])

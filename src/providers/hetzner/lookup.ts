@@ -1,4 +1,5 @@
 /** Reads by id. The API has no filter by id, so concurrent reads share a label selector, and pages of the whole project prove absence. */
+import { steadyNow } from '../../lib/clock.ts'
 import { batchedLookup, type Lookup } from '../cloud/batch.ts'
 import { ownerTag } from '../cloud/tags.ts'
 import type { CallContext } from '../contract.ts'
@@ -79,7 +80,7 @@ export const createLookups = (api: Api): Lookups => {
   }
   const addressNames = new Map<number, string>()
   const remember = (kind: Kind, id: number, item: Item | null): void => {
-    keep(known, idOf(kind, id), { item, at: performance.now() })
+    keep(known, idOf(kind, id), { item, at: steadyNow() })
     if (kind === 'primary-ip' && item) keep(addressNames, id, item.name)
     else if (kind === 'primary-ip') addressNames.delete(id)
   }
@@ -119,7 +120,7 @@ export const createLookups = (api: Api): Lookups => {
         remember(kind, id, null)
         return null
       }
-      const isRecent = status === undefined && isScarce() && before && performance.now() - before.at < reuseMs[kind]
+      const isRecent = status === undefined && isScarce() && before && steadyNow() - before.at < reuseMs[kind]
       if (before && (isRecent || status === 'running')) return before.item
       const wanted: Wanted = { id, attempt, isCascade: status === 'success' }
       const item = (await batches.get(kind)?.(JSON.stringify(wanted), context))?.[0]?.item

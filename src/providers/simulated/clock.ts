@@ -1,7 +1,8 @@
 /**
  * The account's own time: the wall clock at its creation, advanced by this machine's monotonic clock. All clients therefore agree on it
- * even if one's wall clock is wrong, as with a real cloud. It stops while the machine is suspended.
+ * even if one's wall clock is wrong, as with a real cloud.
  */
+import { sinceBootMs } from '../../lib/clock.ts'
 import { bootId } from '../../lib/host.ts'
 import type { Database } from './database.ts'
 
@@ -11,9 +12,6 @@ interface Anchor {
   steady: number
 }
 
-/** ms since the machine started; the same in each of its processes. */
-const steadyNow = (): number => Number(process.hrtime.bigint() / 1_000_000n)
-
 /** @returns ms since the epoch, by the account */
 export const accountClock = (database: Database): (() => number) => {
   const boot = bootId()
@@ -22,10 +20,10 @@ export const accountClock = (database: Database): (() => number) => {
   const { wall, steady } = database.transaction(() => {
     const known = database.one<Anchor>('select * from clock')
     if (known?.boot === boot) return known
-    const fresh: Anchor = { boot, wall: Date.now(), steady: steadyNow() }
+    const fresh: Anchor = { boot, wall: Date.now(), steady: sinceBootMs() }
     database.run('delete from clock')
     database.run('insert into clock (boot, wall, steady) values (?, ?, ?)', fresh.boot, fresh.wall, fresh.steady)
     return fresh
   })
-  return () => wall + steadyNow() - steady
+  return () => wall + sinceBootMs() - steady
 }

@@ -37,6 +37,7 @@ import { limits } from './0032-limits.ts'
 import { backstop } from './0033-backstop.ts'
 import { charges } from './0034-charges.ts'
 import { keeping } from './0035-keeping.ts'
+import { signs } from './0036-signs.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -75,4 +76,5 @@ export const migrations: readonly Migration[] = [
   backstop,
   charges,
   keeping,
+  signs,
 ]

@@ -72,6 +72,12 @@ export interface AttemptsTable {
   orphan: Generated<string | null>
   /** When the backstop's loop next considers its machine; null: never. */
   watch_at: Generated<number | null>
+  /** When that loop first found a sign that keeps the machine. Null once the sign is lifted and the backstop restored. */
+  kept_since: Generated<number | null>
+  /** JSON: the native ids that its signs last named, by which `discard` finds the group. */
+  kept_ids: Generated<string | null>
+  /** A hash of the signs that the periodic listing last showed on its machine; null if it showed none. */
+  listed_signs: Generated<string | null>
 }
 /** A machine that an attempt created and that no instance accounts for. Kept forever, because usage is computed from it. */
 export interface OrphanChargesTable {

@@ -221,6 +221,10 @@ export interface LeasesTable extends Due {
   fleet: Generated<string | null>
   /** When the box returned to its fleet after a verified wipe. */
   returned_at: Generated<number | null>
+  /** The slug that its creator asked for, if that was taken. */
+  asked_slug: Generated<string | null>
+  /** When a newer lease took its slug, because it had expired without ending; 0 if none did. */
+  slug_ceded_at: Generated<number>
   /** JSON of the `Job` that created it; null if no CI job did. */
   job: Generated<string | null>
   /** The holder's SSH public key. */

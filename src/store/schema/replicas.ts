@@ -14,6 +14,8 @@ export interface ReplicasTable {
   alive_at: number
   /** The process's wall clock minus the database's clock, at its last heartbeat. */
   skew_ms: number
+  /** Since when a clock jump has paused its expiry; null if none does. */
+  jumped_at: Generated<number | null>
   stopped_at: number | null
   /** JSON of `ReplicaSettings`; null for versions that do not record them. */
   settings: Generated<string | null>

@@ -1,12 +1,13 @@
 /**
  * The clock of a SQLite file (I4). It is the process's monotonic clock, set from the wall clock at startup, and never behind the latest
- * time in the file, so that processes sharing the file agree. Wall clock jumps have no effect. If the wall clock was set back between runs,
+ * time in the file, so that processes sharing the file agree. Sleep counts, and jumps do not. If the wall clock was set back between runs,
  * time continues from the file's latest time.
  */
+import { steadyNow } from '../../lib/clock.ts'
 import type { SqliteConnection } from './connection.ts'
 
 /** One for the process, so that all its stores agree to the millisecond. */
-const startOfProcess = Date.now() - performance.now()
+const startOfProcess = Date.now() - steadyNow()
 
 export class SqliteClock {
   #base = startOfProcess
@@ -17,9 +18,9 @@ export class SqliteClock {
    * @returns the time in ms, never before `newest`
    */
   #own(offset: number, newest: number): number {
-    const behind = newest - Math.floor(this.#base + performance.now()) - offset
+    const behind = newest - Math.floor(this.#base + steadyNow()) - offset
     if (behind > 0) this.#base += behind
-    return Math.max(newest, Math.floor(this.#base + performance.now()) + offset)
+    return Math.max(newest, Math.floor(this.#base + steadyNow()) + offset)
   }
 
   /** Inside a write transaction: stores the current time, so that no later transaction has an earlier one. */

@@ -104,6 +104,7 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
   // The error lists the locations of all projects, so only global operators get it. Others can hold only their own resources anyway.
   if (name !== null && actor.project === null) await requireLocation(context, name)
   const { owners, exists } = name === null ? { owners: [], exists: false } : await ownersOf(context, actor, input.targetID, name)
+  await context.catchUp()
   const { row, seen } = await context.store.write(async (tx) => {
     const target = await targetOf(tx, actor, input, owners)
     const until = input.durationSeconds == null ? null : tx.now + input.durationSeconds * 1000
