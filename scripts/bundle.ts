@@ -16,9 +16,9 @@ const inlined = ['commander', 'kysely', 'typebox']
 /** Each chunk has what its modules import statically and no earlier chunk has. Other code is split automatically. */
 const chunks = {
   start: ['cli/main.js'],
-  client: ['cli/list.js', 'cli/support/session.js'],
+  client: ['cli/list.js', 'leasing/session.js'],
   run: ['cli/run.js', 'providers/process/enter.js', 'providers/ssh/enter.js'],
-  engine: ['cli/serve/direct.js', ...providerNames.map((name) => `providers/${name}/index.js`)],
+  engine: ['leasing/direct/open.js', ...providerNames.map((name) => `providers/${name}/index.js`)],
 }
 const chunkOf = new Map<string, string>()
 const assign = (id: string, chunk: string, context: ChunkingContext): void => {

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { repoSchema } from '../src/cli/repo/keys.ts'
+import { repoSchema } from '../src/leasing/repo/keys.ts'
 import { eventCodes, eventText, findingCodes, type EventCode, type EventPayload } from '../src/model/codes.ts'
 import { keyTrust } from '../src/model/settings/trust.ts'
 import { environmentOf, resolveConfig, settingNames, shownValue, type SettingName, type Settings } from '../src/model/settings/config.ts'

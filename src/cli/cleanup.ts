@@ -7,7 +7,7 @@ import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs } from './leasing/release-after-run.ts'
-import { findCoordinator, readAdminToken } from './support/session.ts'
+import { findCoordinator, readAdminToken } from '../leasing/session.ts'
 import { printable } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {

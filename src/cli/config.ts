@@ -13,10 +13,10 @@ import { messageOf } from './support/errors.ts'
 import { examples, withAppSet, withConnection, withJson } from './support/options.ts'
 import { readPruneSettings } from './prune/config.ts'
 import { loadProviders, providerNames } from '../providers/registry.ts'
-import { findCoordinator, findToken, type Coordinator } from './support/session.ts'
+import { findCoordinator, findToken, type Coordinator } from '../leasing/session.ts'
 import { whoseSweeps } from './settings/sweep-source.ts'
-import { rateRows, readRateSettings } from './settings/rate-config.ts'
-import { readSweepSettings, sweepRows } from './settings/sweep-config.ts'
+import { readRateSettings } from '../leasing/settings/rates.ts'
+import { rateRows, readSweepSettings, sweepRows } from './settings/sweep-config.ts'
 
 interface Row {
   name: string

@@ -4,7 +4,7 @@ import { sessionPrefix } from '../model/oidc/login.ts'
 import { openInBrowser } from './support/browser.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { findToken } from './support/session.ts'
+import { findToken } from '../leasing/session.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command

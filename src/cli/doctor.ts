@@ -15,7 +15,7 @@ import { asCliError, exitCodes, messageOf, usageError } from './support/errors.t
 import { ApiError, type Client } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 import { isCloud, providerNames } from '../providers/registry.ts'
-import { findCoordinator, readAdminToken } from './support/session.ts'
+import { findCoordinator, readAdminToken } from '../leasing/session.ts'
 import { stateStyle } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {

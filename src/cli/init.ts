@@ -7,7 +7,7 @@ import { withStarter } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { examples, withJson } from './support/options.ts'
-import { packageFile } from './support/version.ts'
+import { packageFile } from '../lib/package.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -59,7 +59,8 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
   const example = packaged(`docs/examples/${template}.yml`)
   const starter = isRepo ? withStarter(example, dirname(file)) : null
   if (config !== null) install(starter ?? example, config)
-  if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) (await import('./settings/load.ts')).approveNewFile(config, cli.io)
+  if (config !== null && /^leasehold\.ya?ml$/.test(basename(config)))
+    (await import('../leasing/settings/load.ts')).approveNewFile(config, cli.io)
   const next = isRepo
     ? `leasehold run ${starter === null ? '-- COMMAND' : '--job test'}`
     : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`

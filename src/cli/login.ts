@@ -12,9 +12,9 @@ import { openInBrowser } from './support/browser.ts'
 import { act, type Cli } from './support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { patiently, type Client } from './support/http.ts'
-import { loginFile, readLogin } from './support/login-file.ts'
+import { loginFile, readLogin } from '../leasing/settings/login-file.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-import { clientWith, findCoordinator, findToken } from './support/session.ts'
+import { clientWith, findCoordinator, findToken } from '../leasing/session.ts'
 
 const waitMs = 600_000
 const pollMs = 1000

@@ -8,7 +8,7 @@ import { processIo, type Io } from './support/io.ts'
 import { load, mount } from './support/mount.ts'
 import { examples, withConnection } from './support/options.ts'
 import { printable } from './output/text.ts'
-import { packageVersion } from './support/version.ts'
+import { packageVersion } from '../lib/package.ts'
 
 const pathOf = (command: Command): string => (command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name())
 

@@ -62,7 +62,7 @@ const tokenAdvice =
   'The controller needs a Leasehold token, not a GitHub token, in LEASEHOLD_TOKEN. An admin creates one with "leasehold admin token create runners --project PROJECT"'
 
 const readOptions = async (cli: Cli, flags: Flags): Promise<RunnersOptions & { settings: Settings }> => {
-  const { clientWith, findCoordinator, findToken } = await import('./support/session.ts')
+  const { clientWith, findCoordinator, findToken } = await import('../leasing/session.ts')
   const { environment, folder } = cli.io
   const sets = parseRunners((await cli.settings(flags)).runners.value)
   if (sets.length === 0) throw usageError('no runner set is declared. Add "runners" to leasehold.yml; see docs/guide/runners.md')

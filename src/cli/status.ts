@@ -15,7 +15,7 @@ import { checkAccess, getLease, pollLease, removalIsFinal } from '../box/lease/g
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { capText, runningFields } from './output/cost-text.ts'
 import { reviewList, reviewSummary } from './output/review-text.ts'
-import type { Session } from './support/session.ts'
+import type { Session } from '../leasing/session.ts'
 import { printable, relative } from './output/text.ts'
 
 const defaultWaitMs = 300_000

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { act, type Cli } from './support/cli.ts'
 import { examples, withJson } from './support/options.ts'
-import { packageVersion } from './support/version.ts'
+import { packageVersion } from '../lib/package.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command.description('Print the version of this CLI. "leasehold status" shows the version of the coordinator.')

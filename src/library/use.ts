@@ -2,7 +2,7 @@
 import type { Connection } from '../box/connection.ts'
 import type { BoxContext } from '../box/context.ts'
 import { BoxError, type BoxErrorCode, hasCode } from '../box/errors.ts'
-import { keepRenewing } from '../box/lease/renew.ts'
+import { keepRenewing } from '../leasing/renew.ts'
 import { ApiError } from '../client/errors.ts'
 import type { Client } from '../client/index.ts'
 import type { LeaseView } from '../model/wire/index.ts'

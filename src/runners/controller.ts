@@ -1,7 +1,7 @@
 /** Wires the parts of the runners controller together. */
 import { once } from 'node:events'
 import { type Environment, type Reporter, silentReporter } from '../box/context.ts'
-import { openClaimKeeper } from '../box/lease/claims.ts'
+import { openClaimKeeper } from '../leasing/claims.ts'
 import { messageOf } from '../client/errors.ts'
 import type { Client } from '../client/index.ts'
 import { http } from '../lib/node-http.ts'

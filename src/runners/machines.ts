@@ -1,9 +1,9 @@
 /** The leases of a runner set and their boxes, through the coordinator. */
 import { connect, type Connection } from '../box/connection.ts'
 import type { BoxContext } from '../box/context.ts'
-import type { ClaimKeeper } from '../box/lease/claims.ts'
-import { createClaimedLease } from '../box/lease/create.ts'
-import { keepRenewing } from '../box/lease/renew.ts'
+import type { ClaimKeeper } from '../leasing/claims.ts'
+import { createClaimedLease } from '../leasing/create.ts'
+import { keepRenewing } from '../leasing/renew.ts'
 import { ApiError, isTransient, messageOf } from '../client/errors.ts'
 import { beat } from '../client/heartbeat.ts'
 import { patiently } from '../client/index.ts'

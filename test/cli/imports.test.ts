@@ -39,7 +39,7 @@ describe('what the command line loads', () => {
   }, 20_000)
 
   it('is the query builder for a direct lease, and no server', () => {
-    expect(packagesOf(['./src/cli/serve/direct.ts'])).toEqual(['kysely'])
+    expect(packagesOf(['./src/leasing/direct/open.ts'])).toEqual(['kysely'])
   }, 20_000)
 
   it('does not include the fetch implementation of Node.js, which an import of node:http loads', () => {
@@ -49,7 +49,7 @@ describe('what the command line loads', () => {
       return execFileSync(process.execPath, ['--no-warnings', '--input-type=module', '-e', script], { cwd: root, encoding: 'utf8' }).trim()
     }
     const providers = providerNames.map((name) => `./src/providers/${name}/index.ts`)
-    expect([loadsUndici('./src/cli/run.ts', './src/cli/serve/direct.ts', ...providers), loadsUndici('node:http')]).toEqual([
+    expect([loadsUndici('./src/cli/run.ts', './src/leasing/direct/open.ts', ...providers), loadsUndici('node:http')]).toEqual([
       'false',
       'true',
     ])

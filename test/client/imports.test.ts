@@ -16,5 +16,5 @@ const loadedBy = (file) => {
 
 it('the client loads no server code and no package; direct mode loads both', () => {
   expect(loadedBy('./src/client/public.ts')).toEqual(['src/client', 'src/lib', 'src/model'])
-  expect(loadedBy('./src/cli/serve/direct.ts')).toEqual(expect.arrayContaining(['node_modules/kysely', 'src/engine']))
+  expect(loadedBy('./src/leasing/direct/open.ts')).toEqual(expect.arrayContaining(['node_modules/kysely', 'src/engine']))
 })

@@ -4,7 +4,7 @@ import { workspaceVariable } from '../../box/transfer/git.ts'
 import { openClaims } from '../../store/claims.ts'
 import { printable } from '../output/text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
-import type { Session } from '../support/session.ts'
+import type { Session } from '../../leasing/session.ts'
 
 const stepNames: Record<Step, string> = {
   connect: 'Connecting to the box',

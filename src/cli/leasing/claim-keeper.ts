@@ -1,8 +1,8 @@
 /** The claims of a command's session. */
-import { type ClaimKeeper, openClaimKeeper } from '../../box/lease/claims.ts'
+import { type ClaimKeeper, openClaimKeeper } from '../../leasing/claims.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
-import type { Session } from '../support/session.ts'
+import type { Session } from '../../leasing/session.ts'
 
 export type { ClaimKeeper }
 

@@ -9,7 +9,7 @@ import { patiently, type CallOptions } from '../support/http.ts'
 import { inAMoment, onceMore, type Interrupts } from '../support/interrupts.ts'
 import { blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
 import { waitForRemoval } from '../../box/lease/get.ts'
-import type { Session } from '../support/session.ts'
+import type { Session } from '../../leasing/session.ts'
 
 /** How long `run`, `stop` and `cleanup` wait for a deletion to be verified. */
 export const proofMs = (provider: string): number => (isCloud(provider) ? 600_000 : 30_000)

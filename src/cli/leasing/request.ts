@@ -1,11 +1,12 @@
 /** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
 import type { Command } from 'commander'
 import type { LeaseRequest } from '../../client/create.ts'
+import { gigabytes } from '../../leasing/settings/values.ts'
 import { normaliseMachine, type MachineSpec } from '../../model/provision/machine.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
-import { alsoKnownAs, keyValue, wholeNumber, wholeSeconds } from '../support/options.ts'
+import { alsoKnownAs, keyValue, wholeSeconds } from '../support/options.ts'
 
 export const withLeaseOptions = (command: Command): Command => {
   command
@@ -20,8 +21,6 @@ export const withLeaseOptions = (command: Command): Command => {
     .option('--label <key=value>', 'label; repeatable', keyValue)
   return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds))
 }
-
-export const gigabytes = (text: string): number => wholeNumber(1, 65_536)(text.replace(/\s*g(i?b)?$/i, ''))
 
 export const withMachineOptions = (command: Command): Command =>
   command

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command, CommandResult } from '../../box/command.ts'
 import type { Reporter } from '../../box/context.ts'
-import type { RunOptions } from '../../box/run.ts'
+import type { RunOptions } from '../../leasing/run.ts'
 import { passedSignals } from '../../lib/remote/transport.ts'
 import { inAMoment, Interrupted, onceMore, signalStatus, type Interrupts } from '../support/interrupts.ts'
 

@@ -1,12 +1,12 @@
 /** Asks before `.leasehold.yml` forwards variables or runs code on this machine. Approvals are stored outside the repository. */
-import { type Install, namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo/defaults.ts'
+import { namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo/defaults.ts'
 import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import { openClaims } from '../../store/claims.ts'
 import { getLease } from '../../box/lease/get.ts'
-import { type Approval, askApproval, isApproved, recordApproval } from '../support/approvals.ts'
+import { askApproval, installApproval, isApproved, recordApproval } from '../../leasing/settings/approvals.ts'
 import type { Cli, Flags } from '../support/cli.ts'
-import type { Session } from '../support/session.ts'
+import type { Session } from '../../leasing/session.ts'
 
 /**
  * Call it before a lease is created, and again with the lease's provider before a command runs, because the first call only predicts it.
@@ -25,9 +25,6 @@ const expectedProvider = async ({ client, settings, direct }: Session, flags: Fl
   const backend = matches.find(({ project }) => project === 'default') ?? matches[0]
   return backend?.provider ?? (direct && name === undefined ? 'process' : undefined)
 }
-
-/** The approval of the install command alone, in a process box. `leasehold/box` cannot ask, so it relies on this one. */
-export const installApproval = (file: string, { run }: Install): Approval => ({ file, entries: ['install', run] })
 
 /** @param applied the file's entries that are in effect */
 export const approverOf = (cli: Cli, flags: Flags, file: string, applied: RepoOptions): Approve => {

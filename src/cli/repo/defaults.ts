@@ -3,13 +3,13 @@ import type { Command } from 'commander'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { withArguments } from '../../model/repo/job-command.ts'
 import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo/defaults.ts'
-import { findYamlFile } from '../config-file.ts'
+import { findYamlFile } from '../../leasing/settings/config-file.ts'
 import { idleSeconds } from '../leasing/request.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
 import { type Approve, approverOf } from './approval.ts'
-import { readRepoFile, type RepoFile } from './file.ts'
-import { defaultKeys, variablesOf } from './keys.ts'
+import { readRepoFile, type RepoFile } from '../../leasing/repo/file.ts'
+import { defaultKeys, variablesOf } from '../../leasing/repo/keys.ts'
 
 export const withRepoOptions = (command: Command): Command =>
   command

@@ -17,8 +17,8 @@ import { tokenByHash } from '../../store/tokens.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { confirm } from '../support/confirm.ts'
 import { CliError, messageOf, usageError } from '../support/errors.ts'
-import { readAdminToken } from '../support/session.ts'
-import { packageVersion } from '../support/version.ts'
+import { readAdminToken } from '../../leasing/session.ts'
+import { packageVersion } from '../../lib/package.ts'
 
 export interface Restored extends Snapshot {
   /** The folder with the previous database. */

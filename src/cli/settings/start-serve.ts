@@ -7,7 +7,7 @@ import { usageError } from '../support/errors.ts'
 import { withAppSet, withConnection } from '../support/options.ts'
 import { providerNames } from '../../providers/registry.ts'
 import { readPruneSettings } from '../prune/config.ts'
-import { readRateSettings } from './rate-config.ts'
+import { readRateSettings } from '../../leasing/settings/rates.ts'
 import type { ServeOptions } from './serve-options.ts'
 import { readSweepSettings } from './sweep-config.ts'
 

@@ -55,3 +55,11 @@ export const sweepRows = (settings: ReadonlyMap<string, SweepSettings>): SweepRo
       environment: `LEASEHOLD_ORPHAN_CLEANUP_${variable}`,
     })),
   )
+
+export const rateRows = (rates: ReadonlyMap<string, Setting<number | null>>): SweepRow[] =>
+  [...rates].map(([provider, { value, origin }]) => ({
+    name: `rate.${provider}.callsPerSecond`,
+    value: value ?? 'any',
+    origin,
+    environment: 'LEASEHOLD_CALLS_PER_SECOND',
+  }))

@@ -1,12 +1,13 @@
 /** What a command gets to work with, and the shape of a command's file. */
 import type { Command } from 'commander'
+import type { Caller } from '../../leasing/caller.ts'
 import type { Settings } from '../../model/settings/config.ts'
-import type { DirectSession } from './direct.ts'
+import type { DirectSession } from '../../leasing/direct/types.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
 import { createProgress, type Progress } from '../output/progress.ts'
-import type { Session } from './session.ts'
-import type { SettingFlags, Unapproved } from '../settings/load.ts'
+import type { Session } from '../../leasing/session.ts'
+import type { SettingFlags, Unapproved } from '../../leasing/settings/load.ts'
 import { renderFields, renderTable, type Column } from '../output/table.ts'
 import { jsonText, printable } from '../output/text.ts'
 
@@ -20,7 +21,7 @@ export type Flags = Record<string, unknown> & {
   unapproved?: Unapproved
 }
 
-export interface Cli {
+export interface Cli extends Caller {
   io: Io
   settings(flags: Flags): Promise<Settings>
   /** The settings and their coordinator, or direct mode if none is configured and the command supports that. */
@@ -31,8 +32,6 @@ export interface Cli {
   direct(settings: Settings): Promise<DirectSession>
   /** Can the called command work without a coordinator? */
   worksDirect: boolean
-  /** Run when the command has ended, the last one first. */
-  atEnd: (() => Promise<void>)[]
   /** One object: as JSON, or however it is shown to people. */
   show<T>(flags: Flags, value: T, forPeople: (value: T) => string): void
   /** A list: one JSON array, or a table; an empty one says so on stderr. */
@@ -41,9 +40,6 @@ export interface Cli {
   table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string
   /** A line for people, on stderr. */
   say(text: string): void
-  warn: (text: string) => void
-  /** For a warning whose cause a command may meet more than once. */
-  warnOnce: (text: string) => void
   waiting: Progress['during']
   /** The exit code of a command that went through; 0 unless set. */
   exitCode: number
@@ -100,19 +96,19 @@ export const createCli = (io: Io): Cli => {
     atEnd: [],
     // Loaded when first needed: the help of a command needs neither files nor network.
     settings: async (flags) => {
-      const { loadSettings } = await import('../settings/load.ts')
+      const { loadSettings } = await import('../../leasing/settings/load.ts')
       return loadSettings(cli, settingFlags(flags), flags.unapproved ?? (flags['trust'] ? 'use' : 'ask'))
     },
     session: async (flags) => {
-      const { connect, findCoordinator } = await import('./session.ts')
+      const { connect, findCoordinator } = await import('../../leasing/session.ts')
       const settings = await cli.settings(flags)
       if (cli.worksDirect && (flags['direct'] || findCoordinator(settings) === null)) return cli.direct(settings)
       if (flags['direct']) throw usageError('direct mode does not support this command, which needs a coordinator: omit --direct')
       const others = cli.worksDirect ? 'set --url, or pass --direct to work without one' : 'or set --url'
       return connect(settings, io.environment, `Start one with "leasehold serve", ${others}`)
     },
-    connect: async (settings) => (await import('./session.ts')).connect(settings, io.environment),
-    direct: async (settings) => (await import('../serve/direct.ts')).openDirect(cli, settings),
+    connect: async (settings) => (await import('../../leasing/session.ts')).connect(settings, io.environment),
+    direct: async (settings) => (await import('../../leasing/direct/open.ts')).openDirect(cli, settings),
     show: (flags, value, forPeople) => io.out(flags.json ? jsonText(value, 2) : forPeople(value)),
     list: (flags, rows, columns, empty) => {
       if (flags.json) io.out(jsonText(rows, 2))

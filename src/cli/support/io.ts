@@ -1,26 +1,21 @@
 import { homedir } from 'node:os'
 import { isatty } from 'node:tty'
 import type { Transport } from '../../box/transport.ts'
+import type { Surroundings } from '../../leasing/caller.ts'
 import type { Stdio } from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { CliError } from './errors.ts'
 
 /** The outside of a command, so that a test can stand in for a terminal. Data goes to `out`, everything said to people to `err`. */
-export interface Io {
+export interface Io extends Surroundings {
   out: (text: string | Buffer) => void
   err: (text: string) => void
-  environment: Readonly<Record<string, string | undefined>>
-  /** The working folder. */
-  folder: string
-  home: string
   /** Is stdout a terminal that takes colours? */
   colours: boolean
   /** The width of stdout, if it is a terminal. */
   columns?: number
   /** Is stderr a terminal, where a line may be written over? */
   terminal?: boolean
-  /** Asks a question and answers the line that was typed. Missing: there is no terminal to ask on. */
-  ask?: (question: string) => Promise<string>
   /** Wall clock in milliseconds, for ages in tables only. */
   now: () => number
   /** Replaces the provider's way into a box. */

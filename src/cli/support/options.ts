@@ -1,52 +1,8 @@
-/** Options that several commands share, and readers of their values. A reader that refuses ends the program with exit 2. */
-import { InvalidArgumentError, Option, type Command } from 'commander'
-import { parseDuration } from '../../lib/duration.ts'
+/** Options that several commands share. */
+import { Option, type Command } from 'commander'
 import { usageError } from './errors.ts'
 
-const refuse = (problem: string): never => {
-  throw new InvalidArgumentError(problem)
-}
-
-/** Milliseconds, above zero. */
-export const positiveDuration = (text: string): number => {
-  if (text.trim() === '') return refuse('It is empty: use a number and a unit, such as 90s, 30m or 2h.')
-  const result = parseDuration(text)
-  if (!result.ok) return refuse(result.problem)
-  return result.milliseconds > 0 ? result.milliseconds : refuse('It must be longer than zero.')
-}
-
-/** Whole seconds, one at least: what the API counts in. */
-export const wholeSeconds = (text: string): number => {
-  const milliseconds = positiveDuration(text)
-  return milliseconds % 1000 === 0 ? milliseconds / 1000 : refuse('It must be whole seconds.')
-}
-
-/** Milliseconds, zero included. */
-export const duration = (text: string): number => {
-  const result = parseDuration(text)
-  if (!result.ok) return refuse(result.problem)
-  return result.milliseconds >= 0 ? result.milliseconds : refuse('It must not be negative.')
-}
-
-export const wholeNumber =
-  (minimum: number, maximum = Number.MAX_SAFE_INTEGER) =>
-  (text: string): number => {
-    const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN
-    if (value >= minimum && value <= maximum) return value
-    return refuse(
-      maximum === Number.MAX_SAFE_INTEGER
-        ? `It must be a whole number, at least ${minimum}.`
-        : `It must be a whole number from ${minimum} to ${maximum}.`,
-    )
-  }
-
-/** Collects `key=value` of a repeatable option. */
-export const keyValue = (text: string, before: Record<string, string> = {}): Record<string, string> => {
-  const at = text.indexOf('=')
-  if (at < 1) return refuse('Expected key=value.')
-  if (Object.hasOwn(before, text.slice(0, at))) return refuse(`The key "${text.slice(0, at)}" is given twice.`)
-  return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
-}
+export { duration, keyValue, positiveDuration, wholeNumber, wholeSeconds } from '../../leasing/settings/values.ts'
 
 /** Those that every command takes, wherever on its line. */
 export const withConnection = (command: Command): Command =>

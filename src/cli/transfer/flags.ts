@@ -1,19 +1,8 @@
 /** Declares the options of `run` that move work in and out of a box. `options.ts` checks them. */
-import { type Command, InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
+import { bytes, excludePattern } from '../../leasing/settings/values.ts'
 
 const collect = (value: string, before: string[] = []): string[] => [...before, value]
-
-export const bytes = (text: string): number => {
-  const [, amount, unit = '', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmg])(i)?b?|b)$/i.exec(text.trim()) ?? []
-  if (amount === undefined) throw new InvalidArgumentError('Use a number and a unit, such as 200MB or 2GB.')
-  return Number(amount) * (binary ? 1024 : 1000) ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase())
-}
-
-/** A negated pattern would override .gitignore, and send files such as .env. */
-export const excludePattern = (text: string): string => {
-  if (/^$|^!|[\n\0]/.test(text)) throw new InvalidArgumentError('Use one .gitignore pattern that does not start with "!".')
-  return text
-}
 
 export const withEnv = (command: Command): Command =>
   command.option('-e, --env <name[=value]>', 'set a variable for the command, by default to its value here; repeatable', collect)

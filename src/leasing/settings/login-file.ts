@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseMapping } from '../../lib/mapping.ts'
-import { CliError, exitCodes, messageOf } from './errors.ts'
+import { ClientError, messageOf } from '../../client/errors.ts'
 
 export interface Login {
   url: string
@@ -11,7 +11,7 @@ export interface Login {
 
 export const loginFile = (data: string): string => join(data, 'login.json')
 
-/** @throws CliError if the file is unreadable or damaged, so that a command does not fall back to this machine unnoticed */
+/** @throws ClientError if the file is unreadable or damaged, so that a command does not fall back to this machine unnoticed */
 export const readLogin = (data: string): Login | null => {
   let text = ''
   try {
@@ -19,9 +19,9 @@ export const readLogin = (data: string): Login | null => {
   } catch (error) {
     // A data folder that cannot be entered is reported by whatever needs it next.
     if (!existsSync(loginFile(data))) return null
-    throw new CliError(`cannot read ${loginFile(data)}: ${messageOf(error)}`)
+    throw new ClientError(`cannot read ${loginFile(data)}: ${messageOf(error)}`, null, false)
   }
   const { url, token } = parseMapping(text) ?? {}
   if (typeof url === 'string' && URL.canParse(url) && typeof token === 'string') return { url, token }
-  throw new CliError(`${loginFile(data)} is damaged`, exitCodes.failure, 'Delete it, and run "leasehold login URL"')
+  throw new ClientError(`${loginFile(data)} is damaged`, 'Delete it, and run "leasehold login URL"', false)
 }

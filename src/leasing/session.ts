@@ -2,13 +2,13 @@
 import { readFileSync } from 'node:fs'
 import { hostname, networkInterfaces } from 'node:os'
 import { join } from 'node:path'
-import { withLeaseTokens } from '../../client/lease-token.ts'
-import type { Settings } from '../../model/settings/config.ts'
-import type { Direct } from './direct.ts'
-import { CliError, exitCodes, messageOf } from './errors.ts'
-import { createClient, type Client } from './http.ts'
-import type { Io } from './io.ts'
-import { loginFile, readLogin } from './login-file.ts'
+import { withLeaseTokens } from '../client/lease-token.ts'
+import type { Settings } from '../model/settings/config.ts'
+import type { Direct } from './direct/types.ts'
+import { ClientError, messageOf } from '../client/errors.ts'
+import { createClient, type Client } from '../client/index.ts'
+import type { Surroundings } from './caller.ts'
+import { loginFile, readLogin } from './settings/login-file.ts'
 
 export interface Coordinator {
   url: string
@@ -133,24 +133,24 @@ export const findToken = (settings: Settings, coordinator: Coordinator): { token
 export const clientWith = (
   coordinator: Coordinator,
   { token, hint }: { token: string | null; hint: string },
-  environment: Io['environment'],
+  environment: Surroundings['environment'],
 ): Client => createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment })
 
-const clientFor = (settings: Settings, coordinator: Coordinator, environment: Io['environment']): Client =>
+const clientFor = (settings: Settings, coordinator: Coordinator, environment: Surroundings['environment']): Client =>
   withLeaseTokens(clientWith(coordinator, findToken(settings, coordinator), environment))
 
-/** @throws CliError if no coordinator is configured */
-export const connect = (settings: Settings, environment: Io['environment'], connectHint?: string): Session => {
+/** @throws ClientError if no coordinator is configured */
+export const connect = (settings: Settings, environment: Surroundings['environment'], connectHint?: string): Session => {
   const coordinator = findCoordinator(settings)
   if (coordinator === null) {
     const why =
       settings.url.value === 'none'
         ? `url is "none" (from ${settings.url.origin})`
         : `--url, LEASEHOLD_URL and url: in leasehold.yml are unset, and ${settings.data.value} contains no admin.token`
-    throw new CliError(
+    throw new ClientError(
       `no coordinator: ${why}`,
-      exitCodes.failure,
       'Start one with "leasehold serve", or set --url. Direct mode does not support this command',
+      false,
     )
   }
   return { settings, client: clientFor(settings, { ...coordinator, connectHint }, environment) }

@@ -5,9 +5,7 @@ import { unsettable } from '../../lib/shell-variables.ts'
 import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
 import type { Install, RepoOptions } from '../../model/repo/defaults.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
-import { gigabytes } from '../leasing/request.ts'
-import { wholeSeconds } from '../support/options.ts'
-import { bytes, excludePattern } from '../transfer/flags.ts'
+import { bytes, excludePattern, gigabytes, wholeSeconds } from '../settings/values.ts'
 
 interface Key {
   /** @param value with every scalar as a string. @throws with the problem */

@@ -2,7 +2,8 @@
 import { createRequire } from 'node:module'
 import { pathToFileURL } from 'node:url'
 import { registerProvider } from '../../providers/registry.ts'
-import { messageOf, usageError } from '../support/errors.ts'
+import { invalidInput } from '../../box/errors.ts'
+import { messageOf } from '../../client/errors.ts'
 
 /** Looks beside the configuration file first, then beside Leasehold, where a global install puts packages. */
 const locate = (name: string, configFile: string | null): string => {
@@ -23,7 +24,7 @@ export const loadProviderPackages = async (names: readonly string[], origin: str
       const loaded = (await import(pathToFileURL(locate(name, configFile)).href)) as { default?: unknown }
       registerProvider(loaded.default)
     } catch (error) {
-      throw usageError(`${origin}: cannot load the provider package ${name}: ${messageOf(error)}`)
+      throw invalidInput(`${origin}: cannot load the provider package ${name}: ${messageOf(error)}`)
     }
   }
 }

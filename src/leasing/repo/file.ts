@@ -4,8 +4,9 @@ import { isMapping } from '../../lib/mapping.ts'
 import { nearest } from '../../lib/nearest.ts'
 import type { RepoOptions } from '../../model/repo/defaults.ts'
 import { settingNames } from '../../model/settings/config.ts'
-import { readYamlFile } from '../config-file.ts'
-import { messageOf, usageError } from '../support/errors.ts'
+import { readYamlFile } from '../settings/config-file.ts'
+import { invalidInput } from '../../box/errors.ts'
+import { messageOf } from '../../client/errors.ts'
 import { defaultKeys, jobKeys, jobName } from './keys.ts'
 
 export interface RepoFile {
@@ -23,10 +24,10 @@ const whyUnknown = (name: string, known: string[]): string => {
 
 /** @throws a usage error with the line and the cause */
 export const readRepoFile = async (file: string): Promise<RepoFile> => {
-  if (!statSync(file).isFile()) throw usageError(`${file} is not a regular file: replace it, or pass --no-defaults`)
+  if (!statSync(file).isFile()) throw invalidInput(`${file} is not a regular file: replace it, or pass --no-defaults`)
   const document = await readYamlFile(file)
   const refuse = (path: string[], problem: string): never => {
-    throw usageError(`${file}:${document?.spotOf(path, 'key').line}: ${problem}`)
+    throw invalidInput(`${file}:${document?.spotOf(path, 'key').line}: ${problem}`)
   }
   const readOptions = (entries: object, at: string[], keys: Partial<typeof jobKeys>): RepoOptions => {
     const options: Record<string, unknown> = {}

@@ -5,12 +5,12 @@ import { resolveConfig, shownValue, type SettingName, type Settings } from '../.
 import { definitions } from '../../model/settings/definitions.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
 import { folderFileUse, keysFromFile, keyTrust } from '../../model/settings/trust.ts'
-import { findYamlFile, readConfigFile, type ConfigFile } from '../config-file.ts'
-import { askApproval, isApproved, recordApproval, type Approval, type Prompter } from '../support/approvals.ts'
-import { usageError } from '../support/errors.ts'
-import type { Io } from '../support/io.ts'
-import { readLogin } from '../support/login-file.ts'
-import { findCoordinator, isServedAt, localUrl, sameUrl } from '../support/session.ts'
+import { findYamlFile, readConfigFile, type ConfigFile } from './config-file.ts'
+import { askApproval, isApproved, recordApproval, type Approval, type Prompter } from './approvals.ts'
+import { invalidInput } from '../../box/errors.ts'
+import type { Surroundings } from '../caller.ts'
+import { readLogin } from './login-file.ts'
+import { findCoordinator, isServedAt, localUrl, sameUrl } from '../session.ts'
 import { dataOrigin } from './data-origin.ts'
 
 export interface SettingFlags extends Partial<Record<SettingName, string | undefined>> {
@@ -28,7 +28,7 @@ export type Unapproved = 'ask' | 'ignore' | 'use' | 'approve' | 'skip'
 const realPath = (path: string): string =>
   existsSync(path) || dirname(path) === path ? realpathSync(path) : join(realPath(dirname(path)), basename(path))
 
-const resolveWith = (file: ConfigFile | null, flags: SettingFlags, io: Io): Settings => {
+const resolveWith = (file: ConfigFile | null, flags: SettingFlags, io: Surroundings): Settings => {
   const result = resolveConfig({
     flags,
     environment: io.environment,
@@ -39,25 +39,25 @@ const resolveWith = (file: ConfigFile | null, flags: SettingFlags, io: Io): Sett
       return resolve(from === 'file' && file ? dirname(file.path) : io.folder, expanded)
     },
   })
-  if (!result.ok) throw usageError(result.problem)
+  if (!result.ok) throw invalidInput(result.problem)
   return result.settings
 }
 
 /** The file's values that need approval, whether or not they are overridden. */
-const approvable = (file: ConfigFile | null, io: Io): { settings: Settings; keys: SettingName[] } => {
+const approvable = (file: ConfigFile | null, io: Surroundings): { settings: Settings; keys: SettingName[] } => {
   const settings = resolveWith(file, {}, { ...io, environment: {} })
   return { settings, keys: keysFromFile(settings).filter((name) => keyTrust[name] === 'approval') }
 }
 
 /** Covers those values, and the foreign content of the file's data folder. */
-const approvalOf = (path: string, file: ConfigFile | null, io: Io): Approval => {
+const approvalOf = (path: string, file: ConfigFile | null, io: Surroundings): Approval => {
   const { settings, keys } = approvable(file, io)
   const data = keys.includes('data') ? [realPath(settings.data.value), dataOrigin(settings.data.value).foreign] : []
   return { file: join(realPath(dirname(path)), basename(path)), entries: [...keys.map((name) => [name, settings[name].value]), ...data] }
 }
 
 /** For a file that Leasehold has just written, which sets nothing. Without the record, commands only ask later. */
-export const approveNewFile = (path: string, io: Io): void => void recordApproval(io, approvalOf(path, null, io))
+export const approveNewFile = (path: string, io: Surroundings): void => void recordApproval(io, approvalOf(path, null, io))
 
 /** The keys whose values the user has already chosen by other means. */
 const chosenKeys = (wanted: Settings, own: Settings, folder: string): SettingName[] => {
@@ -77,7 +77,7 @@ const chosenKeys = (wanted: Settings, own: Settings, folder: string): SettingNam
   ]
 }
 
-const isBareCiJob = (own: Settings, { environment, ask }: Io): boolean => {
+const isBareCiJob = (own: Settings, { environment, ask }: Surroundings): boolean => {
   const isCi = Boolean(environment['CI']) && switchOf(environment['CI'] ?? '') !== false
   return isCi && ask === undefined && own.token.origin.startsWith('environment ') && own.url.value === null && findCoordinator(own) === null
 }
@@ -94,19 +94,19 @@ const withKeys = (own: Settings, wanted: Settings, keys: readonly SettingName[])
   ...Object.fromEntries(keys.map((name) => [name, wanted[name]])),
 })
 
-const chooseSettings = async (cli: Prompter, { config, direct, ...flags }: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
-  const { io } = cli
+const chooseSettings = async (caller: Prompter, { config, direct, ...flags }: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
+  const { io } = caller
   const named = config ?? (io.environment['LEASEHOLD_CONFIG'] || undefined)
   if (named !== undefined) {
     const file = await readConfigFile(resolve(io.folder, named))
-    if (file === null) throw usageError(`${named}: no such file${config === undefined ? ' (from LEASEHOLD_CONFIG)' : ''}`)
+    if (file === null) throw invalidInput(`${named}: no such file${config === undefined ? ' (from LEASEHOLD_CONFIG)' : ''}`)
     return resolveWith(file, flags, io)
   }
   const ownFolder = join(io.home, '.config', 'leasehold')
-  const findOwn = (): string | null => findYamlFile(ownFolder, 'leasehold', cli.warnOnce)
+  const findOwn = (): string | null => findYamlFile(ownFolder, 'leasehold', caller.warnOnce)
   const readOwn = async (path = findOwn()): Promise<Settings> => resolveWith(path === null ? null : await readConfigFile(path), flags, io)
   if (unapproved === 'skip') return readOwn()
-  const path = findYamlFile(io.folder, 'leasehold', cli.warnOnce)
+  const path = findYamlFile(io.folder, 'leasehold', caller.warnOnce)
   if (path === null || realPath(io.folder) === realPath(ownFolder)) return readOwn()
 
   const file = await readConfigFile(path)
@@ -114,7 +114,7 @@ const chooseSettings = async (cli: Prompter, { config, direct, ...flags }: Setti
   const trustFlag = `--config ${basename(path)}`
   // An approval covers the names of the packages, but not their code.
   if (keysFromFile(wanted).includes('providerPackages'))
-    throw usageError(
+    throw invalidInput(
       `${wanted.providerPackages.origin}: providerPackages runs code, so it is not read from the working directory. If you trust the file, pass ${trustFlag}`,
     )
   if (unapproved === 'use') return wanted
@@ -131,20 +131,20 @@ const chooseSettings = async (cli: Prompter, { config, direct, ...flags }: Setti
   if (unapproved === 'ignore') return own
   if (use.kind === 'url-only') {
     const ignored = use.ignored.length === 0 ? '' : `, and ignoring its ${use.ignored.join(', ')}`
-    cli.warnOnce(
+    caller.warnOnce(
       `sending LEASEHOLD_TOKEN to ${wanted.url.value}, which ${path} selects${ignored}; to silence this warning, set LEASEHOLD_URL or pass ${trustFlag}`,
     )
     return withKeys(own, wanted, ['url'])
   }
   const { settings, keys } = approvable(file, io)
   const request = `${path} sets these keys: ${keys.map((name) => describe(name, settings)).join(', ')}`
-  await askApproval(cli, approval, { request, trustFlag, ignoreFlag: `--config ${findOwn() ?? '/dev/null'}` })
+  await askApproval(caller, approval, { request, trustFlag, ignoreFlag: `--config ${findOwn() ?? '/dev/null'}` })
   return wanted
 }
 
 /** Flags override the environment, which overrides the file. @throws a usage error for an invalid or unapproved setting */
-export const loadSettings = async (cli: Prompter, flags: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
-  const settings = await chooseSettings(cli, flags, unapproved)
+export const loadSettings = async (caller: Prompter, flags: SettingFlags, unapproved: Unapproved): Promise<Settings> => {
+  const settings = await chooseSettings(caller, flags, unapproved)
   const { value: packages, origin } = settings.providerPackages
   if (packages !== null) {
     const [, namedIn = null] = /^file (.*):\d+$/s.exec(origin) ?? []

@@ -20,14 +20,13 @@ import { ignoredInDirectMode } from '../../model/settings/ineffective.ts'
 import { sweepsOff } from '../../model/settings/sweep.ts'
 import { openClaims } from '../../store/claims.ts'
 import { openSqliteStore } from '../../store/sqlite/index.ts'
-import { directClient } from './direct-client.ts'
+import { directClient } from './client.ts'
 import { loadProviders } from '../../providers/registry.ts'
-import type { Cli } from '../support/cli.ts'
-import type { DirectSession } from '../support/direct.ts'
-import { CliError, messageOf } from '../support/errors.ts'
-import { ApiError } from '../support/http.ts'
-import { readRateSettings } from '../settings/rate-config.ts'
-import { packageVersion } from '../support/version.ts'
+import type { Caller } from '../caller.ts'
+import type { DirectSession } from './types.ts'
+import { ApiError, ClientError, messageOf } from '../../client/errors.ts'
+import { readRateSettings } from '../settings/rates.ts'
+import { packageVersion } from '../../lib/package.ts'
 
 const userName = (): string => {
   try {
@@ -43,17 +42,17 @@ const openDatabase = async (folder: string, origin: string) => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     return await openSqliteStore(join(folder, 'leasehold.db'))
   } catch (error) {
-    throw new CliError(`failed to open the database in ${folder} (data folder from ${origin}): ${messageOf(error)}`)
+    throw new ClientError(`failed to open the database in ${folder} (data folder from ${origin}): ${messageOf(error)}`, null, false)
   }
 }
 
 /** The command closes it when it ends. */
-export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSession> => {
+export const openDirect = async (caller: Caller, settings: Settings): Promise<DirectSession> => {
   const data = settings.data.value
   const folder = join(data, 'direct')
-  const rates = readRateSettings(cli.io.environment)
+  const rates = readRateSettings(caller.io.environment)
   const store = await openDatabase(folder, settings.data.origin)
-  cli.atEnd.push(() => store.close())
+  caller.atEnd.push(() => store.close())
   // The command itself reports a failed create or a missing machine, so their events are not also warnings.
   let isCreating = false
   const engine = await createEngine({
@@ -63,7 +62,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
       ...silentLog,
       error(fields: { event?: string; failureCode?: string }, message) {
         const isReported = fields.event === 'lease.failed' && (isCreating || fields.failureCode === 'resource_missing')
-        if (!isReported) cli.warn(message)
+        if (!isReported) caller.warn(message)
       },
     },
     version: packageVersion(),
@@ -75,11 +74,11 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
   const runtime = await openRuntime(engine, {
     claims: openClaims(data),
     user: userName(),
-    repoRoot: repositoryRoot(cli.io.folder),
+    repoRoot: repositoryRoot(caller.io.folder),
     guard: guardScript,
   })
   const inFlight = new Set<Promise<unknown>>()
-  cli.atEnd.push(async () => {
+  caller.atEnd.push(async () => {
     // A last heartbeat may still be under way.
     await Promise.allSettled(inFlight)
     await runtime.close()
@@ -100,7 +99,7 @@ export const openDirect = async (cli: Cli, settings: Settings): Promise<DirectSe
     client: directClient(runtime, answer),
     direct: {
       create(input, signal, newID) {
-        for (const gap of ignoredInDirectMode(settings)) cli.warnOnce(warningOf(gap))
+        for (const gap of ignoredInDirectMode(settings)) caller.warnOnce(warningOf(gap))
         isCreating = true
         return answer(createDirect(runtime, input, signal, newID)).finally(() => (isCreating = false))
       },

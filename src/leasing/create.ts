@@ -1,11 +1,11 @@
 /** Creates a lease at a coordinator. The claim is written first, so that an interrupted or crashed create can be found again. */
-import { newCreateKey, prepareCreate, replayMs, type Creation, type LeaseRequest } from '../../client/create.ts'
-import { LeaseEnded, messageOf, NoAnswer } from '../../client/errors.ts'
-import type { Client } from '../../client/index.ts'
-import type { Claim } from '../../model/direct/claim-file.ts'
-import type { LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
-import type { Reporter } from '../context.ts'
-import { BoxError } from '../errors.ts'
+import { newCreateKey, prepareCreate, replayMs, type Creation, type LeaseRequest } from '../client/create.ts'
+import { LeaseEnded, messageOf, NoAnswer } from '../client/errors.ts'
+import type { Client } from '../client/index.ts'
+import type { Claim } from '../model/direct/claim-file.ts'
+import type { LeaseAnswer, LeaseView } from '../model/wire/index.ts'
+import type { Reporter } from '../box/context.ts'
+import { BoxError } from '../box/errors.ts'
 import type { ClaimKeeper } from './claims.ts'
 
 export interface Created {

@@ -1,4 +1,4 @@
-/** What a command can ask of the direct door besides the API's requests. Types only: `serve/direct.ts` loads the engine. */
+/** What direct mode offers besides the API's requests. Types only: `open.ts` loads the engine. */
 import type { CleanupInput } from '../../engine/direct/cleanup.ts'
 import type { DirectCreated } from '../../engine/direct/create.ts'
 import type { DirectHeartbeat, RenewedLease } from '../../engine/direct/heartbeat.ts'
@@ -8,7 +8,7 @@ import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
 import type { CleanupReport } from '../../model/direct/cleanup.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
-import type { Client } from './http.ts'
+import type { Client } from '../../client/index.ts'
 
 export type { RenewedLease }
 

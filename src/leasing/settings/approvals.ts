@@ -2,11 +2,13 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { sha256 } from '../../lib/sha256.ts'
+import type { Install } from '../../model/repo/defaults.ts'
 import { stateFolder } from '../../model/settings/definitions.ts'
 import { replaceFile } from '../../store/claims.ts'
-import { printable } from '../output/text.ts'
-import { messageOf, usageError } from './errors.ts'
-import type { Io } from './io.ts'
+import { printable } from '../../lib/printable.ts'
+import { invalidInput } from '../../box/errors.ts'
+import { messageOf } from '../../client/errors.ts'
+import type { Surroundings } from '../caller.ts'
 
 export interface Approval {
   file: string
@@ -15,13 +17,13 @@ export interface Approval {
 }
 
 /** Never in a configured data folder, which a repository could select or fill. */
-const recordOf = (io: Io, { file, entries }: Approval): string =>
+const recordOf = (io: Surroundings, { file, entries }: Approval): string =>
   join(stateFolder(io), 'approvals', sha256(JSON.stringify([file, entries])))
 
-export const isApproved = (io: Io, approval: Approval): boolean => existsSync(recordOf(io, approval))
+export const isApproved = (io: Surroundings, approval: Approval): boolean => existsSync(recordOf(io, approval))
 
 /** @returns why the approval could not be stored, or null */
-export const recordApproval = (io: Io, approval: Approval): string | null => {
+export const recordApproval = (io: Surroundings, approval: Approval): string | null => {
   try {
     if (!isApproved(io, approval)) replaceFile(recordOf(io, approval), `${approval.file}\n`)
     return null
@@ -31,7 +33,7 @@ export const recordApproval = (io: Io, approval: Approval): string | null => {
 }
 
 export interface Prompter {
-  io: Io
+  io: Surroundings
   warnOnce: (text: string) => void
 }
 
@@ -50,11 +52,14 @@ export const askApproval = async (
   { request, trustFlag, ignoreFlag }: Question,
 ): Promise<void> => {
   if (!io.ask)
-    throw usageError(
+    throw invalidInput(
       `${request}. That needs approval: run this once in a terminal, or pass ${trustFlag} if you trust the file; ${ignoreFlag} ignores it`,
     )
   const answer = await io.ask(`${printable(request)}.\nAllow that until these entries change? [y/N] `)
-  if (!/^y(es)?$/i.test(answer.trim())) throw usageError(`not approved, so nothing was run; ${ignoreFlag} ignores the file`)
+  if (!/^y(es)?$/i.test(answer.trim())) throw invalidInput(`not approved, so nothing was run; ${ignoreFlag} ignores the file`)
   const problem = recordApproval(io, approval)
   if (problem !== null) warnOnce(`the approval could not be stored, so it covers only this call: ${problem}`)
 }
+
+/** The approval of the install command alone, in a process box. `leasehold/box` cannot ask, so it relies on this one. */
+export const installApproval = (file: string, { run }: Install): Approval => ({ file, entries: ['install', run] })

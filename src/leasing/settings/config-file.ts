@@ -1,17 +1,18 @@
 /** Reads `leasehold.yml` and other YAML files of settings. */
 import { createReadStream, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { isMapping } from '../lib/mapping.ts'
-import { decodeText } from '../lib/text.ts'
-import type { Document } from '../model/prune/document.ts'
-import type { Fault } from '../model/prune/fault.ts'
-import type { ConfigSources } from '../model/settings/config.ts'
-import { CliError, exitCodes, messageOf } from './support/errors.ts'
+import { isMapping } from '../../lib/mapping.ts'
+import { decodeText } from '../../lib/text.ts'
+import type { Document } from '../../model/prune/document.ts'
+import type { Fault } from '../../model/prune/fault.ts'
+import type { ConfigSources } from '../../model/settings/config.ts'
+import { invalidInput } from '../../box/errors.ts'
+import { messageOf } from '../../client/errors.ts'
 
 export type ConfigFile = NonNullable<ConfigSources['file']>
 
 const refuse = (message: string): never => {
-  throw new CliError(message, exitCodes.usage)
+  throw invalidInput(message)
 }
 
 const mostBytes = 256 * 1024
@@ -42,7 +43,7 @@ export const readYamlFile = async (path: string): Promise<Document | null> => {
   const text = decodeText(bytes) ?? bytes.toString()
   if (text.includes('\0')) return refuse(`${path}: the file is not valid UTF-8 or UTF-16`)
   // Imported here so that commands start faster without a file.
-  const { parseYaml } = await import('../prune/yaml.ts')
+  const { parseYaml } = await import('../../prune/yaml.ts')
   const parsed = parseYaml(path, text, 'settings')
   if (!parsed.ok) {
     const fence = text.split(/\r\n?|\n/).findIndex((one) => one.startsWith('```'))

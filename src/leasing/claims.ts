@@ -1,14 +1,14 @@
 /** When a holder writes, moves and drops claims. The files themselves are `store/claims.ts`, the decisions `model/direct/claim-file.ts`. */
 import { existsSync, renameSync } from 'node:fs'
-import { messageOf } from '../../client/errors.ts'
-import type { Client } from '../../client/index.ts'
-import { repositoryRoot } from '../../lib/git-root.ts'
-import { claimRefusal, claimTime, claimUse, directAddress, isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
-import { ClaimChanged, openClaims, type ClaimStore, type LockedClaim } from '../../store/claims.ts'
-import type { Reporter } from '../context.ts'
-import { BoxError } from '../errors.ts'
-import { removalIsFinal } from './get.ts'
+import { messageOf } from '../client/errors.ts'
+import type { Client } from '../client/index.ts'
+import { repositoryRoot } from '../lib/git-root.ts'
+import { claimRefusal, claimTime, claimUse, directAddress, isDirectClaim, type Claim } from '../model/direct/claim-file.ts'
+import type { LeaseView } from '../model/wire/index.ts'
+import { ClaimChanged, openClaims, type ClaimStore, type LockedClaim } from '../store/claims.ts'
+import type { Reporter } from '../box/context.ts'
+import { BoxError } from '../box/errors.ts'
+import { removalIsFinal } from '../box/lease/get.ts'
 
 export interface ClaimKeeper {
   store: ClaimStore

@@ -13,9 +13,10 @@ import { secret } from '../../lib/ids.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
 import { defaultLimit, type ErrorAnswer, type LeaseView } from '../../model/wire/index.ts'
 import type { RunReport } from '../../model/wire/runs.ts'
-import { usageError } from '../support/errors.ts'
-import { ApiError, type Answer, type CallOptions, type Client, type Method } from '../support/http.ts'
-import { packageVersion } from '../support/version.ts'
+import { invalidInput } from '../../box/errors.ts'
+import { ApiError } from '../../client/errors.ts'
+import type { Answer, CallOptions, Client, Method } from '../../client/index.ts'
+import { packageVersion } from '../../lib/package.ts'
 
 const givenIn = ({ query = {} }: CallOptions) => Object.entries(query).filter(([, value]) => value !== null && value !== undefined)
 
@@ -83,7 +84,7 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
     const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|extend|heartbeat|release|runs))?$/.exec(path) ?? []
     if (key !== undefined)
       return { status: 200, body: await ofLease(await resolveDirect(runtime, decodeURIComponent(key)), action, options) }
-    if (method !== 'GET' && !switches.test(path)) throw usageError('this command needs a coordinator: start one with "leasehold serve"')
+    if (method !== 'GET' && !switches.test(path)) throw invalidInput('this command needs a coordinator: start one with "leasehold serve"')
     return (await (routes ??= openRoutes(runtime)))(method, path, options)
   }
 
