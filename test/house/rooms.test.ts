@@ -3,8 +3,8 @@ import { copyFileSync, cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, r
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { importsOf, readsClock } from './imports.ts'
-import { rooms, whyForbidden, whyUpward } from './rooms.ts'
+import { readsClock } from './reads-clock.ts'
+import { hasRules } from '../../scripts/lint/import-rules.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 
@@ -12,26 +12,9 @@ describe('the rooms', () => {
   const files = globSync('src/**/*.ts', { cwd: root })
   const read = (file: string): string => readFileSync(join(root, file), 'utf8')
 
-  it('import only what the architecture allows', () => {
-    const imports = files.flatMap((file) => importsOf(file, read(file)).map((specifier) => ({ file, specifier })))
-    expect(imports.length).toBeGreaterThan(10)
-    const wrong = imports.flatMap(({ file, specifier }) => {
-      const why = whyForbidden(file, specifier) ?? whyUpward(file, specifier)
-      return why === null ? [] : [`${file} imports ${specifier}: ${why}`]
-    })
-    expect(wrong).toEqual([])
-  })
-
-  it.each([
-    ['fleet/a.ts', '../provision/b.ts', false],
-    ['provision/a.ts', '../fleet/b.ts', true],
-    ['admin/audit/a.ts', '../../record.ts', false],
-    ['record.ts', './admin/audit/a.ts', true],
-    ['engine.ts', './sweep/a.ts', false],
-    ['sweep/a.ts', '../engine.ts', true],
-    ['new/a.ts', '../record.ts', true],
-  ])('keep the layers of the engine in order: %s importing %s is refused: %s', (file, specifier, refused) => {
-    expect(whyUpward(`src/engine/${file}`, specifier) !== null).toBe(refused)
+  it('each have import rules', () => {
+    const folders = new Set(files.flatMap((file) => /^src\/([^/]+)\//.exec(file)?.[1] ?? []))
+    expect([...folders, 'unlisted'].filter((folder) => !hasRules(folder))).toEqual(['unlisted'])
   })
 
   it('leave the time to the caller inside the model (I4)', () => {
@@ -39,73 +22,36 @@ describe('the rooms', () => {
     expect(wrong).toEqual([])
   })
 
-  it('would not hide a forbidden import or a clock in any form of the syntax', () => {
-    const text = `
-      import { a } from '../a.ts'
-      import type { B } from '../b.ts'
-      import '../c.ts'
-      export * from '../d.ts'
-      export { e } from '../e.ts'
-      const f = await import('../f.ts')
-      let g: import('../g.ts').G
-    `
-    expect(importsOf('x.ts', text)).toEqual(['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((name) => `../${name}.ts`))
+  it('would not hide a clock in any form of the syntax', () => {
     expect(readsClock('x.ts', 'const a = new Date()')).toBe(true)
     expect(readsClock('x.ts', 'const a = Date()')).toBe(true)
     expect(readsClock('x.ts', 'const a = new Date(now)')).toBe(false)
   })
 })
 
-interface Sample {
-  file: string
-  specifier: string
-}
-
-/** Each room against each other, at two depths, and the exceptions with a negative twin for each. */
-const samples: Sample[] = [
-  ...rooms.flatMap((from) =>
-    rooms
-      .filter((to) => to !== from)
-      .flatMap((to) => [
-        { file: `src/${from}/a.ts`, specifier: `../${to}/x.ts` },
-        { file: `src/${from}/deep/a.ts`, specifier: `../../${to}/x.ts` },
-        { file: `src/${from}/a.ts`, specifier: `../${to}/deep/x.ts` },
-      ]),
-  ),
-  ...rooms.map((from) => ({ file: `src/${from}/a.ts`, specifier: '../main.ts' })),
-  ...rooms.map((from) => ({ file: `src/${from}/a.ts`, specifier: './neighbour.ts' })),
-  ...rooms.map((from) => ({ file: `src/${from}/a.ts`, specifier: 'typebox' })),
-  ...rooms.map((from) => ({ file: `src/${from}/a.ts`, specifier: 'typebox/value' })),
-  ...rooms.map((from) => ({ file: `src/${from}/a.ts`, specifier: 'node:fs' })),
-  ...['fastify', '@fastify/swagger', 'kysely', 'pg', 'pino', 'commander'].map((specifier) => ({ file: 'src/cli/a.ts', specifier })),
-  ...['../../api/x.ts', '../../providers/process/index.ts', 'kysely', 'fastify', 'typebox', '../../main.ts'].map((specifier) => ({
-    file: 'src/cli/serve/a.ts',
-    specifier,
-  })),
-  { file: 'src/cli/serve-a.ts', specifier: '../api/x.ts' },
-  ...['../prune/x.ts', '../../main.ts', 'node:fs', 'typebox', 'typebox/value'].map((specifier) => ({
-    file: 'src/model/deep/a.ts',
-    specifier,
-  })),
-  { file: 'src/engine/a.ts', specifier: '../providers/contract.ts' },
-  { file: 'src/engine/deep/a.ts', specifier: '../../providers/contract.ts' },
-  { file: 'src/engine/a.ts', specifier: '../providers/process/contract.ts' },
-  { file: 'src/engine/a.ts', specifier: '../providers/docker/swarm/x.ts' },
-  { file: 'src/prune/a.ts', specifier: '../providers/swarm/x.ts' },
-  { file: 'src/prune/a.ts', specifier: '../providers/docker/x.ts' },
-  { file: 'src/prune/a.ts', specifier: '../providers/docker/swarm/x.ts' },
-  { file: 'src/cli/a.ts', specifier: '../providers/contract.ts' },
-  ...['process/enter', 'process/remove', 'docker/command', 'registry'].flatMap((name) =>
-    ['cli', 'box'].map((room) => ({ file: `src/${room}/a.ts`, specifier: `../providers/${name}.ts` })),
-  ),
-  { file: 'src/cli/a.ts', specifier: '../providers/simulated/cloud.ts' },
-  { file: 'src/cli/a.ts', specifier: '../providers/simulated/index.ts' },
-  { file: 'src/providers/process/a.ts', specifier: '../contract.ts' },
-  { file: 'src/providers/process/a.ts', specifier: './box.ts' },
-  { file: 'src/providers/process/a.ts', specifier: '../docker/box.ts' },
-  { file: 'src/providers/process/a.ts', specifier: '../../lib/host.ts' },
-  { file: 'src/main.ts', specifier: './api/server.ts' },
+/** A folder of `src`, an import that it may have, and one that it may not. */
+const samples = [
+  ['lib', './x.ts', '../model/x.ts'],
+  ['unlisted', './x.ts', '../lib/x.ts'],
+  ['model/deep', '../prune/x.ts', '../../prune/x.ts'],
+  ['model', '../lib/x.ts', 'node:fs'],
+  ['api', 'typebox/value', '../client/x.ts'],
+  ['store', 'kysely', 'typebox/value'],
+  ['engine', '../providers/contract.ts', '../providers/process/contract.ts'],
+  ['engine/fleet', '../provision/x.ts', '../sweep/x.ts'],
+  ['engine/sweep', '../record.ts', '../engine.ts'],
+  ['engine/unlisted', '../../lib/x.ts', '../record.ts'],
+  ['prune', '../providers/swarm/x.ts', '../providers/docker/x.ts'],
+  ['providers/process', '../cloud/x.ts', '../docker/x.ts'],
+  ['box', '../providers/process/enter.ts', '../providers/process/remove.ts'],
+  ['box', '../client/x.ts', '../leasing/x.ts'],
+  ['leasing', '../box/x.ts', '../engine/x.ts'],
+  ['leasing/direct', '../../engine/x.ts', '../../cli/x.ts'],
+  ['cli', 'commander', 'fastify'],
+  ['cli', '../leasing/x.ts', '../api/x.ts'],
+  ['cli/serve', '../../api/x.ts', '../../main.ts'],
 ]
+const forms = ['import X', 'import type { A } from X', 'export * from X', 'await import(X)', 'export type A = import(X).A']
 
 describe('the linter', () => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-lint-'))
@@ -117,9 +63,6 @@ describe('the linter', () => {
     writeFileSync(join(folder, file), text)
   }
 
-  /** `src/engine/a.ts` becomes `src/engine/a12.ts`: one sample per file, all in one tree. */
-  const fileFor = ({ file }: Sample, index: number): string => (file === 'src/main.ts' ? file : file.replace(/\.ts$/, `${index}.ts`))
-
   const impure = ['Date.now()', 'Math.random()', 'process.pid', 'performance.now()', 'globalThis.Date', 'fetch("/")']
 
   beforeAll(async () => {
@@ -128,7 +71,11 @@ describe('the linter', () => {
     write('src/lib/comma.ts', 'export const a = (f) => (f(), 1)\n')
     write('src/lib/assignment.ts', 'export const a = (o) => (o.n = 1)\n')
     write('src/lib/statement.ts', 'export const a = (o) => {\n  for (o.n = 0; o.n < 2; o.n += 1) o.m = 1\n}\n')
-    samples.forEach((sample, index) => write(fileFor(sample, index), `export { a } from '${sample.specifier}'\n`))
+    samples.forEach(([from, allowed, refused], index) => {
+      write(`src/${from}/allowed${index}.ts`, `export { a } from '${allowed}'\n`)
+      write(`src/${from}/refused${index}.ts`, `export { a } from '${refused}'\n`)
+    })
+    forms.forEach((form, index) => write(`src/lib/form${index}.ts`, form.replace('X', "'../cli/x.ts'")))
     impure.forEach((expression, index) => {
       for (const room of ['model', 'engine']) write(`src/${room}/impure${index}.ts`, `export const a = ${expression}\n`)
     })
@@ -145,16 +92,15 @@ describe('the linter', () => {
     for (const { filename, code } of diagnostics) findings.set(filename, [...(findings.get(filename) ?? []), code])
   })
 
-  it('says of every import what the rule says', () => {
-    const differences = samples.flatMap((sample, index) => {
-      const file = fileFor(sample, index)
-      const caught = (findings.get(file) ?? []).some((code) => code.includes('no-restricted-imports'))
-      const why = whyForbidden(file, sample.specifier)
-      return caught === (why !== null)
-        ? []
-        : [`${sample.file} importing ${sample.specifier}: the linter ${caught ? 'forbids' : 'allows'}, the rule: ${why}`]
-    })
-    expect(differences).toEqual([])
+  const isRefused = (file) => findings.get(file)?.includes('leasehold(imports)') === true
+
+  it('refuses the imports that the architecture forbids, and only those', () => {
+    const isRight = ([from], index) => isRefused(`src/${from}/refused${index}.ts`) && !isRefused(`src/${from}/allowed${index}.ts`)
+    expect(samples.filter(isRight)).toEqual(samples)
+  })
+
+  it('finds a forbidden import in every form of the syntax', () => {
+    expect(forms.filter((_, index) => isRefused(`src/lib/form${index}.ts`))).toEqual(forms)
   })
 
   it('reports a cycle of type-only imports, but not a file that imports from one', () => {
@@ -165,12 +111,6 @@ describe('the linter', () => {
   it('refuses a comma operator and an assignment inside an expression, but not an assignment statement', () => {
     const found = ['comma', 'assignment', 'statement'].map((name) => findings.get(`src/lib/${name}.ts`))
     expect(found).toEqual([['leasehold(one-step)'], ['leasehold(one-step)'], undefined])
-  })
-
-  it('knows forbidden imports and allowed ones among the samples', () => {
-    const forbidden = samples.filter((sample) => whyForbidden(sample.file, sample.specifier) !== null)
-    expect(forbidden.length).toBeGreaterThan(50)
-    expect(samples.length - forbidden.length).toBeGreaterThan(50)
   })
 
   it('keeps clocks, randomness and the process out of the model, and of the model only', () => {

@@ -1,4 +1,4 @@
-/** What a TypeScript file imports, in whatever form, and where it asks for the time by itself; read from its syntax tree. */
+/** Finds where a TypeScript file reads the clock, from its syntax tree. */
 import { parseSync } from 'vite'
 
 interface Node {
@@ -20,18 +20,6 @@ const treeOf = (file: string, text: string): unknown => {
   const { program, errors } = parseSync(file, text)
   if (errors.length > 0) throw new Error(`${file}: ${errors[0]?.message}`)
   return program
-}
-
-const importing = new Set(['ImportDeclaration', 'ExportNamedDeclaration', 'ExportAllDeclaration', 'ImportExpression', 'TSImportType'])
-
-/** The specifiers of static, type, re-exporting and dynamic imports. */
-export const importsOf = (file: string, text: string): string[] => {
-  const found: string[] = []
-  walk(treeOf(file, text), (node) => {
-    const source = node.source as { value?: unknown } | null | undefined
-    if (importing.has(node.type) && typeof source?.value === 'string') found.push(source.value)
-  })
-  return found
 }
 
 /** `new Date()` and `Date()`: the linter has no rule for them; `Date.now` and `Math.random` it forbids. */
