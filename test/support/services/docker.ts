@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { defaultEngine, engines } from './engines.ts'
 
 export interface DockerEngine {
   /** `unix:///…` */
@@ -184,7 +185,7 @@ const forwardInto = (network: string, port: number): Server => {
  * `shared`, containers can reach this machine.
  * @throws with what the daemon said, where it does not start
  */
-export const startDocker = async (networking: 'shared' | 'own' = 'shared'): Promise<RunningEngine> => {
+export const startDocker = async (networking: 'shared' | 'own' = 'shared', engine = defaultEngine): Promise<RunningEngine> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-docker-'))
   const socket = join(folder, 'docker.sock')
   const host = `unix://${socket}`
@@ -211,7 +212,7 @@ export const startDocker = async (networking: 'shared' | 'own' = 'shared'): Prom
     // The kernel ends the daemon, and that its containers, when whoever started it is killed.
     const tied = found('setpriv') === null ? [] : ['setpriv', '--pdeathsig', 'TERM']
     const apart = networking === 'own' ? ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'] : []
-    const [program, ...rest] = [...tied, ...apart, 'dockerd', ...args]
+    const [program, ...rest] = [...tied, ...apart, engines[engine], ...args]
     const daemon = spawn(program as string, rest, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, PATH: path() } })
     child = daemon
     for (const stream of [daemon.stdout, daemon.stderr])

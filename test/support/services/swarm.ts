@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { until } from '../until.ts'
 import { imageName, makeImage } from './docker.ts'
+import { defaultEngine, engines } from './engines.ts'
 
 const run = promisify(execFile)
 const lab = join(import.meta.dirname, '../lab')
@@ -47,11 +48,11 @@ export const swarmAvailable = (): boolean => {
 let started = 0
 
 /** Starts the nodes. `swarmAt` gives access to them, also in another process. */
-export const launchSwarm = async (nodes = 1) => {
+export const launchSwarm = async (nodes = 1, engine = defaultEngine) => {
   const root = mkdtempSync(join(tmpdir(), 'leasehold-swarm-'))
   // Two at a time on one machine need two names and two nets.
   const number = process.pid % 250
-  const variables = { LAB: root, LABNAME: `lt${process.pid}x${started++}n`, LABNET: `10.97.${number}` }
+  const variables = { DOCKERD: engines[engine], LAB: root, LABNAME: `lt${process.pid}x${started++}n`, LABNET: `10.97.${number}` }
   const environment = { ...process.env, ...variables }
   const stop = async (): Promise<void> => {
     await run('bash', [join(lab, 'swarm-down.sh')], { env: environment })
@@ -66,7 +67,7 @@ export const launchSwarm = async (nodes = 1) => {
   return { nodes, variables, stop }
 }
 
-export const startSwarm = async (nodes = 1): Promise<Swarm> => swarmAt(await launchSwarm(nodes))
+export const startSwarm = async (nodes = 1, engine = defaultEngine): Promise<Swarm> => swarmAt(await launchSwarm(nodes, engine))
 
 export const swarmAt = ({ nodes, variables, stop }: Awaited<ReturnType<typeof launchSwarm>>): Swarm => {
   const [root, environment] = [variables.LAB, { ...process.env, ...variables }]
