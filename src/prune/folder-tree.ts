@@ -1,13 +1,29 @@
 import { constants } from 'node:fs'
-import { open, realpath, stat } from 'node:fs/promises'
+import { open, readdir, realpath, stat } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 import { joinPath } from '../model/prune/repository-path.ts'
-import { mostFileBytes, type FileResult, type FileTree } from './file-tree.ts'
+import { mostFileBytes, type FileResult, type FileTree, type ListResult } from './file-tree.ts'
 
 /** The files of a folder. Symlinks are followed within it, and rejected if they lead outside. */
-export const folderTree = (folder: string, name: string = folder): FileTree => ({ name, read: (path) => readWithin(folder, path) })
+export const folderTree = (folder: string, name: string = folder): FileTree => ({
+  name,
+  read: (path) => readWithin(folder, path),
+  list: (path) => listWithin(folder, path),
+})
 
-const refuse = (message: string): FileResult => ({ ok: false, message })
+const refuse = (message: string): { ok: false; message: string } => ({ ok: false, message })
+
+const listWithin = async (folder: string, path: string): Promise<ListResult> => {
+  try {
+    const root = await realpath(folder)
+    const real = await realpath(join(root, path))
+    if (!join(real, sep).startsWith(join(root, sep))) return refuse('the path points outside the directory')
+    const entries = await readdir(real, { withFileTypes: true })
+    return { ok: true, names: entries.map((one) => (one.isDirectory() ? `${one.name}/` : one.name)) }
+  } catch (error) {
+    return refuse(reason(error))
+  }
+}
 
 const readWithin = async (folder: string, path: string): Promise<FileResult> => {
   const inside = joinPath('', path)

@@ -10,6 +10,7 @@ import type { PruneSweepView } from '../../src/prune/sweep/view-types.ts'
 import type { Store } from '../../src/store/store.ts'
 import { sqliteDatabase } from './databases.ts'
 import { root } from './engine.ts'
+import { openTestRepository } from './git.ts'
 import { filesOf, pruneController, pruneScratch, releaseFile, stopClock, type AppSpec, type ControllerOptions } from './prune-world.ts'
 import { FakeSwarm } from './swarm-engine.ts'
 
@@ -84,6 +85,7 @@ export const pruneWorld = async (options: WorldOptions = {}) => {
   const start = (pruning: Partial<Pruning> = {}, more: Partial<ControllerOptions> = {}) =>
     pruneController(scratch, store, {
       cache: `${scratch.folder}/cache`,
+      openRepository: openTestRepository,
       ...options.controller,
       ...more,
       swarms: { '': engine, ...options.controller?.swarms },

@@ -6,17 +6,14 @@ import { faultLine, inOrder } from '../../src/model/prune/fault.ts'
 import { readReleaseFile } from '../../src/model/prune/release-file.ts'
 import type { Stamp } from '../../src/model/prune/swarm/stamp.ts'
 import type { ReleaseObjects, ServiceSpec } from '../../src/model/prune/swarm/types.ts'
-import type { FileTree } from '../../src/prune/file-tree.ts'
+import { memoryTree as treeOf, type FileTree } from '../../src/prune/file-tree.ts'
 import { renderRelease, type RenderResult } from '../../src/prune/render-release.ts'
 import { parseYaml } from '../../src/prune/yaml.ts'
 
 export type Files = Readonly<Record<string, string>>
 
-export const memoryTree = (files: Files): FileTree => ({
-  name: 'memory',
-  read: async (path) =>
-    Object.hasOwn(files, path) ? { ok: true, bytes: Buffer.from(files[path] as string) } : { ok: false, message: 'file not found' },
-})
+export const memoryTree = (files: Files): FileTree =>
+  treeOf('memory', new Map(Object.entries(files).map(([path, text]) => [path, Buffer.from(text)])))
 
 export const parsed = (text: string, file = 'f.yaml'): Document => {
   const result = parseYaml(file, text)

@@ -3,7 +3,7 @@
  * effect on this machine.
  */
 import { folderOf, joinPath } from '../../model/prune/repository-path.ts'
-import { mostFileBytes, textOf, type FileResult, type FileTree } from '../file-tree.ts'
+import { listAmong, mostFileBytes, textOf, type FileTree } from '../file-tree.ts'
 import type { GitOutcome } from './run.ts'
 
 export interface TreeEntry {
@@ -29,7 +29,8 @@ export const parseTree = (listing: string): Map<string, TreeEntry> | null => {
   return entries
 }
 
-const refuse = (message: string): FileResult => ({ ok: false, message })
+type Refusal = { ok: false; message: string }
+const refuse = (message: string): Refusal => ({ ok: false, message })
 
 /** `blob` reads an object's content. Symlinks are followed within the commit, and rejected if they lead outside. */
 export const commitTree = (
@@ -37,9 +38,9 @@ export const commitTree = (
   entries: ReadonlyMap<string, TreeEntry>,
   blob: (object: string) => Promise<GitOutcome>,
 ): FileTree => {
-  const read = async (path: string, links: number): Promise<FileResult> => {
+  const resolve = async (path: string, links = 0): Promise<string | Refusal> => {
     const inside = joinPath('', path)
-    if (inside === null || inside === '') return refuse('the path points outside the repository')
+    if (inside === null) return refuse('the path points outside the repository')
     const parts = inside.split('/')
     for (let length = 1; length <= parts.length; length += 1) {
       const at = parts.slice(0, length).join('/')
@@ -51,13 +52,25 @@ export const commitTree = (
       if (!found?.ok) return refuse(found ? found.message : 'a symlink target is too long')
       const target = joinPath(folderOf(at), textOf(found.stdout) ?? '\0')
       if (target === null) return refuse('a symlink points outside the repository')
-      return await read([target, ...parts.slice(length)].join('/'), links + 1)
+      return await resolve([target, ...parts.slice(length)].join('/'), links + 1)
     }
-    const entry = entries.get(inside)
-    if (!entry) return refuse('file not found')
-    if (entry.bytes > mostFileBytes) return refuse(`the file is larger than ${mostFileBytes / 1024 / 1024} MiB`)
-    const found = await blob(entry.object)
-    return found.ok ? { ok: true, bytes: found.stdout } : refuse(found.message)
+    return inside
   }
-  return { name, read: (path) => read(path, 0) }
+  return {
+    name,
+    async read(path) {
+      const inside = await resolve(path)
+      if (typeof inside !== 'string') return inside
+      if (inside === '') return refuse('the path points outside the repository')
+      const entry = entries.get(inside)
+      if (!entry) return refuse('file not found')
+      if (entry.bytes > mostFileBytes) return refuse(`the file is larger than ${mostFileBytes / 1024 / 1024} MiB`)
+      const found = await blob(entry.object)
+      return found.ok ? { ok: true, bytes: found.stdout } : refuse(found.message)
+    },
+    async list(folder) {
+      const inside = await resolve(folder)
+      return typeof inside === 'string' ? listAmong(entries.keys(), inside) : inside
+    },
+  }
 }

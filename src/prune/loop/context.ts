@@ -4,6 +4,7 @@ import type { EngineCalls } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
 import type { Logins } from '../../lib/docker/logins.ts'
 import type { Identity } from '../controller/identity.ts'
+import type { openRepository } from '../git/repository.ts'
 import type { GitLimits } from '../git/run.ts'
 import type { LimitPolicy } from '../../model/sweep/limits.ts'
 
@@ -42,6 +43,8 @@ export interface LoopOptions {
   environment: Readonly<Record<string, string | undefined>>
   time: LoopTime
   gitLimits?: GitLimits
+  /** Replaces git, for tests that poll many times. */
+  openRepository?: typeof openRepository
   /** Registry credentials for an application's `registryAuth`. If absent, no registry is consulted. */
   logins?: ((secret: string | undefined) => Logins) | undefined
   /** Missing: the defaults, with the controller's opt-ins off. */

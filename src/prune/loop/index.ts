@@ -64,6 +64,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     knownHostsFile: options.knownHostsFile,
     ageKeyFile: options.ageKeyFile,
     environment: options.environment,
+    openRepository: options.openRepository,
     monotonic: () => time.monotonic(),
     ...(options.gitLimits && { limits: options.gitLimits }),
   })

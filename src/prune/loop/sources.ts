@@ -25,6 +25,7 @@ export interface SourcesOptions {
   environment: GitCall['environment']
   monotonic(): number
   limits?: GitLimits
+  openRepository?: typeof openRepository | undefined
 }
 
 export interface Sources {
@@ -52,7 +53,8 @@ export const createSources = (options: SourcesOptions): Sources => {
     const known = repositories.get(url)
     if (known) return known
     const { cache, credentials, knownHostsFile, environment } = options
-    const made = openRepository({
+    const open = options.openRepository ?? openRepository
+    const made = open({
       url,
       cache,
       knownHostsFile,
