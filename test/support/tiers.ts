@@ -35,7 +35,7 @@ const releaseOnly = [
   'test/house/run.test.ts',
   'test/prune/loop/real-adoption.test.ts',
   'test/action/ssh.test.ts',
-  'test/prune/sweep/real-{swarm,wanted}.test.ts',
+  'test/prune/sweep/real-{rollout,swarm,wanted}.test.ts',
 ]
 
 /** Files that run other or more tests in the release tier. */

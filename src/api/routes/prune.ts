@@ -224,7 +224,7 @@ const sweepRoutes = (app: Api, door: Door): void => {
     {
       schema: {
         operationId: 'letApplicationPass',
-        summary: 'Override the prune block from an application that cannot be planned',
+        summary: 'Override the prune block from an application that cannot be planned, or whose commit has not worked',
         description:
           'Lasts for one day, or until the application or its commit changes. The resources it last declared stay protected. Audited.',
         tags,

@@ -1,5 +1,6 @@
 /** The responses about applications: status, plans and history. */
 import { holdReasons } from '../../model/prune/holds.ts'
+import { rolloutStates } from '../../model/prune/rollout/types.ts'
 import { Type, type TSchema } from 'typebox'
 import { answer, component, flag, oneOf, orNull, ref, text, textOrNull, time, timeOrNull, whole, wholeOrNull } from './kinds.ts'
 import { pruneSweep } from './prune-sweeps.ts'
@@ -148,6 +149,21 @@ const EndedSyncRequest = component(
   'A requested sync and its outcome.',
 )
 
+const rolloutState = () => ({
+  state: oneOf(rolloutStates),
+  why: textOrNull({ description: 'Why it has not worked; null: it has.' }),
+  steadyAt: timeOrNull(),
+})
+const Rollout = component(
+  'Rollout',
+  {
+    ...rolloutState(),
+    workedAt: timeOrNull(),
+    services: Type.Array(Type.Object({ release: text(), service: text(), ...rolloutState() })),
+  },
+  'Whether the commit has worked: every declared service has run its spec for the grace period without a failure, or has completed.',
+)
+
 const policy = Type.Object({
   automated: flag(),
   intervalSeconds: Type.Number(),
@@ -172,6 +188,7 @@ export const Application = component(
     sync: oneOf(syncs, { description: 'Git compared with the release records on the Swarm.' }),
     health: oneOf(healths),
     drift: oneOf(drifts, { description: 'The live Swarm state compared with the last deployment.' }),
+    rollout: ref(Rollout),
     waitsForPerson: flag({ description: 'Changes are pending, and the policy requires a manual sync.' }),
     error: textOrNull({ description: 'The error from the latest reconciliation; null: it completed.' }),
     faults: faults(),
@@ -328,6 +345,7 @@ export const pruneComponents = [
   AppSet,
   SwarmPlace,
   Leftovers,
+  Rollout,
   Release,
   SyncRequest,
   EndedSyncRequest,

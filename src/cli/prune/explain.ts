@@ -28,9 +28,9 @@ export const defineExplain = (command: Command, cli: Cli): void => {
 
 export const defineLetPass = (command: Command, cli: Cli): void => {
   command
-    .summary('Unblock prune when an application cannot be planned')
+    .summary('Unblock prune when an application cannot be planned or has not worked')
     .description(
-      'An application that cannot be planned blocks all pruning on its Swarm, because it may have taken over a release that looks abandoned. This command confirms that it has not. The override lasts one day, or until the application or its commit changes. The resources that the application last declared stay protected.',
+      'An application that cannot be planned blocks all pruning on its Swarm, because it may have taken over a release that looks abandoned. This command confirms that it has not. It also ends the wait for a deployed commit to work, so that prune deletes what the commit dropped even if its services fail. The override lasts one day, or until the application or its commit changes. The resources that the application last declared stay protected.',
     )
     .argument('<application>')
     .option('--reason <text>', 'reason, for the audit log (required)')

@@ -1,6 +1,6 @@
 /** The health of a release's services, based only on their tasks. It is independent of whether they match the declaration. */
 import { nameIn, type Listing, type LiveObject, type LiveTask } from './diff/observed.ts'
-import { isMap, type Json, type JsonMap } from './document.ts'
+import { isMap, valueAt, type Json, type JsonMap } from './document.ts'
 
 /** Ordered from worst to best. */
 export type Health = 'unknown' | 'missing' | 'degraded' | 'progressing' | 'healthy'
@@ -26,7 +26,8 @@ export const healthOf = (names: readonly string[], services: Listing<LiveObject>
     if (live === undefined) return { service, health: 'missing', why: 'not found' }
     if (!tasks.ok) return { service, health: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
     const own = tasks.list.filter((one) => one.serviceId === live.ID)
-    return { service, ...healthOfService(live, own) }
+    const { health, why } = summarizeTasks(live, own)
+    return { service, health, why }
   })
   return { health: worst(of.map((one) => one.health)), services: of }
 }
@@ -45,35 +46,73 @@ const failed: ReadonlySet<string> = new Set(['failed', 'rejected', 'orphaned'])
 const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 const countOf = (value: Json | undefined, otherwise: number): number => (typeof value === 'number' ? value : otherwise)
 
-const healthOfService = (service: LiveObject, tasks: readonly LiveTask[]): HealthResult => {
+/** Servers commonly declare restart delays up to this long, in ns. */
+const longestServerDelay = 10e9
+
+/** Whether an exit with status 0 is a success: for good (`once`), until the next run (`periodic`), or not at all (`never`). */
+export const endingOf = (spec: JsonMap): 'job' | 'once' | 'periodic' | 'never' => {
+  const mode = mapOf(spec['Mode'])
+  if (isMap(mode['ReplicatedJob']) || isMap(mode['GlobalJob'])) return 'job'
+  const { Condition: condition, Delay: delay } = mapOf(valueAt(spec, ['TaskTemplate', 'RestartPolicy']))
+  if (condition === 'none' || condition === 'on-failure') return 'once'
+  return countOf(delay, 0) > longestServerDelay ? 'periodic' : 'never'
+}
+
+/** The tasks of a service's live spec at one moment. */
+export interface TaskSummary extends HealthResult {
+  running: LiveTask[]
+  /** Oldest first. */
+  failures: LiveTask[]
+  /** It is meant to end, and the last run of every replica succeeded. */
+  completed: boolean
+  /** Swarm paused the update before it reached every replica. */
+  halted: boolean
+}
+
+const isUp = (one: LiveTask): boolean => one.state === 'running' && one.desiredState === 'running'
+const lastOfEachPlace = (tasks: readonly LiveTask[]): LiveTask[] => [...new Map(tasks.map((one) => [placeOf(one), one])).values()]
+
+export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[]): TaskSummary => {
   const mode = mapOf(service.Spec['Mode'])
-  const template = mapOf(service.Spec['TaskTemplate'])
-  const state = service.UpdateStatus?.State
-  if (state === 'paused' || state === 'rollback_paused')
-    return {
-      health: 'degraded',
-      why: `${state === 'paused' ? 'update' : 'rollback'} paused: ${service.UpdateStatus?.Message ?? ''}`,
-    }
-  // Tasks of an earlier template keep running during an update and do not count. If only the placement changed, Swarm keeps them for good.
-  const placed = { Placement: template['Placement'] ?? null }
-  const current = tasks.filter((one) => sameTask(one.state === 'running' ? { ...one.spec, ...placed } : one.spec, template))
-  if (isMap(mode['ReplicatedJob']) || isMap(mode['GlobalJob'])) return healthOfJob(mode, current)
-  const repeats = mapOf(template['RestartPolicy'])['Condition']
-  const once = repeats === 'none' || repeats === 'on-failure'
-  const up = current.filter((one) => one.state === 'running' && one.desiredState === 'running')
-  // A task that is not restarted after success is healthy once it has completed.
-  const done = once ? current.filter((one) => one.state === 'complete') : []
-  const healthyPlaces = new Set([...up, ...done].map(placeOf))
+  const ending = endingOf(service.Spec)
+  const tasks = listed.toSorted((a, b) => a.createdMs - b.createdMs)
+  const template = templateText(mapOf(service.Spec['TaskTemplate']))
+  // Tasks of an earlier template keep running during an update and do not count.
+  const current = tasks.filter((one) => templateText(one.spec) === template)
+  const running = current.filter(isUp)
+  const failures = current.filter((one) => failed.has(one.state))
+  if (ending === 'job') {
+    const job = healthOfJob(mode, current)
+    return { ...job, running, failures, completed: job.health === 'healthy' && current.length > 0, halted: false }
+  }
+  // The next run of a periodic service already exists as a task while it waits.
+  const runs = ending === 'periodic' ? tasks.filter((one) => one.state === 'complete' || failed.has(one.state)) : tasks
+  const done = ending === 'never' ? [] : lastOfEachPlace(runs).filter((one) => one.state === 'complete' && current.includes(one))
+  const healthyPlaces = new Set([...running, ...done].map(placeOf))
   const places = isMap(mode['Global']) ? nodesOf(tasks, current, healthyPlaces) : countOf(mapOf(mode['Replicated'])['Replicas'], 1)
+  const outdated = tasks.filter((one) => isUp(one) && !current.includes(one))
+  const summary = { running, failures, completed: false, halted: false }
   if (healthyPlaces.size >= places) {
-    if (state === 'updating' || state === 'rollback_started') return { health: 'progressing', why: 'update in progress' }
-    return healthy
+    if (outdated.length > 0) return { ...summary, health: 'progressing', why: 'tasks of an earlier spec are still running' }
+    return { ...summary, ...healthy, completed: places > 0 && done.length >= places }
   }
   const missing = `${healthyPlaces.size} of ${places} running`
-  const trouble = current.filter((one) => failed.has(one.state) && !healthyPlaces.has(placeOf(one)))
-  const [last] = trouble.toReversed()
+  const { State: update = '', Message: message } = service.UpdateStatus ?? {}
+  const reached = new Set(current.map(placeOf))
+  if (update.endsWith('paused') && reached.size < places && tasks.length > 0) {
+    const why = `${update === 'paused' ? 'update' : 'rollback'} paused: ${message}; ${missing}`
+    return { ...summary, health: 'degraded', why, halted: true }
+  }
+  const lacking = current.filter((one) => !healthyPlaces.has(placeOf(one)))
+  return { ...summary, ...healthOfLacking(missing, lacking) }
+}
+
+/** @param tasks those of the replicas that are neither running nor completed */
+const healthOfLacking = (missing: string, tasks: readonly LiveTask[]): HealthResult => {
+  const trouble = tasks.filter((one) => failed.has(one.state))
+  const last = trouble.at(-1)
   if (last) return { health: 'degraded', why: `${missing}; ${trouble.length} failed: ${last.message}` }
-  const waiting = current.find((one) => one.state === 'pending' && one.message !== '')
+  const waiting = tasks.find((one) => one.state === 'pending' && one.message !== '')
   return { health: 'progressing', why: waiting ? `${missing}; one is waiting: ${waiting.message}` : missing }
 }
 
@@ -108,9 +147,10 @@ const healthOfJob = (mode: JsonMap, tasks: readonly LiveTask[]): HealthResult =>
 }
 
 /**
- * Whether a task was created from this template. The Engine reports both in the same form, except that only the service's has `Runtime`.
+ * Equal for a task and the template that it was created from. Only the service's template has `Runtime`, and Swarm keeps a task if only
+ * the placement changed.
  */
-const sameTask = ({ Runtime: _, ...task }: JsonMap, { Runtime: __, ...template }: JsonMap): boolean => textOf(task) === textOf(template)
+const templateText = ({ Runtime: _, Placement: __, ...template }: JsonMap): string => textOf(template)
 
 const textOf = (value: Json): string => {
   const tidy = (one: Json): Json | undefined => {

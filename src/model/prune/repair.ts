@@ -30,7 +30,7 @@ export const repairsOf = (plan: ReleasePlan, swarm: Observed, tasksOf: (serviceI
     const tasks = tasksOf([service.ID])
     const isDegraded = (): boolean => healthOf([name], swarm.services, tasks).health === 'degraded'
     if (hasDeadReference(service, swarm)) repairs.set(name, action === 'rolled-back' ? 'rollback' : 'reference')
-    else if (action === 'rolled-back' && isDegraded()) repairs.set(name, 'rollback')
+    else if (action === 'rolled-back' && (service.UpdateStatus?.State === 'rollback_paused' || isDegraded())) repairs.set(name, 'rollback')
     else if (tasks.ok && tasks.list.some((task) => failedToPull(service, task)) && isDegraded()) repairs.set(name, 'pull')
   }
   return repairs

@@ -50,6 +50,8 @@ export interface SwarmTask {
   message: string
   /** Of a job: which run of it. */
   jobIteration: number | null
+  /** In ms of the manager's clock; 0 if unknown. */
+  createdMs: number
   labels: Labels
   /** The task template of its service, as that was when the task was made. */
   spec: Record<string, unknown>
@@ -159,6 +161,7 @@ const taskOf = (value: unknown): SwarmTask => {
     desiredState: text(raw['DesiredState']),
     message: redact(text(status['Err']) || text(status['Message'])),
     jobIteration: typeof iteration === 'number' ? iteration : null,
+    createdMs: Date.parse(text(raw['CreatedAt'])) || 0,
     labels: labelsOf(raw['Labels']),
     spec: rawOf(raw['Spec']),
   }

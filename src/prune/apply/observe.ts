@@ -88,6 +88,12 @@ const withUnlisted = async (
   return { networks: listed, unlisted }
 }
 
+const listNetworks = async (swarm: Swarm, signal: AbortSignal): Promise<Listing<LiveNetwork>> =>
+  listingOf(await swarm.networks.list({}, { signal }), ({ id, name, spec }) => ({ ...jsonOf(spec), Id: id, Name: name }))
+
+export const observeNetworks = async (swarm: Swarm, services: Listing<LiveObject>, signal: AbortSignal): ReturnType<typeof withUnlisted> =>
+  withUnlisted(swarm, await listNetworks(swarm, signal), services, signal)
+
 /** The client negotiated the version before its first request, so this makes no call. */
 const apiVersionOf = async (engine: EngineCalls & Partial<Pick<EngineClient, 'version'>>, signal: AbortSignal): Promise<string | null> =>
   (await engine.version?.(signal).catch(() => null)) ?? null
@@ -96,13 +102,12 @@ export const observe = async (swarm: Swarm, signal: AbortSignal): Promise<Observ
   const context = { signal }
   const [{ services, tasks }, listed, configs, secrets, apiVersion] = await Promise.all([
     observeServices(swarm, signal),
-    swarm.networks.list({}, context),
+    listNetworks(swarm, signal),
     swarm.configs.list({}, context),
     swarm.secrets.list({}, context),
     apiVersionOf(swarm.engine, signal),
   ])
-  const liveNetworks = listingOf(listed, ({ id, name, spec }): LiveNetwork => ({ ...jsonOf(spec), Id: id, Name: name }))
-  const { networks, unlisted } = await withUnlisted(swarm, liveNetworks, services, signal)
+  const { networks, unlisted } = await withUnlisted(swarm, listed, services, signal)
   const objects: Observed = {
     services,
     networks,

@@ -1,76 +1,65 @@
-/** The barrier between waves: waits until a wave's services are healthy, or reports that they will not be. */
-import { nameIn, type Listing, type LiveObject, type LiveTask } from '../../model/prune/diff/observed.ts'
-import { rolledBackText, wasRolledBack } from '../../model/prune/diff/compare.ts'
-import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
+/** The barrier between waves: waits until the releases have worked, or reports that they will not. */
+import { tasksByService } from '../../model/prune/diff/by-release.ts'
+import { rolloutOf } from '../../model/prune/rollout/index.ts'
+import { monitorMs } from '../../model/prune/rollout/service.ts'
+import type { RolloutHistory, RolloutInput, RolloutRelease } from '../../model/prune/rollout/types.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
-import { observeServices } from './observe.ts'
+import { observeNetworks, observeServices } from './observe.ts'
 
 export interface Waiting {
-  /** A monotonic clock, in ms (I4). */
-  monotonic(): number
+  /** In ms, on the same scale as the history. */
+  now(): number
   /** Resolves after that many ms, or at once when the signal fires. */
   pause(ms: number): Promise<void>
   signal: AbortSignal
-}
-
-export interface Settling {
-  release: string
-  /** The Swarm names of the services that it declares. */
-  services: readonly string[]
-  /** Those that already matched their declaration. Swarm keeps reporting a completed rollback after git is reverted to that spec. */
-  unchanged?: readonly string[]
+  timeoutMs: number
 }
 
 export type Settled =
-  | { kind: 'healthy' }
-  /** These releases did not become healthy in time. Those that could not be read have health `unknown`. */
-  | { kind: 'timed-out'; releases: { release: string; health: ReleaseHealth }[] }
-  /** The Swarm rolled services back or paused their update, so waiting longer cannot help. */
-  | { kind: 'failed'; releases: { release: string; services: string[]; why: string }[] }
+  | { kind: 'worked'; history: RolloutHistory }
+  /** `failed`: waiting longer cannot help. */
+  | { kind: 'timed-out' | 'failed'; why: string }
   | { kind: 'cancelled' }
 
 const pollEveryMs = 1000
 
-/**
- * Each poll takes two listings, however many releases there are. Two consecutive polls must be healthy, because a Swarm starts an update
- * with a short delay.
- */
-export const settle = async (swarm: Swarm, waiting: Waiting, releases: readonly Settling[], timeoutMs: number): Promise<Settled> => {
-  const end = waiting.monotonic() + timeoutMs
-  let before = false
-  for (;;) {
-    if (waiting.signal.aborted) return { kind: 'cancelled' }
-    const { services, tasks } = await observeServices(swarm, waiting.signal)
-    const stopped = stoppedIn(releases, services)
-    if (stopped.length > 0) return { kind: 'failed', releases: stopped }
-    const unhealthy = unhealthyIn(releases, services, tasks)
-    if (unhealthy.length === 0 && before) return { kind: 'healthy' }
-    before = unhealthy.length === 0
-    // If this poll was healthy, allow the confirming one even after the deadline.
-    if (waiting.monotonic() >= end && !before) return { kind: 'timed-out', releases: unhealthy }
+/** Each poll takes two listings, however many releases there are. A `monitor` period that began in time may end after the timeout. */
+export const settle = async (
+  swarm: Swarm,
+  waiting: Waiting,
+  releases: readonly RolloutRelease[],
+  earlier: RolloutHistory,
+): Promise<Settled> => {
+  const end = waiting.now() + waiting.timeoutMs
+  const latest = end + Math.max(0, ...releases.flatMap((one) => one.services.map(monitorMs)))
+  let history = earlier
+  let names: Map<string, string> | null = null
+  while (!waiting.signal.aborted) {
+    const now = waiting.now()
+    const seen = await observeServices(swarm, waiting.signal)
+    let services: RolloutInput['services'] = seen.services
+    if (names === null && services.ok) {
+      const { networks, unlisted } = await observeNetworks(swarm, services, waiting.signal)
+      if (networks.ok) names = new Map([...unlisted, ...networks.list.map((one) => [one.Id, one.Name] as const)])
+      else services = networks
+    }
+    const networkName = (id: string): string => names?.get(id) ?? id
+    const check = rolloutOf({
+      releases,
+      services,
+      tasksOf: tasksByService(seen.tasks),
+      networkName,
+      before: { step: 'wave' },
+      history,
+      now,
+    })
+    const { why, steadyAt } = check.rollout
+    // A later barrier may ask about releases that this one does not.
+    history = { ...history, services: { ...history.services, ...check.history.services } }
+    if (why === null) return { kind: 'worked', history }
+    if (check.stuck) return { kind: 'failed', why }
+    if (now >= end && (steadyAt ?? Infinity) > latest) return { kind: 'timed-out', why }
     await waiting.pause(pollEveryMs)
   }
-}
-
-const unhealthyIn = (
-  releases: readonly Settling[],
-  services: Listing<LiveObject>,
-  tasks: Listing<LiveTask>,
-): { release: string; health: ReleaseHealth }[] =>
-  releases
-    .map(({ release, services: names }) => ({ release, health: healthOf(names, services, tasks) }))
-    .filter(({ health }) => health.health !== 'healthy')
-
-const stoppedIn = (releases: readonly Settling[], services: Listing<LiveObject>): Extract<Settled, { kind: 'failed' }>['releases'] => {
-  if (!services.ok) return []
-  return releases.flatMap(({ release, services: names, unchanged = [] }) => {
-    const declared = services.list.filter(({ Spec }) => names.includes(nameIn(Spec)))
-    const isReverted = (one: LiveObject): boolean =>
-      one.UpdateStatus?.State === 'rollback_completed' && unchanged.includes(nameIn(one.Spec))
-    const stopped = declared.filter((one) => (wasRolledBack(one) && !isReverted(one)) || one.UpdateStatus?.State === 'paused')
-    const [first] = stopped
-    if (first === undefined) return []
-    const why = wasRolledBack(first) ? rolledBackText(first) : `Swarm stopped the update: ${first.UpdateStatus?.Message ?? ''}`
-    return [{ release, services: stopped.map(({ Spec }) => nameIn(Spec)), why }]
-  })
+  return { kind: 'cancelled' }
 }

@@ -3,12 +3,10 @@
  * by itself.
  */
 import type { AppSet } from '../../model/prune/app-set.ts'
-import type { DeclaredRelease } from '../../model/prune/places.ts'
 import { known, unread } from '../../model/prune/sweep/facts.ts'
 import { declarationOf, type Declarations } from '../sweep/declarations.ts'
 import type { LoopContext } from './context.ts'
 import type { Entry } from './entry.ts'
-import { planApplication } from './plan.ts'
 import type { Sources } from './sources.ts'
 import type { Swarms } from './swarm-place.ts'
 
@@ -48,29 +46,6 @@ export const dueAtOnce = (entry: Entry): void => {
   const due = (): void => void (entry.dueAt = Math.min(entry.dueAt, entry.shown.plannedAt ?? 0))
   if (entry.running === null) due()
   else void entry.running.then(due)
-}
-
-/**
- * The last reconciliation may be hours old. An application that is no longer healthy stops counting as converged, and is planned at once.
- */
-export const checkHealth = async (
-  { entries, swarms }: Running,
-  names: ReadonlySet<string>,
-  others: DeclaredRelease[],
-  { controllerId, identity: { signer }, time }: LoopContext,
-): Promise<void> => {
-  const askedMs = time.monotonic()
-  for (const [name, entry] of entries) {
-    const { application, rendered, shown } = entry
-    if (!names.has(name) || rendered === null || shown.health !== 'healthy') continue
-    const found = swarms.found(application.swarm)
-    if (found.kind !== 'found') continue
-    const { clusterId, snapshots } = found.place
-    const { health } = planApplication(application, rendered, await snapshots.after(askedMs), { clusterId, controllerId, signer, others })
-    if (health === 'healthy') continue
-    entry.shown = { ...entry.shown, health: 'unknown' }
-    dueAtOnce(entry)
-  }
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Drift, Health, Sync } from '../../model/prune/application.ts'
 import { specHash } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { DeclaredFrom, ApplicationFacts } from '../../model/prune/holds.ts'
+import { noHistory, unknownRollout, type Rollout, type RolloutHistory, type RolloutRelease } from '../../model/prune/rollout/types.ts'
 import type { ApplicationRow, ApplicationStatus } from '../../store/prune/applications.ts'
 import type { Rendered } from './render.ts'
 import type { ReleasePlanView, ReleaseView } from './service.ts'
@@ -23,9 +24,12 @@ export interface StoredBody {
   waitsForPerson: boolean
   /** The commit that its revision resolves to; null if the latest reconciliation could not resolve it. */
   resolved: string | null
+  /** Both are missing in rows that earlier versions wrote. */
+  rollout?: Rollout
+  rolloutHistory?: RolloutHistory
 }
 
-export interface Shown extends StoredBody {
+export interface Shown extends Omit<StoredBody, 'rollout' | 'rolloutHistory'> {
   clusterId: string | null
   /** The commit of the displayed plan. */
   commit: string | null
@@ -47,6 +51,13 @@ export interface Entry {
   state: 'waiting' | 'active' | 'draining'
   shown: Shown
   rendered: Rendered | null
+  /** Whether its commit has worked. Sweeps update this too, so it is not part of `shown`. */
+  rollout: Rollout
+  rolloutHistory: RolloutHistory
+  /** The releases that `rollout` is about; null until this process has a complete plan. */
+  rolloutReleases: readonly RolloutRelease[] | null
+  /** Consecutive reconciliations that could not reach git or the Swarm. Only these slow the polling. */
+  outages: number
   /** Whether this process has finished a reconciliation of it. */
   reconciled: boolean
   /** When the next reconciliation is due, in ms of the store's clock. */
@@ -117,6 +128,10 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     // A commit that another process resolved may be outdated.
     shown: { ...before, resolved: null, failures: row?.spec_hash === hash ? before.failures : 0 },
     rendered: null,
+    rollout: unknownRollout,
+    rolloutHistory: parsed<StoredBody>(row?.body ?? null)?.rolloutHistory ?? noHistory,
+    rolloutReleases: null,
+    outages: 0,
     reconciled: false,
     dueAt: now,
     running: null,
@@ -130,9 +145,18 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
 }
 
 /** The status as it is stored in its row. */
-export const statusOf = ({ application, specHash: hash, state, shown, dueAt, running }: Entry): ApplicationStatus => {
+export const statusOf = ({
+  application,
+  specHash: hash,
+  state,
+  shown,
+  dueAt,
+  running,
+  rollout,
+  rolloutHistory,
+}: Entry): ApplicationStatus => {
   const { releases, error, faults, waitsForPerson, resolved } = shown
-  const body: StoredBody = { releases, error, faults, waitsForPerson, resolved }
+  const body: StoredBody = { releases, error, faults, waitsForPerson, resolved, rollout, rolloutHistory }
   return {
     application: application.name,
     cluster_id: shown.clusterId,

@@ -23,12 +23,13 @@ import { createEntry, applicationFactsOf, statusOf, type Entry } from './entry.t
 import { createLeader } from './leader.ts'
 import { leftoversOf } from './leftovers.ts'
 import { reconcile, type ReconcileContext } from './reconcile.ts'
+import { recheckRollouts } from './rollout.ts'
 import type { AppSetView, LeftoversView, SwarmView } from './service.ts'
 import { reportSignatures } from './signatures.ts'
 import { togetherMs, type Sources } from './sources.ts'
 import type { Swarms } from './swarm-place.ts'
 import { about } from './status-events.ts'
-import { checkHealth, clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './declarations.ts'
+import { clusterOf, declarationsOf, dueAtOnce, resolveAgain } from './declarations.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import type { SweepParts } from '../sweep/context.ts'
 import { createSweeper } from '../sweep/index.ts'
@@ -110,12 +111,15 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     hostname,
     declarations: () =>
       declarationsOf({ entries, swarms, appSet, followed, unloaded: broken ?? keeper.view().faults.map(faultLine).join('; ') }),
-    async refresh(clusterId, moved) {
+    async refresh(clusterId) {
       // A load in progress may have read the app set long ago.
       await loading
       await beginLoad(await store.now())
       await resolveAgain({ entries, swarms }, sources, clusterId, context)
-      await checkHealth({ entries, swarms }, moved, declared(), context)
+    },
+    recheck(names) {
+      const named = [...entries.values()].filter((one) => names.includes(one.application.name))
+      return recheckRollouts(named, swarms, context, pruning.graceMs)
     },
     wake(name) {
       const entry = entries.get(name)
@@ -126,7 +130,16 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     [...entries.values()]
       .flatMap((one) => (clusterOf(swarms, one) === clusterId ? (one.rendered?.releases ?? []) : []))
       .map((one) => one.objects)
-  const reconcileContext: ReconcileContext = { loop: context, leader, sources, swarms, declared, rendered, sweeper }
+  const reconcileContext: ReconcileContext = {
+    loop: context,
+    leader,
+    sources,
+    swarms,
+    declared,
+    rendered,
+    sweeper,
+    graceMs: pruning.graceMs,
+  }
 
   /** The gate and the declarations, from one snapshot of all applications. */
   const pruneBlocks = (): PruneBlocks =>
@@ -195,6 +208,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       entry.application = application
       entry.specHash = hash
       entry.shown = { ...entry.shown, failures: 0 }
+      entry.outages = 0
       dueAtOnce(entry)
       entry.hurry.abort(new Error('the application changed in the app set'))
     }

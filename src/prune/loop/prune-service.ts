@@ -131,8 +131,8 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     explain: async (key) => explainPrune(store, await status(), key),
 
     async letPass(name, { actor, reason }) {
-      await rowOf(name)
-      return overrideBlock(store, await status(), actor, name, reason)
+      const row = await rowOf(name)
+      return overrideBlock(store, await status(), actor, row, reason)
     },
     async apply(name, { approve, actor }) {
       if (approve !== undefined && !/^[0-9a-f]{64}$/.test(approve))

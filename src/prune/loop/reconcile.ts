@@ -9,6 +9,7 @@ import { adopts } from '../../model/prune/adoption.ts'
 import { decideSync, nextReconcileMs, type RequestOutcome } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
+import { unknownRollout } from '../../model/prune/rollout/types.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { endRequest, saveApplication } from '../../store/prune/applications.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -21,8 +22,10 @@ import type { LoopContext } from './context.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
 import type { Leader } from './leader.ts'
 import { imagesToDeploy, planApplication, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
-import { renderApplication } from './render.ts'
+import { renderApplication, type Rendered } from './render.ts'
+import { checkRollout } from './rollout.ts'
 import type { EndedRequestView, RequestView } from './service.ts'
+import type { Snapshot } from './snapshots.ts'
 import type { Sources } from './sources.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
 import { about, statusEvents, newlyUnhealthy, synced, syncStarted } from './status-events.ts'
@@ -44,6 +47,7 @@ export interface ReconcileContext {
   /** The releases that all applications last rendered for a Swarm. */
   rendered(clusterId: string): ReleaseObjects[]
   sweeper: Pick<Sweeper, 'beforeApply'>
+  graceMs: number
 }
 
 /** Another process is now active, so this one must report nothing more. */
@@ -137,7 +141,9 @@ const finish = async (context: ReconcileContext, entry: Entry, request: string |
   const { application, shown } = entry
   const failures = end.failed ? shown.failures + 1 : 0
   const now = await context.loop.store.now()
-  const inMs = nextReconcileMs(application.syncPolicy.intervalMs, failures)
+  // A bad commit is fixed by the next one, so it must not slow the polling.
+  entry.outages = end.failed && shown.resolved === null ? entry.outages + 1 : 0
+  const inMs = nextReconcileMs(application.syncPolicy.intervalMs, entry.outages)
   // A rollout is checked again soon, so that its health does not stay at `progressing` for a whole interval.
   const soon = end.held === true || (end.outcome === 'applied' && shown.health === 'progressing')
   entry.dueAt = end.again === true ? now : now + (soon ? Math.min(deferMs, inMs) : inMs)
@@ -211,6 +217,8 @@ const apply = async (
       drift: request !== null ? 'repair' : application.driftDetection === 'live' ? 'converge' : 'leave',
       logins: context.loop.logins?.(application.registryAuth),
       exactly: request !== null && request.approve !== null,
+      history: entry.rolloutHistory,
+      startedAt: now,
       slots: place.slots,
       time: context.loop.time,
       hurry: entry.hurry.signal,
@@ -237,6 +245,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     faults: readonly Fault[] = [],
     resolved: string | null = null,
   ): Promise<{ end: End; synced: false }> => {
+    if (planned === null) entry.rollout = unknownRollout
     await record(context, entry, failedShown(entry.shown, planned, resolved))
     return { end: { outcome: 'failed', text, failed: true, faults }, synced: false }
   }
@@ -244,21 +253,26 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   if (found.kind === 'unknown')
     return fail(application.swarm === '' ? `the Swarm: ${found.why}` : `Swarm ${application.swarm}: ${found.why}`, null)
   const { place } = found
-  const around = () => ({
-    clusterId: place.clusterId,
-    controllerId: loop.controllerId,
-    signer: loop.identity.signer,
-    others: context.declared(),
-    rendered: context.rendered(place.clusterId),
-  })
+  const plan = async (declared: Rendered, reading: Promise<Snapshot>): Promise<PlannedApplication> => {
+    const [now, seen] = await Promise.all([loop.store.now(), reading])
+    const planned = planApplication(application, declared, seen, {
+      clusterId: place.clusterId,
+      controllerId: loop.controllerId,
+      signer: loop.identity.signer,
+      others: context.declared(),
+      rendered: context.rendered(place.clusterId),
+    })
+    checkRollout(entry, planned, seen, now, context.graceMs)
+    return planned
+  }
   const rendered = await renderApplication(sources, application, specHash, entry.rendered, signal, askedMs)
   if (!rendered.ok) {
     const before = entry.rendered
-    const planned = before === null ? null : planApplication(application, before, await snapshot(place), around())
+    const planned = before === null ? null : await plan(before, snapshot(place))
     return fail(rendered.error, planned, rendered.faults, rendered.commit)
   }
   entry.rendered = rendered.rendered
-  const planned = planApplication(application, rendered.rendered, await snapshot(place), around())
+  const planned = await plan(rendered.rendered, snapshot(place))
   // Sweeps must see the versioned names of configs and secrets as the declared ones.
   const releases = planned.parts.map((part) => ({ entry: part.entry, objects: part.objects, warnings: part.warnings }))
   entry.rendered = { ...rendered.rendered, releases }
@@ -318,7 +332,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   entry.prunesFirstAt = null
   const { end, outcome } = await apply(context, entry, place, planned, request, writer)
   // Plan again from the live state, also after a failure.
-  const confirmed = planApplication(application, rendered.rendered, await place.snapshots.within(0), around())
+  const confirmed = await plan(rendered.rendered, place.snapshots.within(0))
   await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed, await loop.store.now()), waitsForPerson: false })
   if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
     const text = `${end.text}; changes are still pending after the sync`

@@ -12,6 +12,7 @@ import type { PlanAction } from '../../model/prune/diff/plan.ts'
 import type { Fault } from '../../model/prune/fault.ts'
 import type { PruneHold } from '../../model/prune/holds.ts'
 import type { SwarmKind } from '../../model/prune/names.ts'
+import type { Rollout } from '../../model/prune/rollout/types.ts'
 import type { Source } from '../../model/prune/source.ts'
 import type { PruneItemView, PruneSweepView } from '../sweep/view-types.ts'
 
@@ -156,6 +157,8 @@ export interface ApplicationView {
   sync: Sync
   health: Health
   drift: Drift
+  /** Whether `commit` has worked, and the state of each service that it declares. */
+  rollout: Rollout
   /** There are changes, and they need a manual sync. */
   waitsForPerson: boolean
   /** The latest reconciliation's error; null if it succeeded. */

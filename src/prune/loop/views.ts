@@ -1,5 +1,6 @@
 /** Converts stored rows to views. */
 import type { Application } from '../../model/prune/app-set.ts'
+import { unknownRollout } from '../../model/prune/rollout/types.ts'
 import type { ApplicationRow, AppSetRow } from '../../store/prune/applications.ts'
 import type { StoredBody, StoredPlan } from './entry.ts'
 import type { StoredAppSet } from './loop.ts'
@@ -22,6 +23,7 @@ export const applicationView = (row: ApplicationRow): ApplicationView => {
     sync: row.sync,
     health: row.health,
     drift: row.drift,
+    rollout: body.rollout ?? unknownRollout,
     waitsForPerson: body.waitsForPerson,
     error: body.error,
     faults: body.faults,

@@ -1,12 +1,14 @@
 /**
- * Applies an application wave by wave. A wave starts when all earlier ones are written and healthy, and never after a failed one. Releases
- * that an earlier reconciliation left unhealthy or rolled back are checked too, so that neither a crash nor a retry opens the barrier.
+ * Applies an application wave by wave. A wave starts when all earlier ones have worked, and never after a failed one. Releases that an
+ * earlier reconciliation wrote are checked too, so that neither a crash nor a retry opens the barrier.
  */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
+import type { RolloutHistory } from '../../model/prune/rollout/types.ts'
 import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../apply/release.ts'
-import { settle, type Settled, type Settling } from '../apply/settle.ts'
+import { settle } from '../apply/settle.ts'
 import type { RecordsContext } from '../records/write.ts'
 import type { PlannedPart } from './plan.ts'
+import { rolloutRelease } from './rollout.ts'
 import type { Slots } from './slots.ts'
 
 export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins'> {
@@ -17,6 +19,9 @@ export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins'> {
   policy: Pick<SyncPolicy, 'historyMax' | 'timeoutMs' | 'wait'>
   /** Applies exactly the planned changes, or nothing. */
   exactly: boolean
+  history: RolloutHistory
+  /** In ms of the store's clock. */
+  startedAt: number
   slots: Slots
   time: { monotonic(): number; pause(ms: number, signal: AbortSignal): Promise<void> }
   /** Interrupts a wait when newer work supersedes it. Writes in progress finish. */
@@ -38,24 +43,6 @@ const needsWrite = ({ planned }: PlannedPart, drift: WavesInput['drift']): boole
   planned.sync === 'out-of-sync' ||
   (drift === 'repair' && planned.broken) ||
   (drift !== 'leave' && planned.drift.entries.some((one) => one.drift === 'modified' || one.drift === 'missing'))
-
-const isRolledBack = ({ planned }: PlannedPart): boolean => planned.drift.entries.some((one) => one.drift === 'rolled-back')
-
-const settlingOf = ({ entry, objects, planned }: PlannedPart): Settling => ({
-  release: entry.name,
-  services: objects.services.map((one) => one.Name),
-  unchanged: planned.plan.entries.flatMap(({ kind, action, name }) => (kind === 'service' && action === 'unchanged' ? [name] : [])),
-})
-
-const settledText = (settled: Extract<Settled, { kind: 'timed-out' | 'failed' }>, timeoutMs: number): string =>
-  settled.kind === 'failed'
-    ? settled.releases.map((one) => `${one.release} did not become healthy: ${one.why}`).join('; ')
-    : `${settled.releases
-        .map(
-          ({ release, health }) =>
-            `${release} is ${health.health}${health.services.flatMap(({ why }) => (why === null ? [] : [`, ${why}`])).join('')}`,
-        )
-        .join('; ')}, ${timeoutMs / 1000} s after it was applied`
 
 const failureText = (release: string, outcome: Exclude<ReleaseOutcome, { kind: 'deployed' | 'unchanged' }>): string => {
   switch (outcome.kind) {
@@ -120,25 +107,30 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
   const { parts, policy, drift, time } = input
   const progress: Progress = { summary: [], wrote: false, failures: [], written: [] }
   const waves = [...Map.groupBy(parts, ({ entry }) => entry.wave)].toSorted(([a], [b]) => a - b).map(([, wave]) => wave)
+  const startedMs = time.monotonic()
+  let { history } = input
   const waiting = {
-    monotonic: () => time.monotonic(),
+    now: () => input.startedAt + time.monotonic() - startedMs,
+    timeoutMs: policy.timeoutMs,
     pause: (ms: number) => time.pause(ms, AbortSignal.any([context.signal, input.hurry])),
     signal: AbortSignal.any([context.signal, input.hurry]),
   }
   /**
-   * Undefined if the releases are healthy, otherwise why not; null if the wait was interrupted. An earlier healthy rollback blocks a new
+   * Undefined if the releases have worked, otherwise why not; null if the wait was interrupted. An earlier healthy rollback blocks a new
    * revision in `next`, which may depend on the update that failed, but not the correction of drift.
    */
   const barrier = async (behind: readonly PlannedPart[], next: readonly PlannedPart[] = []): Promise<string | null | undefined> => {
     const deploys = next.some((part) => part.planned.sync === 'out-of-sync')
-    const unsettled = behind.filter(
-      (part) => progress.written.includes(part) || part.planned.health.health !== 'healthy' || (deploys && isRolledBack(part)),
-    )
+    const unsettled = behind.filter((part) => progress.written.includes(part) || part.planned.health.health !== 'healthy' || deploys)
     const left = unsettled.filter((part) => part.objects.services.length > 0)
     if (left.length === 0) return undefined
-    const settled = await settle(context.swarm, waiting, left.map(settlingOf), policy.timeoutMs)
-    if (settled.kind === 'healthy') return undefined
-    return settled.kind === 'cancelled' ? null : settledText(settled, policy.timeoutMs)
+    const releases = left.map(rolloutRelease).map((one) => ({ ...one, revision: one.revision ?? 'just deployed' }))
+    const settled = await settle(context.swarm, waiting, releases, history)
+    if (settled.kind === 'cancelled') return null
+    if (settled.kind !== 'worked')
+      return settled.kind === 'failed' ? settled.why : `${settled.why}, after waiting ${policy.timeoutMs / 1000} s`
+    history = settled.history
+    return undefined
   }
   let error: string | null = null
   for (const [index, wave] of waves.entries()) {

@@ -1,6 +1,7 @@
 /** The context that all parts of a sweep share. */
 import { defaultLimits } from '../../model/sweep/limits.ts'
 import { releaseKey, swarmScope, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import type { HoldOverride } from '../../model/prune/sweep/gate.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
@@ -25,11 +26,10 @@ export interface SweepParts {
   /** This process's hostname. In a container, it is a prefix of the container's id. */
   hostname: string
   declarations(): Declarations
-  /**
-   * Reloads the app set, and resolves the commits of that Swarm's applications again.
-   * @param moved applications that left an old copy on this Swarm; the health of their new copy is checked again
-   */
-  refresh(clusterId: string, moved: ReadonlySet<string>): Promise<void>
+  /** Reloads the app set, and resolves the commits of that Swarm's applications again. */
+  refresh(clusterId: string): Promise<void>
+  /** Checks again whether these applications have worked, each at its destination. */
+  recheck(applications: readonly string[]): Promise<void>
   /** Makes the application's next reconciliation due at once. */
   wake(application: string): void
 }
@@ -39,6 +39,7 @@ export interface Sweep extends SweepParts, PrunePlace {
   place: SwarmPlace
   signal: AbortSignal
   declared: Declarations
+  overrides: readonly HoldOverride[]
   /** `basisOf(declared)`. */
   basis: string
   /** By object id: how many consecutive deletes the Swarm refused as "in use", and the time of the last, in ms. A restart resets it. */

@@ -1,5 +1,6 @@
 /** A snapshot of all applications' declarations. The gate and everything that a sweep spares come from the same snapshot. */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
+import type { Rollout } from '../../model/prune/rollout/types.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { countsAsPlan, type GateApplication, type GateSnapshot } from '../../model/prune/sweep/gate.ts'
 import type { Progress } from '../../model/prune/sweep/ordering.ts'
@@ -10,8 +11,9 @@ import { applicationFactsOf, type Entry } from '../loop/entry.ts'
 export interface Declaration extends GateApplication {
   policy: SyncPolicy
   progress: Progress
-  /** Deployed and healthy. */
+  /** Its current commit is deployed at its destination. */
   converged: boolean
+  rollout: Rollout
   /** As they were last rendered. */
   releases: readonly ReleaseObjects[]
 }
@@ -31,17 +33,33 @@ export const declarationOf = (entry: Entry, found: string | null): Declaration =
   const gate = { application, clusterId, specHash, commit, plan, starting: !entry.reconciled }
   const current = rendered !== null && countsAsPlan(gate)
   const synced = current && found !== null && shown.sync === 'synced'
-  const converged = synced && shown.health === 'healthy'
-  const applied = policy.wait ? converged : synced
+  // `pruneFirst` does not wait for the rollout, but `wait` still delays the objects that are pruned after its apply.
+  const applied = synced && (!policy.pruneFirst || !policy.wait || shown.health === 'healthy')
   const progress = applied ? 'applied' : current && entry.prunesFirstAt === commit ? 'prune-first' : 'pending'
-  return { ...gate, policy, progress, converged, releases: rendered?.releases.map((one) => one.objects) ?? [] }
+  return {
+    ...gate,
+    policy,
+    progress,
+    converged: synced,
+    rollout: entry.rollout,
+    releases: rendered?.releases.map((one) => one.objects) ?? [],
+  }
 }
 
 /** The text changes whenever something that a sweep relies on changes. The commit and the spec hash represent the rendered objects. */
 export const basisOf = ({ applications, ...rest }: Declarations): string =>
   JSON.stringify([
     rest,
-    applications.map((one) => [one.application, one.clusterId, one.specHash, one.commit, one.plan, one.progress, one.converged]),
+    applications.map((one) => [
+      one.application,
+      one.clusterId,
+      one.specHash,
+      one.commit,
+      one.plan,
+      one.progress,
+      one.converged,
+      one.rollout.state,
+    ]),
   ])
 
 export const sameName = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase()

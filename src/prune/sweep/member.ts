@@ -10,6 +10,7 @@ import { liveObject, observeServices } from '../apply/observe.ts'
 import { confirmSwarm } from '../records/write.ts'
 import { answer, intend, noteWanted, recordAbsence, requireNeverWanted, written, type Journal, type Work } from './journal.ts'
 import { factsOf, runningOf, type Users } from './object-facts.ts'
+import { requireWorked } from './signs.ts'
 
 /** After this many consecutive "in use" refusals, the delete is retried only once an hour. */
 const mostInUse = 3
@@ -70,6 +71,7 @@ const noUsers: Users = { services: { ok: true, list: [] }, tasks: { ok: true, li
  */
 export const deleteMember = async (work: Work, member: BoundObject): Promise<DeleteResult> => {
   const { sweep, context, records } = work
+  if (member.kind !== 'record') await requireWorked(work)
   // Nothing can use a service or a record.
   const isUsable = member.kind !== 'service' && member.kind !== 'record'
   const users = isUsable ? await observeServices(context.swarm, context.signal) : noUsers

@@ -3,11 +3,15 @@ import type { Actor } from '../../engine/actor.ts'
 import { auditOperator } from '../../engine/operator-audit.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import type { HoldOverride } from '../../model/prune/sweep/gate.ts'
+import { needsRollout } from '../../model/prune/sweep/ordering.ts'
 import { approvalMs } from '../../model/sweep/plans.ts'
+import type { ApplicationRow } from '../../store/prune/applications.ts'
 import { saveOverride } from '../../store/prune/overrides.ts'
 import { pruneRemovalsNamed, recentPruneRemovals } from '../../store/prune/removals.ts'
 import type { Store } from '../../store/store.ts'
 import type { StatusView } from '../loop/service.ts'
+import { applicationView } from '../loop/views.ts'
 import { removalItem, sparedItem } from './views.ts'
 import type { PruneItemView } from './view-types.ts'
 
@@ -68,26 +72,36 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
   throw new LeaseholdError('not_found', `prune has no record of "${key}": ${hint}`)
 }
 
+/** The override that would end prune's wait for the application's deployed commit; undefined if prune does not wait for it. */
+const rolloutBlock = (status: StatusView, row: ApplicationRow): Omit<HoldOverride, 'id'> | undefined => {
+  const { name, sync, rollout, policy } = applicationView(row)
+  const items = status.sweeps.flatMap((one) => one.items)
+  const waits = items.some(({ application, rule }) => application === name && rule !== null && needsRollout(rule, policy))
+  if (!waits || sync !== 'synced' || rollout.state === 'worked') return undefined
+  return { application: name, code: 'not-worked', specHash: row.spec_hash, commit: row.commit_id }
+}
+
 /**
- * Lets sweeps continue although one application cannot be planned. The override lasts a day, and only while the application's spec and
- * commit stay as they were shown.
+ * Lets prune continue although an application cannot be planned, or its commit has not worked. The override lasts a day, and only while
+ * the application's spec and commit stay as they were shown.
  * @throws LeaseholdError bad_request
  */
 export const overrideBlock = async (
   store: Store,
   status: StatusView,
   actor: Actor,
-  application: string,
+  row: ApplicationRow,
   reason: string,
 ): Promise<{ application: string; endsAt: number }> => {
   if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
-  const [hold] = status.sweeps
+  const { application } = row
+  const [hold = rolloutBlock(status, row)] = status.sweeps
     .flatMap((one) => one.heldBy)
     .flatMap((one) => (one.application === application ? (one.overridable ?? []) : []))
   if (hold === undefined)
     throw new LeaseholdError(
       'bad_request',
-      `"${application}" is not blocking prune with a missing plan; run "leasehold swarm status" to see what is`,
+      `"${application}" is not blocking prune with a missing plan, or with a deployed commit that has not worked; run "leasehold swarm status" to see what is`,
     )
   return store.write(async (tx) => {
     const override = { ...hold, id: `ov_${uuidv7Hex(tx.now)}` }

@@ -27,7 +27,7 @@ import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/rea
 import type { Sweep, SweepParts } from './context.ts'
 import { sameName, type Declaration } from './declarations.ts'
 import { externalsOf, factsOf, labelledVolumesOf, runningOf } from './object-facts.ts'
-import { degradedIn, takenOverIn, wantedIn } from './signs.ts'
+import { rolloutTerms, takenOverIn, wantedIn } from './signs.ts'
 
 export interface Survey {
   /** In deletion order. */
@@ -151,10 +151,9 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     emptiedOf: found.emptiedOf ?? [],
     takenOver: volumeNames.length === 0 ? [] : takenOverIn(withdrawn, uid),
   })
-  const isDropped = rule === 'orphaned' || (rule === 'undeclared' && objects.length + (found.bound?.length ?? 0) > 0)
-  const degraded = isDropped && declaration !== undefined ? degradedIn(observation, declaration) : null
+  const rollout = rolloutTerms(sweep, application, rule)
   const effect = rule === 'undeclared' ? 'is kept' : 'protects the whole release'
-  const stoppedBy = labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || degraded
+  const stoppedBy = labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || rollout.stoppedBy
   const wanted = wantedIn(sweep, release, objects, volumeNames)
   const newest = newestOf(records.revisions)
   const proof = [
@@ -165,11 +164,12 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
       (name) =>
         `the records claim volume ${name}, which is deleted only where it has the ${adoptedVolumes.includes(name) ? 'stack' : 'release'}'s label`,
     ),
+    ...rollout.proof,
     ...gate.ground.overridden.map((one) => `the prune block from ${one.application} was overridden (${one.id})`),
   ]
   const shape = ownedObjects.map(({ id, kind, spec }) => JSON.stringify([id, kind === 'service' ? spec : null])).toSorted()
   // The quarantine starts again when a sign appears or ends. Without any, the fingerprint is that of earlier versions.
-  const signs = [...wanted.map(objectText), ...(stoppedBy === null ? [] : ['stopped'])]
+  const signs = [...wanted.map(objectText), ...(labelled.length === 0 ? [] : ['stopped'])]
   const fingerprint = sha256(JSON.stringify([uid, application, rule, volumes, shape, ...signs]))
   const refusal = order.kind === 'refused' && { waitsFor: order.why }
   return {
@@ -191,7 +191,8 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     wanted,
     stoppedBy,
     ...ordering,
-    waitsFor: stoppedBy ?? ordering.waitsFor,
+    waitsFor: stoppedBy ?? rollout.waitsFor ?? ordering.waitsFor,
+    settling: rollout.settling,
     ...refusal,
   }
 }

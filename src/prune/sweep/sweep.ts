@@ -17,7 +17,7 @@ import { approveCommand, endFindings, openFindings, unitIn, watch } from './watc
 /** The interval between sweeps while nothing happens. A snapshot of that age is good enough for reporting. */
 export const sweepEveryMs = 60_000
 
-type Begun = Omit<Sweep, 'declared' | 'basis'>
+type Begun = Omit<Sweep, 'declared' | 'basis' | 'overrides'>
 
 interface Surveyed {
   sweep: Sweep
@@ -28,7 +28,7 @@ interface Surveyed {
 
 const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonly PruneRemoval[], withinMs: number): Promise<Surveyed> => {
   const declared = begun.declarations()
-  const sweep = { ...begun, declared, basis: basisOf(declared) }
+  const sweep = { ...begun, declared, overrides, basis: basisOf(declared) }
   const gate = gateOf({ ...declared, overrides }, sweep.clusterId)
   const at = await sweep.loop.store.now()
   const nothing = (why: string): Surveyed => ({ sweep, gate, at, survey: unread(why) })
@@ -48,10 +48,10 @@ const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonl
   return { sweep, gate, at, survey: known(surveyOf(sweep, input)) }
 }
 
-const movedAway = async (begun: Begun, open: readonly PruneRemoval[]): Promise<Set<string>> => {
+/** The applications that have a finding or an open removal. */
+const applicationsToPrune = async (begun: Begun, open: readonly PruneRemoval[]): Promise<string[]> => {
   const found = [...(await begun.loop.store.read((session) => openFindings(session, begun))).values()].map(unitIn)
-  const moved = [...found.filter(({ rule }) => rule === 'moved'), ...open.filter(({ body }) => body.rule === 'moved')]
-  return new Set(moved.map((one) => one.application))
+  return [...found, ...open].map((one) => one.application)
 }
 
 /**
@@ -127,12 +127,14 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
   let seen = before.length > 0 ? null : await takeSurvey(begun, overrides, before, sweepEveryMs)
   // Anything that may lead to a change needs the current state of git and the Swarm.
   if (seen === null || (seen.survey.read && seen.survey.value.units.some((one) => one.mode === 'delete'))) {
-    await begun.refresh(clusterId, await movedAway(begun, before))
+    await begun.refresh(clusterId)
+    await begun.recheck(await applicationsToPrune(begun, before))
     seen = await takeSurvey(begun, overrides, before, 0)
   }
   const { sweep, gate, survey, at } = seen
   await clearJobs(sweep)
   const spent = overrides
+    .filter((one) => one.code !== 'not-worked')
     .map((one) => one.application)
     .filter((name) => sweep.declared.applications.some((one) => one.application === name && countsAsPlan(one)))
   if (spent.length > 0) await fenced(sweep, (tx) => endOverrides(tx, controllerId, spent))

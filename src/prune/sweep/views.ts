@@ -73,6 +73,10 @@ export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, n
     return item(
       `${reason}its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)} --reason TEXT`,
     )
+  if (unit.settling !== null) {
+    const until = Math.max(eligibleAt(quarantine, graceMs), unit.settling.until)
+    return { ...item(`in quarantine until ${iso(until)}, and ${unit.settling.why}`), stage: 'quarantine', nextAt: until }
+  }
   if (isEligible(quarantine, graceMs, now)) return item('the first removals of this kind have not finished yet')
   const nextAt = eligibleAt(quarantine, graceMs)
   return { ...item(`in quarantine until ${iso(nextAt)}`), stage: 'quarantine', nextAt }

@@ -14,6 +14,7 @@ import { fenced, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { audit, identityOf, intend, note, noteWanted, requireNeverWanted, type Work } from './journal.ts'
 import { applicationsWanting, externalsOf, labelledVolumesOf, type Users } from './object-facts.ts'
+import { requireWorked } from './signs.ts'
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
@@ -41,6 +42,7 @@ const journalOf = (work: Work): VolumeJournal => {
     write: (body) => fenced(sweep, body),
     // Users' labels may contain secrets, so they stay out of the audit log.
     async intend(nodeId, { labels: _labels, ...seen }) {
+      await requireWorked(work)
       await intend(work, volumeOn(nodeId, seen.name), { by: 'label and claim', seen })
     },
     // Fenced, unlike other outcomes: a process that takes over resolves the same intent from its own listing.

@@ -79,6 +79,7 @@ const open = async (tx: Tx, sweep: Sweep, { one, plan, by }: Admitted['begin'][n
     waitsFor: _waitsFor,
     needsPerson: _needsPerson,
     stoppedBy: _stoppedBy,
+    settling: _settling,
     ...bound
   } = one.unit
   const removal: PruneRemoval = {

@@ -22,6 +22,7 @@ const task = (slot: number, state: string, more: Partial<LiveTask> = {}): LiveTa
   desiredState: state === 'failed' || state === 'complete' ? 'shutdown' : 'running',
   message: state,
   jobIteration: null,
+  createdMs: made,
   spec: template,
   ...more,
 })
@@ -64,12 +65,12 @@ describe('the health of a release', () => {
     expect(of(service(replicas(1)), task(1, 'failed'), task(1, 'running'))).toBe('healthy')
   })
 
-  it('is degraded if an update or a rollback is paused', () => {
+  it('is degraded if an update or a rollback is paused before it reached every replica', () => {
     for (const State of ['paused', 'rollback_paused'])
-      expect(of(service(replicas(1), { UpdateStatus: { State, Message: 'because' } }), task(1, 'running'))).toMatch(
+      expect(of(service(replicas(1), { UpdateStatus: { State, Message: 'because' } }), task(1, 'running', old))).toMatch(
         /^degraded: (update|rollback) paused: because/,
       )
-    expect(of(service(replicas(1), { UpdateStatus: { State: 'completed', Message: '' } }), task(1, 'running'))).toBe('healthy')
+    expect(of(service(replicas(1), { UpdateStatus: { State: 'paused', Message: '' } }), task(1, 'running'))).toBe('healthy')
   })
 
   it('counts a completed task as healthy only for a service that runs once', () => {

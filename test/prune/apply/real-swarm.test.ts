@@ -4,13 +4,14 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createEngineClient, type EngineClient } from '../../../src/lib/docker/client.ts'
 import { loginsFrom } from '../../../src/lib/docker/logins.ts'
 import { settle, type Settled } from '../../../src/prune/apply/settle.ts'
+import { noHistory } from '../../../src/model/prune/rollout/types.ts'
 import { recordLabels } from '../../../src/model/prune/record-names.ts'
 import type { RecordsContext } from '../../../src/prune/records/write.ts'
 import { registryAvailable, startRegistry } from '../../support/services/registry.ts'
 import { serviceOr } from '../../support/services/skip.ts'
 import { startSwarm, swarmAvailable, type Swarm as RealSwarm } from '../../support/services/swarm.ts'
 import { sqliteDatabase } from '../../support/databases.ts'
-import { applyTest, changed, planTest, type Declared } from '../../support/swarm-apply.ts'
+import { applyTest, objectsOf, changed, planTest, type Declared } from '../../support/swarm-apply.ts'
 import { testController } from '../../support/swarm-controllers.ts'
 import { playDeath, type Death } from '../../support/swarm-deaths.ts'
 import { recordsOn, testContext, unrecorded } from '../../support/swarm-releases.ts'
@@ -63,22 +64,22 @@ volumes: {data: {}}
 `,
     files: { site: 'content', token: 'secret-content' },
   })
-  const settled = (name: string): Promise<Settled> => {
-    const waiting = { monotonic: () => performance.now(), pause: (ms: number): Promise<void> => sleep(ms), signal: context.signal }
-    return settle(context.swarm, waiting, [{ release: name, services: [`${name}_app`, `${name}_each`] }], 60_000)
+  const settled = async (declared: Declared): Promise<Settled> => {
+    const waiting = { now: () => performance.now(), pause: (ms: number) => sleep(ms), signal: context.signal, timeoutMs: 60_000 }
+    return settle(context.swarm, waiting, [{ ...(await objectsOf(declared)), revision: 'deployed' }], noHistory)
   }
 
   it('an applied release runs, is healthy, and matches its declaration', async () => {
     const declared = web('web')
     expect(await applyTest(context, declared)).toMatchObject({ kind: 'deployed', revision: 1, notes: [] })
-    expect(await settled('web')).toEqual({ kind: 'healthy' })
+    expect(await settled(declared)).toMatchObject({ kind: 'worked' })
     const plan = await planTest(context, declared)
     expect(plan).toMatchObject({ sync: 'synced', drift: { state: 'none' }, health: { health: 'healthy' }, refusals: [] })
     expect(plan.plan.entries.filter((one) => one.action !== 'unchanged')).toEqual([])
     expect(await applyTest(context, declared, { drift: 'converge' })).toMatchObject({ kind: 'unchanged', wrote: [] })
     const next = changed(declared, 'LEVEL: info', 'LEVEL: debug')
     expect(await applyTest(context, next)).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_app', did: 'updated' }] })
-    expect(await settled('web')).toEqual({ kind: 'healthy' })
+    expect(await settled(next)).toMatchObject({ kind: 'worked' })
     expect(await planTest(context, next)).toMatchObject({ sync: 'synced', drift: { state: 'none' } })
     expect(await unrecorded(context)).toEqual([])
   }, 150_000)
@@ -87,7 +88,7 @@ volumes: {data: {}}
     const now = changed(web('web'), 'LEVEL: info', 'LEVEL: debug')
     const bad = changed(now, 'command: [sleep, "1000"]\n    environment', 'command: ["false"]\n    environment')
     expect(await applyTest(context, bad)).toMatchObject({ kind: 'deployed', wrote: [{ name: 'web_app' }] })
-    expect(await settled('web')).toMatchObject({ kind: 'failed', releases: [{ services: ['web_app'] }] })
+    expect(await settled(bad)).toMatchObject({ kind: 'failed', why: expect.stringContaining('web_app: Swarm rolled back') })
     const plan = await planTest(context, bad)
     expect(plan.drift.entries).toMatchObject([{ name: 'web_app', drift: 'rolled-back' }])
     expect(await applyTest(context, bad, { drift: 'converge' })).toMatchObject({ kind: 'unchanged', rolledBack: ['web_app'] })

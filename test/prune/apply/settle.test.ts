@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest'
+import { noHistory } from '../../../src/model/prune/rollout/types.ts'
 import { settle, type Settled, type Waiting } from '../../../src/prune/apply/settle.ts'
-import { applyTest, changed, shop } from '../../support/swarm-apply.ts'
+import { applyTest, changed, objectsOf, shop } from '../../support/swarm-apply.ts'
 import { FakeSwarm } from '../../support/swarm-engine.ts'
 import { testContext } from '../../support/swarm-releases.ts'
-
-const releases = [{ release: 'shop', services: ['shop_web', 'shop_worker'] }]
 
 /** @param step external changes after that many seconds */
 const wait = async (
@@ -20,7 +19,8 @@ const wait = async (
   let ms = 0
   step(0, fake, () => stopping.abort())
   const waiting: Waiting = {
-    monotonic: () => ms,
+    now: () => ms,
+    timeoutMs,
     pause: (by) => {
       ms += by
       step(ms / 1000, fake, () => stopping.abort())
@@ -28,20 +28,20 @@ const wait = async (
     },
     signal: stopping.signal,
   }
-  const settled = await settle(context.swarm, waiting, releases, timeoutMs)
+  const { services } = await objectsOf(changed(shop, 'web:1', 'web:2'))
+  const settled = await settle(context.swarm, waiting, [{ release: 'shop', revision: '2', services }], noHistory)
   return { settled, seconds: ms / 1000, calls: fake.calls.slice(before) }
 }
 
 describe('the barrier between waves', () => {
-  it('waits until two consecutive polls, of two listings each, show everything healthy', async () => {
-    const { settled, seconds, calls } = await wait(60_000, (second, fake) => {
+  it('waits for the monitor period, even past the timeout, with two listings in each poll', async () => {
+    const { settled, seconds, calls } = await wait(6000, (second, fake) => {
       if (second === 0) fake.tasks.set('shop_worker', [{}, { state: 'starting' }])
       if (second === 5) fake.tasks.delete('shop_worker')
     })
-    expect(settled).toEqual({ kind: 'healthy' })
-    expect(seconds).toBe(6)
-    expect(calls).toHaveLength(14)
-    expect(new Set(calls)).toEqual(new Set(['GET /services', 'GET /tasks']))
+    expect([settled.kind, seconds]).toEqual(['worked', 10])
+    expect(calls).toHaveLength(23)
+    expect(new Set(calls)).toEqual(new Set(['GET /services', 'GET /tasks', 'GET /networks']))
   })
 
   it('is not passed by a single healthy poll, or by tasks of an earlier spec', async () => {
@@ -49,7 +49,7 @@ describe('the barrier between waves', () => {
       if (second === 1) fake.tasks.set('shop_web', [{ old: true }])
       if (second === 4) fake.tasks.delete('shop_web')
     })
-    expect([settled.kind, seconds]).toEqual(['healthy', 5])
+    expect([settled.kind, seconds]).toEqual(['worked', 9])
   })
 
   it('times out, and names what is not healthy', async () => {
@@ -57,9 +57,7 @@ describe('the barrier between waves', () => {
     expect(seconds).toBe(10)
     expect(settled).toMatchObject({
       kind: 'timed-out',
-      releases: [
-        { release: 'shop', health: { health: 'degraded', services: [{ why: '0 of 1 running; 1 failed: exit 1' }, { health: 'healthy' }] } },
-      ],
+      why: 'service shop_web: 0 of 1 running; 1 failed: exit 1',
     })
   })
 
@@ -71,13 +69,13 @@ describe('the barrier between waves', () => {
     expect(seconds).toBe(3)
     expect(settled).toMatchObject({
       kind: 'failed',
-      releases: [{ release: 'shop', services: ['shop_web'], why: expect.stringContaining('rolled back') as string }],
+      why: expect.stringContaining('shop_web: Swarm rolled back'),
     })
   })
 
   it('treats a failed listing as neither healthy nor failed', async () => {
     const { settled } = await wait(5000, (second, fake) => fake.plan('refuse', second >= 5 ? 1 : 2))
-    expect(settled).toMatchObject({ kind: 'timed-out', releases: [{ health: { health: 'unknown' } }] })
+    expect(settled).toMatchObject({ kind: 'timed-out', why: expect.stringContaining('could not be listed') })
   })
 
   it('ends when it is cancelled', async () => {

@@ -41,7 +41,7 @@ eachStore('an apply', (open) => {
     fake.tasks.set('base_app', [{ state: 'failed', error: 'exit 1' }])
     await one.round()
     expect(serviceNames(fake)).toEqual(['base_app'])
-    expect((await one.shown('a')).error).toMatch(/wave 2 was not started: base is degraded, 0 of 1 running; 1 failed: exit 1.*60 s/)
+    expect((await one.shown('a')).error).toMatch(/wave 2 was not started: service base_app: 0 of 1 running; 1 failed: exit 1.*60 s/)
     expect(await one.shown('a')).toMatchObject({ sync: 'out-of-sync', health: 'missing', failures: 1 })
     // The first wave is recorded as deployed, but the barrier still applies.
     await one.later(180_000)

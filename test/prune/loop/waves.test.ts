@@ -24,7 +24,7 @@ describe('a healthy rollback in an earlier wave', { timeout: 120_000 }, () => {
     w.repo.commit({ 'front.yml': compose('app:2') })
     await w.pass(2)
     expect(w.images()).toEqual(['base_app app:1', 'front_app app:1'])
-    expect((await w.shown()).error).toMatch(/wave 2 was not started: base .*rolled back/)
+    expect((await w.shown()).error).toMatch(/wave 2 was not started: service base_app: .*rolled back/)
     w.repo.commit({ 'base.yml': compose(image) })
     await w.pass(1, 1_800_000)
     expect(w.images()).toEqual([`base_app ${image}`, 'front_app app:2'])

@@ -189,7 +189,7 @@ describe('a sweep', { timeout: 120_000 }, () => {
     west.tasks.set('shop_app', [{ state: 'pending' }])
     w.declare({ name: 'shop', swarm: 'west' })
     await w.pass(3)
-    expect([serviceNames(west), await w.stages(), w.replicas('shop_app')]).toEqual([['shop_app'], ['shop spared'], 2])
+    expect([serviceNames(west), await w.stages(), w.replicas('shop_app')]).toEqual([['shop_app'], ['shop waiting'], 2])
     west.tasks.clear()
     west.plan('die-before', 1)
     await w.pass(2)

@@ -51,7 +51,9 @@ serviceOr(
     await w.pass()
     await w.polled(async () => (await w.tasks()).includes('rejected'), 'the pull fails')
     await w.pass(4)
-    expect((await w.sweep())?.items).toMatchObject([{ stage: 'waiting', why: expect.stringContaining('renamed is degraded') }])
+    expect((await w.sweep())?.items).toMatchObject([
+      { stage: 'waiting', why: expect.stringContaining('service renamed_next: 0 of 1 running') },
+    ])
     await w.running(1)
     w.repo.commit(w.filesOf('renamed', { services: { next: w.service() } }))
     await w.passUntil(async () => !(await w.names()).includes('renamed_app'), 'the old service is pruned')

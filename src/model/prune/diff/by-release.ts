@@ -39,6 +39,11 @@ const indexOf = <T>(listed: Listing<T>, specOf: (one: T) => JsonMap): Index<T> =
   }
 }
 
+export const tasksByService = (tasks: Listing<LiveTask>): ByRelease['tasksOf'] => {
+  const ofService = Map.groupBy(tasks.ok ? tasks.list : [], (one) => one.serviceId)
+  return (ids) => (tasks.ok ? { ok: true, list: ids.flatMap((id) => ofService.get(id) ?? []) } : tasks)
+}
+
 /** `unlisted` has the names of networks that the listing omits, by id. */
 export const byRelease = (observed: Observed, tasks: Listing<LiveTask>, unlisted: ReadonlyMap<string, string> = new Map()): ByRelease => {
   const specOf = (one: LiveObject): JsonMap => one.Spec
@@ -47,7 +52,6 @@ export const byRelease = (observed: Observed, tasks: Listing<LiveTask>, unlisted
   const configs = indexOf(observed.configs, specOf)
   const secrets = indexOf(observed.secrets, specOf)
   const networkNames = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
-  const ofService = Map.groupBy(tasks.ok ? tasks.list : [], (one) => one.serviceId)
   return {
     of: (concern) => ({
       services: services.of(concern, concern.names.services),
@@ -55,7 +59,7 @@ export const byRelease = (observed: Observed, tasks: Listing<LiveTask>, unlisted
       configs: configs.of(concern, concern.names.configs),
       secrets: secrets.of(concern, concern.names.secrets),
     }),
-    tasksOf: (ids) => (tasks.ok ? { ok: true, list: ids.flatMap((id) => ofService.get(id) ?? []) } : tasks),
+    tasksOf: tasksByService(tasks),
     networkName: (id) => networkNames.get(id) ?? unlisted.get(id) ?? id,
   }
 }

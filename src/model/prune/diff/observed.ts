@@ -49,6 +49,8 @@ export interface LiveTask {
   message: string
   /** Which run of a job the task belongs to. */
   jobIteration: number | null
+  /** In ms of the manager's clock, so it is compared only with that of other tasks. */
+  createdMs: number
   /** The service's task template when the task was created. */
   spec: JsonMap
 }

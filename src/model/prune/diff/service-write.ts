@@ -35,7 +35,10 @@ export const hasDeadReference = ({ Spec: spec }: LiveObject, { configs, secrets 
 }
 
 /** The parts of a spec in which Swarm takes any difference, even in the order of a list, as a reason to replace the tasks. */
-const taskParts = (spec: JsonMap): JsonMap => ({ TaskTemplate: spec['TaskTemplate'] ?? {}, EndpointSpec: spec['EndpointSpec'] ?? {} })
+export const taskParts = (spec: JsonMap): JsonMap => ({
+  TaskTemplate: spec['TaskTemplate'] ?? {},
+  EndpointSpec: spec['EndpointSpec'] ?? {},
+})
 
 const hasSameTasks = (live: JsonMap, want: JsonMap, networkName: (id: string) => string): boolean =>
   hasSameImage(live, want) && serviceChanges(taskParts(live), taskParts(want), networkName).length === 0

@@ -93,7 +93,7 @@ export const admit = (input: AdmitInput): Admitted => {
   const { watched, approved, limits, graceMs, now } = input
   const context = { ...input, canaries: canariesAfter(input) }
   const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.blockedBy))
-  const isDue = (one: Watched): boolean => one.blockedBy === null && isEligible(one.quarantine, graceMs, now)
+  const isDue = (one: Watched): boolean => one.blockedBy === null && !one.unit.settling && isEligible(one.quarantine, graceMs, now)
   const hasChanged = (shown: PlanEntry): boolean => input.complete && !wanted.some((one) => isAsShown(shown, one))
   const { granted } = planWith(wanted.filter(isReady).filter(isDue), approved, hasChanged, now, context, limits)
   const begin: Admitted['begin'] = granted.flatMap((plan) => plan.begin.map((one) => ({ one, plan: plan.id, by: 'person' as const })))

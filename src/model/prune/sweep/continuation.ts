@@ -12,7 +12,7 @@ export interface ContinuationInput {
   declaredBy: string | null
   blockedBy: string | null
   /** This sweep's classification of the release. */
-  now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'stoppedBy' | 'objects'>>
+  now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'settling' | 'stoppedBy' | 'objects'>>
   /** All open removals on its Swarm. */
   others: readonly PruneRemoval[]
 }
@@ -43,6 +43,7 @@ export const decideContinuation = ({ removal, declaredBy, blockedBy, now, others
     return { kind: 'withdraw', why: 'volume pruning was disabled, so the adopted secrets are kept' }
   if (blockedBy !== null) return { kind: 'wait', why: `blocked by ${blockedBy}` }
   if (unit.waitsFor !== null) return { kind: 'wait', why: unit.waitsFor }
+  if (unit.settling) return { kind: 'wait', why: unit.settling.why }
   const before = whole ? others.find((other) => goesBefore(other, removal)) : undefined
   if (before !== undefined) return { kind: 'wait', why: `waiting for ${before.release}, which is in a later wave and is deleted first` }
   // Volumes are deleted only if that was planned and is still enabled.

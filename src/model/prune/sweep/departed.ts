@@ -32,7 +32,7 @@ export interface ApplicationPolicy {
   automated: boolean
   prune: boolean
   pruneVolumes: boolean
-  /** Everything that it declares is deployed and running on its current destination. */
+  /** Everything that it declares is deployed on its current destination. */
   converged: boolean
 }
 

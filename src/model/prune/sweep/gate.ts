@@ -28,11 +28,14 @@ export interface GateApplication {
   plan: LastPlan | null
 }
 
+type PlanBlock = 'never-planned' | 'plan-outdated'
+
 /** An operator's override of one application's block, valid only for the state that was shown. */
 export interface HoldOverride {
   id: string
   application: string
-  code: 'never-planned' | 'plan-outdated'
+  /** `not-worked` ends the wait for a rollout, and does not affect the gate. */
+  code: PlanBlock | 'not-worked'
   specHash: string
   commit: string | null
 }
@@ -62,7 +65,7 @@ export interface GateHold {
   /** One readable sentence. */
   why: string
   /** The override that would lift the block; null if it cannot be overridden. */
-  overridable: Omit<HoldOverride, 'id'> | null
+  overridable: (Omit<HoldOverride, 'id' | 'code'> & { code: PlanBlock }) | null
 }
 
 /** The declarations that a sweep of one Swarm is based on. */
@@ -108,7 +111,7 @@ const whyUnplanned = ({ plan, ...now }: GateApplication): string => {
   }
 }
 
-const sameHold = (override: HoldOverride, hold: Omit<HoldOverride, 'id'>): boolean =>
+export const sameHold = (override: HoldOverride, hold: Omit<HoldOverride, 'id'>): boolean =>
   override.application === hold.application &&
   override.code === hold.code &&
   override.specHash === hold.specHash &&

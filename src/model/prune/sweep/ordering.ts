@@ -1,12 +1,12 @@
 /** Decides whether the apply or the prune runs first, and when a prune needs approval regardless of the limits. */
 import type { SyncPolicy } from '../app-set.ts'
-import type { ServiceHealth } from '../health.ts'
+import type { Rollout } from '../rollout/types.ts'
 import { emptySetText } from './gate.ts'
 import { objectText, type PruneRule, type Unit } from './unit.ts'
 
 /**
  * An application's progress at its current commit.
- * - `applied`: fully deployed, and healthy if its policy sets `wait`.
+ * - `applied`: fully deployed.
  * - `prune-first`: its apply is ready, and waits for the dropped objects to be deleted.
  * - `pending`: anything else.
  */
@@ -45,24 +45,33 @@ const whyVolumes = ({ application, emptiedOf = [], takenOver = [] }: OrderingInp
 ]
 
 /**
- * A degraded application may still need what it dropped, such as the predecessor of a service that fails to start. With `pruneFirst`, old
- * objects are deleted whatever becomes of the new ones.
- * @param health of the services that the application declares
+ * Until its commit has worked, an application may still need what it dropped or left on another Swarm. With `pruneFirst`, dropped objects
+ * are deleted whatever becomes of the new ones.
  */
-export const whyDegraded = (
-  application: string,
-  { pruneFirst }: Pick<SyncPolicy, 'pruneFirst'>,
-  health: readonly ServiceHealth[],
-): string | null => {
-  const failing = health.filter((one) => one.health === 'degraded').map((one) => one.service)
-  if (pruneFirst || failing.length === 0) return null
-  return `${application} is degraded (service ${failing.join(', ')}); pruning resumes when that is fixed or reverted`
+export const needsRollout = (rule: PruneRule, { pruneFirst }: Pick<SyncPolicy, 'pruneFirst'>): boolean =>
+  rule === 'moved' || (rule !== 'departed' && !pruneFirst)
+
+export type RolloutWait = Pick<Unit, 'stoppedBy' | 'waitsFor' | 'settling'>
+export const noWait: RolloutWait = { stoppedBy: null, waitsFor: null, settling: null }
+
+/** A failure stops a removal. A commit that only needs time uses the quarantine for that, so a routine prune takes no longer. */
+export const rolloutWait = (application: string, progress: Progress, { state, why, steadyAt }: Rollout): RolloutWait => {
+  if (state === 'worked') return noWait
+  const cause = `waiting for the commit of ${application} to work (${why})`
+  if (state === 'settling' && steadyAt !== null) return { ...noWait, settling: { until: steadyAt, why: cause } }
+  const waitsFor =
+    progress === 'pending'
+      ? `${notAppliedText(application)} (${why})`
+      : `${cause}; to prune anyway, run "leasehold swarm override ${application} --reason TEXT"`
+  return { ...noWait, waitsFor, stoppedBy: state === 'failed' ? waitsFor : null }
 }
+
+const notAppliedText = (application: string): string => `${application} has not been applied successfully at its current commit`
 
 export const orderingOf = (input: OrderingInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {
   const declaring = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
   return {
-    waitsFor: declaring?.progress === 'pending' ? `${declaring.name} has not been applied successfully at its current commit` : null,
+    waitsFor: declaring?.progress === 'pending' ? notAppliedText(declaring.name) : null,
     needsPerson: [whyApproval(input), whyAdopted(input), ...whyVolumes(input)].filter((why) => why !== null).join('; ') || null,
     first: declaring?.progress === 'prune-first',
   }

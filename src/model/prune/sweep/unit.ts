@@ -63,10 +63,12 @@ export interface Unit extends Place {
   adopted?: readonly { kind: 'secret' | 'volume'; name: string }[]
   /** The members and volumes that a declared release uses now. */
   wanted: readonly Wanted[]
-  /** A sign of a mistake, with the way on. It restarts the quarantine and cancels a removal that has not deleted anything. */
+  /** A sign of a mistake, with the next step. It cancels a removal that has not deleted anything. */
   stoppedBy: string | null
   /** What must happen before it may be deleted; null if nothing. */
   waitsFor: string | null
+  /** Its application's commit runs, but is not steady before this time. The unit can be planned and approved meanwhile. */
+  settling: { until: number; why: string } | null
   /** Why it needs an approval even within the limits; null: it does not. */
   needsPerson: string | null
   /** An apply waits for it to be gone (`pruneFirst`). */

@@ -1,0 +1,63 @@
+/**
+ * Whether a commit has worked: every service that it declares runs the declared spec steadily, or has completed if it is meant to end.
+ * Waves, `wait`, status and prune all ask this function.
+ *
+ * Time is measured between the controller's own checks, never by task timestamps, so a node's clock cannot shorten a wait.
+ */
+import { nameIn } from '../diff/observed.ts'
+import { checkService } from './service.ts'
+import { rolloutStates, type Rollout, type RolloutHistory, type RolloutInput, type ServiceHistory, type ServiceRollout } from './types.ts'
+
+export interface RolloutCheck {
+  rollout: Rollout
+  /** For the next check. */
+  history: RolloutHistory
+  /** Waiting cannot help, because Swarm has stopped an update or the live spec is not the declared one. */
+  stuck: boolean
+}
+
+const mostNamed = 3
+
+const whyWaiting = (waiting: readonly ServiceRollout[]): string => {
+  const worstFirst = waiting.toSorted((a, b) => rolloutStates.indexOf(a.state) - rolloutStates.indexOf(b.state))
+  const named = worstFirst.slice(0, mostNamed).map(({ service, why }) => `service ${service}: ${why}`)
+  return [...named, ...(waiting.length > mostNamed ? [`and ${waiting.length - mostNamed} more`] : [])].join('; ')
+}
+
+export const rolloutOf = (input: RolloutInput): RolloutCheck => {
+  const { releases, history, now } = input
+  const revisions = JSON.stringify(releases.map((one) => one.revision))
+  const recorded = history.worked?.revisions === revisions ? history.worked : null
+  const byName = new Map(input.services.ok ? input.services.list.map((one) => [nameIn(one.Spec), one]) : [])
+  const histories: Record<string, ServiceHistory> = {}
+  const checks = releases.flatMap((release) =>
+    release.services.map((declared) => {
+      const live = byName.get(declared.Name)
+      const check = checkService({ release, declared, live, commitWorked: recorded !== null }, input)
+      if (live !== undefined && check.history !== undefined) histories[live.ID] = check.history
+      return { ...check, release: release.release, service: declared.Name }
+    }),
+  )
+  const services = checks.map(({ release, service, state, why, steadyAt = null }) => ({ release, service, state, why, steadyAt }))
+  const waiting = services.filter((one) => one.state !== 'worked')
+  const unapplied = releases.find((one) => one.revision === null)
+  const states = new Set(waiting.map((one) => one.state))
+  if (unapplied !== undefined) states.add('pending')
+  const state = rolloutStates.find((one) => states.has(one)) ?? 'worked'
+  // A rollback ends the record, because any later manual update would make the rollback look like drift.
+  const kept = checks.some((one) => one.stuck === 'rollback') ? null : recorded
+  const worked = kept ?? (state === 'worked' && input.before.step === 'prune' ? { revisions, at: now } : null)
+  const times = waiting.flatMap((one) => one.steadyAt ?? [])
+  const needsOnlyTime = unapplied === undefined && times.length > 0 && times.length === waiting.length
+  return {
+    rollout: {
+      state,
+      why: whyWaiting(waiting) || (unapplied === undefined ? null : `release ${unapplied.release} has not been applied`),
+      steadyAt: needsOnlyTime ? Math.max(...times) : null,
+      workedAt: worked?.at ?? null,
+      services,
+    },
+    history: state === 'unknown' ? history : { services: histories, worked },
+    stuck: checks.some((one) => one.stuck !== undefined),
+  }
+}

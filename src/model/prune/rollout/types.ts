@@ -1,0 +1,87 @@
+/** The inputs and results of `rolloutOf`. Times are in ms of the controller's clock. */
+import type { Listing, LiveObject, LiveTask } from '../diff/observed.ts'
+import type { ServiceSpec } from '../swarm/types.ts'
+
+/**
+ * Ordered from worst to best.
+ * - `failed`: a task failed recently, or the service was rolled back or deleted.
+ * - `pending`: the declared spec has not been applied.
+ * - `progressing`: it was applied, but not all replicas run it.
+ * - `settling`: all replicas run it, but not for long enough yet.
+ * - `worked`: it has run steadily, or has completed.
+ */
+export const rolloutStates = ['unknown', 'failed', 'pending', 'progressing', 'settling', 'worked'] as const
+export type RolloutState = (typeof rolloutStates)[number]
+
+export interface ServiceRollout {
+  release: string
+  service: string
+  state: RolloutState
+  /** Null if it has worked. */
+  why: string | null
+  /** When it will count as steady if nothing fails; null unless it only needs time. */
+  steadyAt: number | null
+}
+
+export interface Rollout {
+  state: RolloutState
+  /** Names the services that have not worked, each with its cause; null if the commit has worked. */
+  why: string | null
+  /** When all services will count as steady; null unless they only need time. */
+  steadyAt: number | null
+  /** When these revisions were first seen to have worked; null if never. */
+  workedAt: number | null
+  services: readonly ServiceRollout[]
+}
+
+/** What earlier checks saw of one service. */
+export interface ServiceHistory {
+  /** Since when every check found it healthy; null if the last one did not. */
+  since: number | null
+  /** The ids of some tasks that ran at `since`. */
+  running: readonly string[]
+  /** The ids of the failed tasks that Swarm listed last. */
+  failed: readonly string[]
+  /** The last failure that appeared between two checks. */
+  failure: { task: string; at: number; message: string } | null
+  /** The service's version when it was last seen completed. */
+  completedVersion: number | null
+  /** The last revision that it ran for its `monitor` period. */
+  steadyRevision: string | null
+}
+
+/** What earlier checks saw of an application. It is stored with the application's status. */
+export interface RolloutHistory {
+  /** By service id. */
+  services: Readonly<Record<string, ServiceHistory>>
+  worked: { revisions: string; at: number } | null
+}
+
+export const noHistory: RolloutHistory = { services: {}, worked: null }
+export const unknownRollout: Rollout = {
+  state: 'unknown',
+  why: 'its services could not be checked yet',
+  steadyAt: null,
+  workedAt: null,
+  services: [],
+}
+
+export interface RolloutRelease {
+  release: string
+  /** Identifies the revision that deployed this declaration; null if it is not deployed. */
+  revision: string | null
+  services: readonly ServiceSpec[]
+  /** By id, the versions at which a plan found services equal to their declaration. They need no second comparison. */
+  unchanged?: ReadonlyMap<string | null, number | null>
+}
+
+export interface RolloutInput {
+  releases: readonly RolloutRelease[]
+  services: Listing<LiveObject>
+  tasksOf: (serviceIds: readonly string[]) => Listing<LiveTask>
+  networkName: (id: string) => string
+  /** A wave needs each service's `monitor` period. A prune needs the grace period too. */
+  before: { step: 'wave' } | { step: 'prune'; graceMs: number }
+  history: RolloutHistory
+  now: number
+}

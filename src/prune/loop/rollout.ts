@@ -1,0 +1,56 @@
+/** Keeps each application's answer to "has its commit worked?" current. Reconciliations store it, and sweeps check it again. */
+import { tasksByService } from '../../model/prune/diff/by-release.ts'
+import { rolloutOf } from '../../model/prune/rollout/index.ts'
+import { unknownRollout, type RolloutInput, type RolloutRelease } from '../../model/prune/rollout/types.ts'
+import { observeServices } from '../apply/observe.ts'
+import type { LoopContext } from './context.ts'
+import { dueAtOnce } from './declarations.ts'
+import type { Entry } from './entry.ts'
+import type { PlannedApplication, PlannedPart } from './plan.ts'
+import type { Snapshot } from './snapshots.ts'
+import type { Swarms } from './swarm-place.ts'
+
+export const rolloutRelease = ({ objects, planned }: PlannedPart): RolloutRelease => ({
+  release: planned.release,
+  revision: planned.sync === 'synced' ? `${planned.uid}.${planned.revision}` : null,
+  services: objects.services,
+  unchanged: new Map(planned.plan.entries.filter((one) => one.action === 'unchanged').map(({ id, version }) => [id, version])),
+})
+
+type Reading = Omit<RolloutInput, 'history' | 'before'>
+
+const update = (entry: Entry, reading: Reading, graceMs: number): void => {
+  const { rollout, history } = rolloutOf({ ...reading, history: entry.rolloutHistory, before: { step: 'prune', graceMs } })
+  entry.rollout = rollout
+  entry.rolloutHistory = history
+}
+
+/** Checks the rollout against the snapshot that the plan was made from. */
+export const checkRollout = (entry: Entry, planned: PlannedApplication, { observation }: Snapshot, now: number, graceMs: number): void => {
+  const { services, networks } = observation.objects
+  const { tasksOf, networkName } = observation.releases
+  entry.rolloutReleases = planned.sync === 'unknown' || !networks.ok ? null : planned.parts.map(rolloutRelease)
+  if (entry.rolloutReleases === null) entry.rollout = unknownRollout
+  else update(entry, { releases: entry.rolloutReleases, services, tasksOf, networkName, now }, graceMs)
+}
+
+/** Lists the services and tasks of each destination once. An application whose state changed is reconciled at once, which stores it. */
+export const recheckRollouts = async (entries: readonly Entry[], swarms: Swarms, loop: LoopContext, graceMs: number): Promise<void> => {
+  const synced = entries.filter((one) => one.shown.sync === 'synced')
+  for (const [name, group] of Map.groupBy(synced, (one) => one.application.swarm)) {
+    const found = swarms.found(name)
+    // An application on an unreachable Swarm does not count as applied.
+    if (found.kind !== 'found') continue
+    const { swarm, snapshots } = found.place
+    const now = await loop.store.now()
+    const { services, tasks } = await observeServices(swarm, loop.signal)
+    const tasksOf = tasksByService(tasks)
+    const networkName = (id: string): string => snapshots.last()?.observation.releases.networkName(id) ?? id
+    for (const entry of group) {
+      const { rollout, rolloutReleases: releases } = entry
+      if (releases === null) continue
+      update(entry, { releases, services, tasksOf, networkName, now }, graceMs)
+      if (entry.rollout.state !== rollout.state) dueAtOnce(entry)
+    }
+  }
+}
