@@ -120,7 +120,8 @@ export const placementOf = ({ location, choice }: Pick<AttemptRow, 'location' | 
 
 /** The placements in an account that were rejected for capacity since this time. */
 export const rejectedSince = async ({ db }: Session, scope: ScopeId, since: number): Promise<Placement[]> => {
-  const query = db.selectFrom('attempts').select(['location', 'choice']).distinct()
+  // One lease's image says nothing about where other leases fit.
+  const query = db.selectFrom('attempts').select(['location', 'choice']).distinct().where('rejection', '<>', 'image_unknown')
   return (await query.where('scope', '=', scope).where('rejection', 'is not', null).where('ended_at', '>', since).execute()).map(
     placementOf,
   )

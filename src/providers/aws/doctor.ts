@@ -37,7 +37,7 @@ const refusalOf = (ec2: Ec2, action: Action, input: object, context: CallContext
     () => null,
     (error: unknown) => {
       if (hasCode(error, /^DryRunOperation$/)) return null
-      if (error instanceof CloudError && (error.failure === 'denied' || error.failure === 'refused')) return error
+      if (error instanceof CloudError && ['denied', 'refused', 'unsuitable'].includes(error.failure)) return error
       throw error
     },
   )
@@ -50,7 +50,7 @@ const checkHostRelease = async (ec2: Ec2, context: CallContext): Promise<DoctorC
   const code = await ec2.send('ReleaseHosts', { HostIds: [noSuchHost] }, context).then(
     ({ Unsuccessful }) => Unsuccessful?.[0]?.Error?.Code ?? 'no error code',
     (error: unknown) => {
-      if (error instanceof CloudError && (error.failure === 'denied' || error.failure === 'refused')) return error.code
+      if (error instanceof CloudError && ['denied', 'refused', 'unsuitable'].includes(error.failure)) return error.code
       throw error
     },
   )

@@ -12,7 +12,11 @@ const failures: readonly [RegExp, Failure][] = [
     'capacity',
   ],
   [/LimitExceeded$|^Max\w+Exceeded$/, 'quota'],
+  [/^(?:PendingVerification|OptInRequired|VolumeTypeNotAvailableInZone|InvalidSubnetID\.NotFound)$/, 'unsuitable'],
 ]
+
+/** A type that does not fit the image, and a zone without a default subnet, have only general codes. */
+const aboutPlacement = /instance type|availability zone/i
 
 export const signInAdvice =
   'Run "aws login" or "aws sso login", or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, where the coordinator or the direct command runs'
@@ -69,7 +73,8 @@ export const awsError = (error: unknown, action: string, region: string): CloudE
     return new CloudError('quota', code, `the account's Free Plan does not allow this instance type (${code}). ${next}`, action)
   }
   const isRefusal = status >= 400 && status < 500 && status !== 408
-  const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? 'refused' : 'failed')
+  const refusal = aboutPlacement.test(text) ? 'unsuitable' : 'refused'
+  const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? refusal : 'failed')
   if (failure === 'denied') return denial(code, text, action, region)
   return new CloudError(failure, code, explain(failure, code, text, action, region), action)
 }

@@ -30,8 +30,8 @@ export const describeType = async (ec2: Ec2, type: string, context: CallContext)
 }
 
 const findImage = async (ec2: Ec2, type: string, name: string, context: CallContext): Promise<Image> => {
-  const unknown = (why: string): CloudError => new CloudError('refused', 'UnknownImage', `image ${name} ${why}`)
-  if (!imageFormat[0].test(name)) throw unknown(`is not valid. Use ${imageFormat[1]}`)
+  const unknown = (why: string): CloudError => new CloudError('unsuitable', 'UnknownImage', `image ${name} ${why}`)
+  if (!imageFormat[0].test(name)) throw new CloudError('refused', 'UnknownImage', `image ${name} is not valid. Use ${imageFormat[1]}`)
   const architectures: string[] = (await describeType(ec2, type, context)).ProcessorInfo?.SupportedArchitectures ?? []
   const pages = pagesOf(async (NextToken) => {
     const answer = await ec2.send('DescribeImages', { ...queryFor(name, ec2.region), NextToken }, context)

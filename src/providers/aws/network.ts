@@ -22,11 +22,11 @@ export const vpcOf = async (ec2: Ec2, subnet: string | undefined, context: CallC
   if (VpcId) return VpcId
   throw subnet === undefined
     ? new CloudError(
-        'refused',
+        'unsuitable',
         'NoDefaultVpc',
         `${ec2.region} has no default VPC. Set the backend's subnets, or run "aws ec2 create-default-vpc"`,
       )
-    : new CloudError('refused', 'UnknownSubnet', `subnet ${subnet} was not found in ${ec2.region}. Correct the backend's subnets`)
+    : new CloudError('unsuitable', 'UnknownSubnet', `subnet ${subnet} was not found in ${ec2.region}. Correct the backend's subnets`)
 }
 
 export const findGroup = async (ec2: Ec2, vpc: string, context: CallContext): Promise<SecurityGroup | undefined> => {

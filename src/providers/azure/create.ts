@@ -38,6 +38,8 @@ const ubuntu: Record<string, { offer: string; x64: string; arm: string }> = {
 }
 const ubuntuGB = 30
 
+export const isStockImage = (image: string): boolean => image.toLowerCase() in ubuntu
+
 const imageOf = (image: string, size: string): object => {
   if (!imageFormat[0].test(image)) throw new CloudError('refused', 'UnknownImage', `"${image}" is not an image. Use ${imageFormat[1]}`)
   if (image.startsWith('/')) return { id: image }
@@ -70,7 +72,7 @@ const vmBody = (arm: Arm, request: CreateRequest, base: string, tags: Tags): obj
     config.ephemeralDisk && market !== 'spot'
       ? { diffDiskSettings: { option: 'Local' }, caching: 'ReadOnly', deleteOption: 'Delete' }
       : { managedDisk: { storageAccountType: config.diskType }, caching: 'ReadWrite', deleteOption: 'Detach' }
-  const diskSizeGB = Math.max(machine.diskGB ?? config.diskGB, image.toLowerCase() in ubuntu ? ubuntuGB : 0)
+  const diskSizeGB = Math.max(machine.diskGB ?? config.diskGB, isStockImage(image) ? ubuntuGB : 0)
   // Azure requires a key. A fleet's box has no holder yet, so it gets one whose private half is discarded.
   const keyData = ssh?.authorizedKey ?? sshKeyPair(randomBytes(32)).publicKey
   const publicKeys = [{ path: `/home/${config.user}/.ssh/authorized_keys`, keyData }]

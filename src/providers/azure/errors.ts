@@ -12,7 +12,11 @@ export interface ArmError {
 export const signInAdvice = `Run "az login" or set AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET where the coordinator or the direct command runs, or set the backend's credential to managed-identity`
 
 /** A failed operation has no status, so its code must show that the error will repeat. */
-const isPermanent = /^(?:BadRequest|InvalidParameter|RequestDisallowedByPolicy|Unknown(?:Type|Image))$|Marketplace|Purchase/
+const isPermanent = /^(?:BadRequest|InvalidParameter|RequestDisallowedByPolicy|UnknownImage)$|Marketplace|Purchase/
+
+const placementCodes = /^(?:UnknownType|RequestDisallowedByAzure|LocationNotAvailableForResourceType)$|AvailabilityZone/
+/** A size that does not fit the image or the disk, and a policy on sizes or regions, have only general codes. */
+const aboutPlacement = /\b(?:VM|virtual machine)(?: of)? size|allowed locations/i
 
 const failureOf = (status: number, code: string, text: string): Failure => {
   if (status === 429) return 'throttled'
@@ -20,7 +24,9 @@ const failureOf = (status: number, code: string, text: string): Failure => {
   if (code.endsWith('AuthorizationFailed')) return 'denied'
   if (/AllocationFailed$|^Overconstrained|^SkuNotAvailable$|NotAvailableForSubscription$|^SubnetIsFull$/.test(code)) return 'capacity'
   if (/Quota|LimitReached$/.test(code) || (code === 'OperationNotAllowed' && /quota/i.test(text))) return 'quota'
-  return (status === 0 ? isPermanent.test(code) : status >= 400 && status < 500 && status !== 408) ? 'refused' : 'failed'
+  if (status !== 0 && (status < 400 || status >= 500 || status === 408)) return 'failed'
+  if (placementCodes.test(code) || aboutPlacement.test(text)) return 'unsuitable'
+  return status !== 0 || isPermanent.test(code) ? 'refused' : 'failed'
 }
 
 const ownCode = ({ code = 'Unknown', target = '' }: ArmError): string => {

@@ -4,6 +4,7 @@ import { checksOf } from '../cloud/checks.ts'
 import { allPages } from '../cloud/pages.ts'
 import { listPages, type Arm } from './client.ts'
 import { defaultTypes, hasDefaultTypes } from './config.ts'
+import { isStockImage } from './create.ts'
 
 const { ok, quota, problem } = checksOf('azure')
 
@@ -12,8 +13,15 @@ interface Sku {
   name: string
   family?: string
   capabilities?: { name: string; value: string }[]
-  restrictions?: { type: string; reasonCode?: string }[]
+  restrictions?: { type: string; reasonCode?: string; restrictionInfo?: { zones?: string[] } }[]
+  locationInfo?: { zones?: string[] }[]
 }
+
+const capability = (sku: Sku | undefined, wanted: string): string | undefined =>
+  sku?.capabilities?.find(({ name }) => name === wanted)?.value
+
+const isOpenIn = ({ locationInfo, restrictions = [] }: Sku, zone: string): boolean =>
+  (locationInfo?.[0]?.zones?.includes(zone) ?? true) && !restrictions.some(({ restrictionInfo }) => restrictionInfo?.zones?.includes(zone))
 
 interface Usage {
   name: { value: string }
@@ -38,18 +46,26 @@ const offerIn = async (arm: Arm, region: string): Promise<Offer> => {
     allPages(listPages<Sku>(arm, `${compute}/skus?$filter=location eq '${region}'`)),
     allPages(listPages<Usage>(arm, `${compute}/locations/${region}/usages`)),
   ])
+  const { zones, image } = arm.config
+  const skuOf = (size: string): Sku | undefined =>
+    skus.find(({ resourceType, name }) => resourceType === 'virtualMachines' && name.toLowerCase() === size.toLowerCase())
   const obstacleTo = (size: string): string | null => {
-    const sku = skus.find(({ resourceType, name }) => resourceType === 'virtualMachines' && name.toLowerCase() === size.toLowerCase())
+    const sku = skuOf(size)
     if (!sku) return `${region} does not offer ${size}`
     const restriction = sku.restrictions?.find(({ type }) => type === 'Location')
     if (restriction) return `${size} is restricted in ${region} (${restriction.reasonCode})`
-    const cores = Number(sku.capabilities?.find(({ name }) => name === 'vCPUs')?.value ?? 1)
+    if (zones.length > 0 && !zones.some((zone) => isOpenIn(sku, zone)))
+      return `${size} is not available in zone ${zones.join(' or ')} of ${region}`
+    const cores = Number(capability(sku, 'vCPUs') ?? 1)
     const counted = arm.config.spot ? ['lowprioritycores'] : ['cores', sku.family?.toLowerCase()]
     const full = usages.find(({ name, currentValue, limit }) => counted.includes(name.value.toLowerCase()) && limit - currentValue < cores)
     return full ? `quota ${full.name.value} has ${full.limit - full.currentValue} of ${full.limit} vCPUs free in ${region}` : null
   }
   const candidates = new Set([...defaultTypes, ...skus.map(({ name }) => name).filter((name) => ordinarySize.test(name))])
-  return { region, obstacleTo, usable: [...candidates].filter((size) => obstacleTo(size) === null).slice(0, 3) }
+  // Only the stock images are known to support NVMe.
+  const mayNotBoot = (size: string): boolean => !isStockImage(image) && capability(skuOf(size), 'DiskControllerTypes') === 'NVMe'
+  const open = [...candidates].filter((size) => obstacleTo(size) === null)
+  return { region, obstacleTo, usable: open.toSorted((a, b) => Number(mayNotBoot(a)) - Number(mayNotBoot(b))).slice(0, 3) }
 }
 
 /** The default sizes, after those that the subscription may use in the first region. A refused size costs a create and its rollback. */

@@ -2,8 +2,8 @@
 import { errorText } from '../../lib/redact.ts'
 import type { BootFailure, Coverage, CreateOutcome, FoundResource, Rated, RemoveOutcome } from '../contract.ts'
 
-/** Only after `failed` may the request have had an effect. */
-export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quota' | 'refused' | 'failed'
+/** Only after `failed` may the request have had an effect. `unsuitable` is a refusal of only this type, zone or region. */
+export type Failure = 'throttled' | 'denied' | 'credentials' | 'capacity' | 'quota' | 'unsuitable' | 'refused' | 'failed'
 
 /** The message ends with a next step, in a sentence of its own. Never keep the client library's error: it may hold credentials. */
 export class CloudError extends Error {
@@ -45,10 +45,12 @@ const rejectionCodes: Record<string, string> = {
   UnknownImage: 'image_unknown',
 }
 
+const concernsPlacement = ({ failure }: CloudError): boolean => failure === 'capacity' || failure === 'quota' || failure === 'unsuitable'
+
 /** For a create that failed before it could make the owner, or that `wasRefused`. */
 export const rejection = (error: unknown): CreateOutcome => {
   if (!(error instanceof CloudError)) return { kind: 'rejected', code: 'create_failed', message: errorText(error) }
-  const elsewhere = error.failure === 'capacity' || error.failure === 'quota' || error.failure === 'failed'
+  const elsewhere = concernsPlacement(error) || error.failure === 'failed'
   const code = rejectionCodes[error.code] ?? rejectionCodes[error.failure] ?? error.code
   return { kind: 'rejected', code, message: error.message, ...(elsewhere ? { tryElsewhere: true } : {}), ...rated(error) }
 }
@@ -56,7 +58,7 @@ export const rejection = (error: unknown): CreateOutcome => {
 /** For a create that failed after it was accepted. A refusal will repeat; only a server error or throttling is worth the same request. */
 export const bootFailure = (error: CloudError): BootFailure => {
   if (error.failure === 'failed' || error.failure === 'throttled') return { why: error.message }
-  const retry = error.failure === 'capacity' || error.failure === 'quota' ? 'elsewhere' : 'never'
+  const retry = concernsPlacement(error) ? 'elsewhere' : 'never'
   return { why: error.message, code: rejectionCodes[error.code] ?? rejectionCodes[error.failure] ?? 'boot_failed', retry }
 }
 

@@ -14,9 +14,11 @@ export const daytonaError = (status: number, message: string, permission: string
     return error('quota', 'Quota', `a Daytona limit was reached: ${text}. Release sandboxes, choose a smaller type, or raise the limit`)
   if (/no available runners/i.test(text))
     return error('capacity', 'NoRunner', `Daytona has no capacity: ${text}. Try another type or region`)
-  if (/^snapshot .* (?:not found|is not available|is inactive)/i.test(text))
+  if (/^snapshot .* (?:not found|is not available|is \w+$|is inactive)/i.test(text))
     return error('capacity', 'UnknownType', `${text}. Choose a type from "daytona snapshot list", or a size such as 2cpu-4gb`)
-  if (/^region .*not found/i.test(text)) return error('refused', 'location_unknown', `${text}. Check the backend's regions`)
+  if (/^region .*not found/i.test(text)) return error('unsuitable', 'location_unknown', `${text}. Check the backend's regions`)
+  if (/^region .* is not available/i.test(text))
+    return error('quota', 'Quota', `${text}. Change the backend's regions, or ask Daytona for a quota in this one`)
   if (/suspended|credits/i.test(text)) return error('refused', 'account_suspended', `${text}. Check billing in the Daytona dashboard`)
   if (status === 403) return error('denied', 'Forbidden', `Daytona denied ${permission}: ${text}. ${keyAdvice}`)
   const code = status === 404 ? 'NotFound' : status === 409 ? 'Conflict' : 'BadRequest'

@@ -50,17 +50,22 @@ export const diskTypeOf = ({ diskType }: GcpConfig, type: string): string =>
 /** Types with GPUs, the HPC types and bare metal cannot be live-migrated, which is the default. */
 const cannotMigrate = /^[agh]\d|-metal$/
 
+/** Types that come with local SSDs. A scheduled stop must discard their data, and no other instance may ask for that. */
+const hasLocalSsd = /lssd|^a2-ultragpu|^a[3-9]|^z\d/
+
 /**
  * `maxRunDuration` is at least 30 s and cannot be changed while the instance runs. With a coordinator it only stops the instance, so that
  * kept data survives it. A spot instance has one action for this and for preemption, which must delete it.
  */
 const schedulingOf = ({ direct, labels, maximumLifetimeSeconds }: CreateRequest, type: string, isSpot: boolean): object => {
   const seconds = direct ? directLifetimeSeconds(labels) : Math.max(30, Math.ceil(maximumLifetimeSeconds))
+  const stops = !isSpot && !direct
   return {
     ...(isSpot ? { provisioningModel: 'SPOT', automaticRestart: false } : {}),
     ...(isSpot || cannotMigrate.test(type) ? { onHostMaintenance: 'TERMINATE' } : {}),
     ...(seconds === null ? {} : { maxRunDuration: { seconds: String(seconds) } }),
-    ...(isSpot || seconds !== null ? { instanceTerminationAction: isSpot || direct ? 'DELETE' : 'STOP' } : {}),
+    ...(isSpot || seconds !== null ? { instanceTerminationAction: stops ? 'STOP' : 'DELETE' } : {}),
+    ...(stops && hasLocalSsd.test(type) ? { onInstanceStopAction: { discardLocalSsd: true } } : {}),
   }
 }
 

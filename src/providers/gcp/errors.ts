@@ -13,6 +13,9 @@ export const constraintAdvice = {
   'compute.vmExternalIpAccess': "Set the backend's privateAddress to true, and connect through a VPN or a jump host",
 }
 
+/** Google has no codes for a disk, image or scheduling option that only some types or zones support. */
+const aboutPlacement = /machine[ -]?type|disk ?type|architecture|live migration|local[ -]?ssd|resource\.scheduling|unknown zone/i
+
 /** @param code the `reason` of a response, or the `code` of an operation's error */
 export const gcpError = (status: number, code: string, message: string, permission: string, retryAfterMs: number | null): CloudError => {
   const text = redact(message).replace(/\.\s*$/, '')
@@ -26,6 +29,11 @@ export const gcpError = (status: number, code: string, message: string, permissi
   if (status === 429 || /^(?:userR|r)ateLimitExceeded$/.test(code)) return error('throttled', `${permission} was throttled: ${text}`)
   if (code === 'accessNotConfigured')
     return error('refused', `an API is disabled: ${text}. Enable it with "gcloud services enable", then retry`)
+  if (
+    /^(?:LOCATION_POLICY_VIOLATED|locationPolicyViolated|IP_SPACE_EXHAUSTED)/.test(code) ||
+    text.startsWith("Permission denied on 'locations/")
+  )
+    return error('unsuitable', `${permission} failed (${code}): ${text}. Try another region`)
   const missing = /Required '([\w.]+)' permission/.exec(text)?.[1]
   if (status === 403 && missing !== undefined)
     return error('denied', `permission ${missing} is missing. Grant the role from "leasehold backend policy"`, code, missing)
@@ -37,7 +45,8 @@ export const gcpError = (status: number, code: string, message: string, permissi
     const next =
       (constraintAdvice as Record<string, string>)[constraint] ??
       "Meet it with the backend's tags, regions, types or image, or ask its owner for an exception"
-    return error('refused', `an organization policy refused ${permission}: ${text}. ${next}`)
+    const isLocal = constraint === 'gcp.resourceLocations' || aboutPlacement.test(text)
+    return error(isLocal ? 'unsuitable' : 'refused', `an organization policy refused ${permission}: ${text}. ${next}`)
   }
   // Zones offer different types, so another zone may have this one.
   if (isRefusal && text.includes("field 'resource.machineType'"))
@@ -49,7 +58,12 @@ export const gcpError = (status: number, code: string, message: string, permissi
   if (isRefusal && text.includes('/global/images/') && /not found|cannot be found/.test(text))
     return error('refused', `the image does not exist: ${text}. Choose one from "gcloud compute images list"`, 'UnknownImage')
   if (isRefusal && /\/(?:sub)?networks\//.test(text) && /not found|cannot be found/.test(text))
-    return error('refused', `${text}. Set the backend's network and subnet`, 'UnknownNetwork')
+    return error(
+      text.includes('/subnetworks/') ? 'unsuitable' : 'refused',
+      `${text}. Set the backend's network and subnet`,
+      'UnknownNetwork',
+    )
   if (status === 404 && /'projects\/[^/']+'/.test(text)) return error('refused', `${text}. Check the backend's project`, 'UnknownProject')
-  return error(isRefusal ? 'refused' : 'failed', `${permission} failed (${code}): ${text}`)
+  const refusal = aboutPlacement.test(text) ? 'unsuitable' : 'refused'
+  return error(isRefusal ? refusal : 'failed', `${permission} failed (${code}): ${text}`)
 }

@@ -24,6 +24,7 @@ export interface Described {
   region?: string
   status: string
   creationTimestamp: string
+  lastStartTimestamp?: string
   description?: string
   labels?: Tags
   labelFingerprint?: string
@@ -40,7 +41,7 @@ export interface Described {
 /** Listings leave out the metadata, which is large and contains the host key. */
 const commonFields = 'id,name,zone,status,creationTimestamp,description,labels'
 export const listedFields: Record<Kind, string> = {
-  instance: `${commonFields},disks(source,autoDelete),networkInterfaces,serviceAccounts,scheduling,machineType,deletionProtection`,
+  instance: `${commonFields},disks(source,autoDelete),networkInterfaces,serviceAccounts,scheduling,machineType,deletionProtection,lastStartTimestamp`,
   disk: `${commonFields},users,region`,
 }
 
@@ -100,6 +101,8 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
   const zone = lastPart(item.zone)
   if (!id || !name || !zone) throw new Error(`Compute Engine described a ${kind} without an id, name or zone`)
   const createdAt = Date.parse(item.creationTimestamp) || null
+  // Google restarts the run duration at each start.
+  const startedAt = Date.parse(item.lastStartTimestamp ?? '') || createdAt
   const runMs = 1000 * Number(scheduling?.maxRunDuration?.seconds ?? 0)
   const stops = scheduling?.instanceTerminationAction === 'STOP'
   // Google clears the deadline of an instance that is stopped or suspended.
@@ -107,7 +110,7 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
   const facts = {
     zone,
     ...(stops ? { backstop: 'stops' } : {}),
-    ...(destroys && createdAt ? { destroyedAt: new Date(createdAt + runMs).toISOString() } : {}),
+    ...(destroys && startedAt ? { destroyedAt: new Date(startedAt + runMs).toISOString() } : {}),
   }
   const fixedAttemptToken = tokenIn(kind, name, zone)
   return {
@@ -116,7 +119,7 @@ export const describe = (gcp: Gcp, kind: Kind, item: Described): ListedResource 
     labels: labelsOf(labels),
     name: (fixedAttemptToken !== null && item.description) || name,
     createdAt,
-    ...(runMs && createdAt ? { backstopAt: createdAt + runMs } : {}),
+    ...(runMs && startedAt ? { backstopAt: startedAt + runMs } : {}),
     ...(item.machineType
       ? { choice: { type: lastPart(item.machineType), zone, ...(scheduling?.provisioningModel === 'SPOT' ? { market: 'spot' } : {}) } }
       : {}),

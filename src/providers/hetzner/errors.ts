@@ -30,10 +30,15 @@ export const hetznerError = (status: number, { code, message, details }: ErrorBo
     return error('capacity', `Hetzner cannot serve ${request} now (${code}): ${text}. Retry later, or try another type or region`)
   const about = code === 'invalid_input' ? [text, ...(details?.fields ?? []).map(({ name }) => name)].join(' ') : ''
   if (/\bimage\b/.test(about))
-    return error('refused', `the image cannot be used: ${text}. Choose one from "hcloud image list"`, 'UnknownImage')
+    return error(
+      /architecture|disk|server[ _]type/.test(about) ? 'unsuitable' : 'refused',
+      `the image cannot be used: ${text}. Choose one from "hcloud image list"`,
+      'UnknownImage',
+    )
   // Locations offer different types, so another one may have this type.
   if (/server[ _]type/.test(about))
     return error('capacity', `the server type cannot be used: ${text}. Choose one from "hcloud server-type list"`, 'UnknownType')
+  if (/\blocation\b/.test(about)) return error('unsuitable', `the location cannot be used: ${text}. Check the backend's regions`)
   const isRefusal = status >= 400 && status < 500 && status !== 408 && !/^(?:conflict|locked|timeout)$/.test(code)
   return error(isRefusal ? 'refused' : 'failed', `${request} failed (${code}): ${text}`)
 }

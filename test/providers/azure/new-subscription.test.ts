@@ -7,10 +7,11 @@ import { context } from '../../../src/plugin/conformance/request.ts'
 import { cliInProcess, skipDirectWaits } from '../../cli/in-process.ts'
 import { subscription } from '../../support/azure/fake.ts'
 import { addBackend } from '../../support/guest/cloud.ts'
-import { azureWorld } from './support.ts'
+import { azureEngine, azureWorld } from './support.ts'
 
 const older = ['Standard_D2s_v5', 'Standard_D2as_v5', 'Standard_D2s_v4']
 const newer = ['Standard_D2s_v6', 'Standard_D2as_v6', 'Standard_D2as_v7']
+const withoutNvme = { image: 'Canonical:UbuntuServer:18_04-lts-gen2:latest' }
 const tried = (w) => w.calls.flatMap(({ body }) => body?.properties?.hardwareProfile?.vmSize ?? [])
 const hideSizes = (w) => w.refuse(/\/skus$/, 403, 'AuthorizationFailed')
 const check = async (w, name, config = w.config) =>
@@ -31,14 +32,27 @@ it.each([
   ['its older sizes are closed', { restricted: older }, 'Standard_D2s_v6'],
   ['a family has no quota', { quotas: { standardDSv5Family: 0 } }, 'Standard_D2as_v5'],
   ['every default size is closed', { restricted: [...older, ...newer] }, 'Standard_D2als_v7'],
+  ['the image may lack NVMe support', { restricted: older.slice(0, 2) }, 'Standard_D2s_v4', withoutNvme],
+  [
+    'a size is closed in its zone',
+    { closedZones: { Standard_D2s_v5: ['1'], Standard_D2as_v5: ['2'] } },
+    'Standard_D2as_v5',
+    { zones: ['1'] },
+  ],
   ['nothing is closed', {}, 'Standard_D2s_v5'],
-])('starts with a size that the subscription may use if %s', async (_, limits, size) => {
-  const w = await azureWorld()
+])('starts with a size that the subscription may use if %s', async (_, limits, size, settings = {}) => {
+  const w = await azureWorld(settings)
   Object.assign(w.fake, limits)
   const config = await w.provider.completeConfig(w.config, context())
   await w.make({ config })
   expect([tried(w), (await check(w, 'quota', config)).level]).toEqual([[size], 'ok'])
   expect(w.provider.keptSettings(config)).toEqual({ types: config.types })
+})
+
+it('tries the next size after one that cannot boot the image', async () => {
+  const types = ['Standard_D2s_v6', 'Standard_D2s_v4']
+  const w = await azureEngine({ ...withoutNvme, types })
+  expect([(await w.lease()).state, tried(w)]).toEqual(['active', types])
 })
 
 it('keeps the sizes that the user chose, and doctor names some that would work', async () => {

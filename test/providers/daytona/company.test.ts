@@ -34,6 +34,14 @@ it.each([
   expect(daytona.requests.filter(({ method }) => method === 'POST').map(({ body }) => body.autoDeleteInterval)).toEqual(intervals)
 })
 
+it('tries the next region after one without a quota', async () => {
+  const { daytona, provider, config, create } = await open({ regions: 'us,eu' })
+  daytona.regionWithoutQuota = 'us'
+  expect(await create()).toMatchObject({ code: 'quota', message: expect.stringMatching(/^Region us is not available/) })
+  await (await cloudEngine(provider, 'dt', config)).lease()
+  expect([...daytona.sandboxes.values()].map(({ target }) => target)).toEqual(['eu'])
+})
+
 it('does not build a broken image again', async () => {
   const { daytona, provider, config } = await open()
   daytona.onCreate = (sandbox) => daytona.change(sandbox, { state: 'build_failed', errorReason: 'manifest unknown' })

@@ -22,6 +22,21 @@ describe('creating a GCP instance', () => {
     expect(userDataOf(instance)).not.toContain('systemd')
   })
 
+  it('discards local SSDs at the backstop only if the type has some and the backstop stops it', async () => {
+    const { make } = await testWorld()
+    const actionOf = async (machine) => (await make({ machine })).instance.scheduling.onInstanceStopAction
+    for (const type of ['c3-standard-4-lssd', 'a2-ultragpu-1g', 'a3-highgpu-8g', 'z3-highmem-88'])
+      expect([await actionOf({ type }), await actionOf({ type, spot: true })]).toEqual([{ discardLocalSsd: true }, undefined])
+    expect(await actionOf({ type: 'a2-highgpu-1g' })).toBeUndefined()
+  })
+
+  it('counts the backstop from the last start', async () => {
+    const { make, provider, config } = await testWorld()
+    const { instance, resource } = await make()
+    instance.lastStartTimestamp = '2040-01-01T00:00:00.000-08:00'
+    expect((await provider.read(resource, config, context())).found.backstopAt).toBe(Date.parse('2040-01-01T08:10:00Z'))
+  })
+
   it('limits a direct one only after every rule of the guard, and a kept one never', async () => {
     const world = await testWorld()
     const direct = directBoxes(world)

@@ -8,6 +8,7 @@ export const refusal = (status, code, message = code, more = {}) => ({ status, b
 const lower = (text) => text?.toLowerCase()
 const last = (id) => id.slice(id.lastIndexOf('/') + 1)
 const parent = (id, levels = 1) => id.split('/').slice(0, -levels).join('/')
+const needsNvme = (size) => /_v[67]$/.test(size)
 const families = {
   Standard_B2ts_v2: 'standardBsv2Family',
   Standard_D2s_v4: 'standardDSv4Family',
@@ -48,6 +49,8 @@ export const fakeArm = () => {
     quotas: {},
     /** Sizes that the subscription may not use. */
     restricted: [],
+    /** By size. */
+    closedZones: {},
     /** How long the NIC of a refused VM cannot be deleted. */
     nicReservedMs: 0,
     unregistered: [],
@@ -112,6 +115,8 @@ export const fakeArm = () => {
       return refusal(409, 'SkuNotAvailable', `The requested VM size ${hardwareProfile.vmSize} is currently not available.`)
     if (fake.quotas[families[hardwareProfile.vmSize]] === 0)
       return refusal(409, 'OperationNotAllowed', 'Operation could not be completed as it results in exceeding approved Cores quota.')
+    if (needsNvme(hardwareProfile.vmSize) && offer === 'UbuntuServer')
+      return refusal(400, 'InvalidParameter', 'This size cannot boot the image.', { target: 'vmSize' })
     if (publisher === 'vendor' ? body.plan?.product !== offer || body.plan.name !== sku : body.plan)
       return refusal(400, 'VMMarketplaceInvalidInput', 'The Plan information does not fit the image.')
     if (!['Canonical', 'vendor'].includes(publisher)) return refusal(404, 'PlatformImageNotFound', 'The image is not available.')
@@ -227,7 +232,9 @@ export const fakeArm = () => {
     const usage = (value) => ({ name: { value }, currentValue: 0, limit: fake.quotas[value] ?? 10, unit: 'Count' })
     const sku = ([name, family]) => {
       const restrictions = fake.restricted.includes(name) ? [{ type: 'Location', reasonCode: 'NotAvailableForSubscription' }] : []
-      return { resourceType: 'virtualMachines', name, family, capabilities: [{ name: 'vCPUs', value: '2' }], restrictions }
+      if (fake.closedZones[name]) restrictions.push({ type: 'Zone', restrictionInfo: { zones: fake.closedZones[name] } })
+      const capabilities = [{ name: 'vCPUs', value: '2' }, ...(needsNvme(name) ? [{ name: 'DiskControllerTypes', value: 'NVMe' }] : [])]
+      return { resourceType: 'virtualMachines', name, family, capabilities, restrictions, locationInfo: [{ zones: ['1', '2', '3'] }] }
     }
     if (last(path) === 'usages') return { value: ['cores', 'lowPriorityCores', ...Object.values(families)].map(usage) }
     if (last(path) === 'skus') return { value: Object.entries(families).map(sku) }

@@ -55,6 +55,7 @@ export const startDaytona = async () => {
 
   const create = async (body) => {
     if (!['us', 'eu'].includes(body.target)) return refusal(404, 'Region not found')
+    if (body.target === fake.regionWithoutQuota) return refusal(403, `Region ${body.target} is not available to the organization`)
     if (body.snapshot && (body.cpu || body.memory || body.disk))
       return refusal(400, 'Cannot specify Sandbox resources when using a snapshot')
     if (body.snapshot && !snapshots.includes(body.snapshot)) return refusal(400, `Snapshot ${body.snapshot} not found.`)
@@ -145,6 +146,7 @@ export const startDaytona = async () => {
     lagMs: 0,
     quota: Infinity,
     ephemeralRegion: null,
+    regionWithoutQuota: null,
     longestMinutes: Infinity,
     deletionsFail: false,
     endpoint,

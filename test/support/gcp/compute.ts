@@ -3,7 +3,17 @@ import { randomBytes } from 'node:crypto'
 
 export const project = 'test-project'
 export const zones = ['us-central1-a', 'us-central1-b', 'us-central1-c', 'europe-west1-b', 'europe-west1-c']
-const types = ['e2-micro', 'e2-medium', 'n2d-standard-2', 't2a-standard-1', 'g2-standard-4', 'n4-standard-2']
+const withLocalSsd = ['c3-standard-4-lssd', 'a2-ultragpu-1g', 'a3-highgpu-8g', 'z3-highmem-88']
+const types = [
+  ...withLocalSsd,
+  'a2-highgpu-1g',
+  'e2-micro',
+  'e2-medium',
+  'n2d-standard-2',
+  't2a-standard-1',
+  'g2-standard-4',
+  'n4-standard-2',
+]
 const families = ['ubuntu-2404-lts-amd64', 'ubuntu-2404-lts-arm64', 'ubuntu-2204-lts']
 
 export const refusal = (code, reason, message) => ({
@@ -132,6 +142,11 @@ export const fakeCompute = (origin = 'https://www.googleapis.com') => {
     if (type.startsWith('g2') && body.scheduling?.onHostMaintenance !== 'TERMINATE')
       return refusal(400, 'badRequest', 'Instances with guest accelerators do not support live migration.')
     if (type.startsWith('n4') && boot.diskType?.includes('/pd-')) return refusal(400, 'badRequest', 'The disk type cannot be used by n4.')
+    // The rule is from gcloud's help for --discard-local-ssds-at-termination-timestamp. The message is ours.
+    const { instanceTerminationAction, maxRunDuration, onInstanceStopAction } = body.scheduling ?? {}
+    const mustDiscard = withLocalSsd.includes(type) && instanceTerminationAction === 'STOP' && maxRunDuration
+    if (mustDiscard ? !onInstanceStopAction?.discardLocalSsd : onInstanceStopAction)
+      return invalid('resource.scheduling.onInstanceStopAction', '', 'Required for a timed stop with local SSDs, and allowed only then.')
     const violations = {
       requireOsLogin: body.metadata?.items.some(({ key, value }) => key === 'enable-oslogin' && value === 'FALSE'),
       requireShieldedVm: !body.shieldedInstanceConfig?.enableSecureBoot,

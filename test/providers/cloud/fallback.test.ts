@@ -1,0 +1,46 @@
+/** Which refusals concern only one type, zone or region. The messages are shortened. */
+import { expect, it } from 'vitest'
+import { awsError } from '../../../src/providers/aws/errors.ts'
+import { armError } from '../../../src/providers/azure/errors.ts'
+import { bootFailure, rejection, wasRefused } from '../../../src/providers/cloud/errors.ts'
+import { daytonaError } from '../../../src/providers/daytona/errors.ts'
+import { gcpError } from '../../../src/providers/gcp/errors.ts'
+import { hetznerError } from '../../../src/providers/hetzner/errors.ts'
+
+const errors = {
+  aws: (status, name, text) => awsError(Object.assign(new Error(text), { name, $metadata: { httpStatusCode: status } }), 'create', 'here'),
+  azure: (status, code, message) => armError(status, { code, message }, 'create'),
+  gcp: (status, code, text) => gcpError(status, code, text, 'create', null),
+  hetzner: (status, code, message) => hetznerError(status, { code, message }, 'create'),
+  daytona: (status, _code, text) => daytonaError(status, text, 'create', null),
+}
+
+it.each([
+  ['aws', 400, 'InvalidParameterCombination', "ENA is required for the 'm5.large' instance type", true],
+  ['aws', 400, 'InvalidInput', "No default subnet for availability zone: 'us-east-1e'", true],
+  ['aws', 400, 'PendingVerification', 'this region is being validated', true],
+  ['aws', 400, 'InvalidParameterValue', 'Invalid IAM Instance Profile name', false],
+  ['azure', 400, 'BadRequest', "The selected VM size cannot boot Hypervisor Generation '1'", true],
+  ['azure', 0, 'NotSupported', 'Ephemeral OS disk is not supported for VM size Standard_D2s_v5', true],
+  ['azure', 400, 'LocationNotSupportAvailabilityZones', 'westus', true],
+  ['azure', 403, 'RequestDisallowedByPolicy', 'Allowed locations', true],
+  ['azure', 403, 'RequestDisallowedByPolicy', 'Require a tag on resources', false],
+  ['gcp', 400, 'badRequest', 'pd-balanced disk type cannot be used by n4-standard-2 machine type', true],
+  ['gcp', 412, 'conditionNotMet', 'violates constraint constraints/gcp.resourceLocations', true],
+  ['gcp', 403, 'forbidden', "Permission denied on 'locations/me-central2-a'", true],
+  ['gcp', 400, 'IP_SPACE_EXHAUSTED', 'exhausted', true],
+  ['gcp', 412, 'conditionNotMet', 'constraints/compute.requireOsLogin violated', false],
+  ['hetzner', 422, 'invalid_input', 'image disk is bigger than server type disk', true],
+  ['hetzner', 422, 'invalid_input', 'unknown location', true],
+  ['hetzner', 422, 'invalid_input', 'image not found', false],
+  ['daytona', 404, '', 'Region not found', true],
+  ['daytona', 400, '', 'Snapshot large is pulling', true],
+  ['daytona', 403, '', 'Forbidden resource', false],
+])('%s %i %s "%s": tries elsewhere: %s', (cloud, status, code, text, elsewhere) => {
+  const error = errors[cloud](status, code, text)
+  expect([rejection(error).tryElsewhere === true, bootFailure(error).retry]).toEqual([elsewhere, elsewhere ? 'elsewhere' : 'never'])
+})
+
+it.each(Object.keys(errors))('takes no server error of %s for a refusal, whatever it mentions', (cloud) => {
+  expect(wasRefused(errors[cloud](500, 'InternalError', 'instance type, VM size, machine type, location'))).toBe(false)
+})
