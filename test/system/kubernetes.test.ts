@@ -5,6 +5,7 @@ import { runsCommands, worksInPodFromCode } from '../providers/kubernetes/comman
 import { meetsCompanyRules } from '../providers/kubernetes/company.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
+import { explainsTrouble } from '../providers/kubernetes/trouble.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
 import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
 import { tier } from '../support/tiers.ts'
@@ -26,6 +27,9 @@ kubernetesSuite('on a real cluster', () => {
   describe.runIf(tier === 'release')('commands', () => {
     runsCommands(() => cluster)
     worksInPodFromCode(() => cluster)
+  })
+  describe.runIf(tier === 'release')('pods that wait or die', () => {
+    explainsTrouble(() => cluster)
   })
   describe.runIf(tier === 'release')('Helm chart', () => {
     installsChart(() => cluster)

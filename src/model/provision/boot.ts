@@ -24,8 +24,8 @@ export type BootRead =
 
 export type BootVerdict = { kind: 'ready' | 'wait' } | ({ kind: 'failed' } & BootFailure)
 
-/** Polls slow down with the age of the box, from 2 s to 15 s. */
-export const bootPollMs = (ageMs: number): number => Math.min(15_000, Math.max(2000, Math.round(ageMs / 5)))
+/** Polls slow down with the age of the box, from 2 s to 12 s, so that a waiting user learns of a problem within 15 s. */
+export const bootPollMs = (ageMs: number): number => Math.min(12_000, Math.max(2000, Math.round(ageMs / 5)))
 
 /**
  * A failed read decides nothing, even past the deadline.

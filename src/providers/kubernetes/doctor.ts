@@ -37,8 +37,8 @@ const checkPermissions = async (cluster: Cluster, config: KubernetesConfig): Pro
       if (!review.status.allowed) missing.push(`${verb} ${name}`)
     }
   if (missing.length === 0) return ok('permissions', 'every permission of the full Role is granted')
-  // A coordinator runs no commands, and sweeps continue without a companion kind.
-  const isOptional = missing.every((one) => /^list (?:secrets|services)$| pods\//.test(one))
+  // A coordinator runs no commands, sweeps continue without a companion kind, and events only explain a wait.
+  const isOptional = missing.every((one) => /^list (?:secrets|services|events)$| pods\//.test(one))
   return problem(isOptional ? 'warning' : 'error', 'permissions', `missing permissions: ${missing.join(', ')}`, roleAdvice)
 }
 

@@ -61,7 +61,7 @@ export const checkOverlay = (pod: object, overlay: Mapping, container: string): 
     [['restartPolicy', 'hostPID', 'shareProcessNamespace'].map((name) => ['spec', name]), ''],
     [['command', 'args', 'restartPolicy', 'restartPolicyRules'].map((name) => box.concat(name)), ''],
     [[...each(overlay), ...each(overlay, 'metadata')].filter((path) => !/^(?:spec|metadata|annotations)$/.test(path.at(-1) ?? '')), ''],
-    [[...each(pod, 'metadata', 'annotations'), ...each(result, 'metadata', 'annotations').filter(isOwn)], ''],
+    [[...each(pod, 'metadata', 'annotations'), ...each(result, 'metadata', 'annotations')].filter(isOwn), ''],
     [
       [
         ...each(pod, ...box, 'env'),

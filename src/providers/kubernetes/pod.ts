@@ -9,9 +9,20 @@ import type { CreateRequest } from '../contract.ts'
 import { imageFormat, typeFormat, type KubernetesConfig } from './config.ts'
 import { merged } from './overlay.ts'
 import { container, nameAnnotation } from './resources.ts'
+import { guardMessage } from './status.ts'
 
 const filesFolder = '/.leasehold'
 const stateFolder = '/.leasehold-state'
+const exitFolder = '/.leasehold-exit'
+
+/** A user id that the image lacks gets `/` as its home, and `nobody` gets a folder that does not exist. */
+export const ensureHome = `[ -w "$HOME" ] || [ -d "\${HOME%/}" ] || { export HOME=${stateFolder}/home; mkdir -p "$HOME"; }`
+
+/**
+ * A container that a webhook injects would keep the pod on its node after the box has ended. The pod has no credentials, so the box
+ * overfills a small volume as it exits, and the kubelet evicts whatever still runs.
+ */
+const evictAtExit = `trap "printf '%2000000s' '' > ${exitFolder}/full" EXIT`
 
 /** Set in the container, so that a command can check that it reached the right pod. */
 export const uidVariable = '_lh_pod_uid'
@@ -22,6 +33,7 @@ const mainScript = firstProcess(`for program in grep sed sleep sort tail timeout
   echo "the image has no $program" > /dev/termination-log
   exit 1
 done
+${ensureHome}
 [ ! -s ${filesFolder}/setup ] || /bin/sh ${filesFolder}/setup &
 while [ -z "$ending" ]; do
   STATE_DIRECTORY=${stateFolder} LEASEHOLD_POLL_SECONDS=$1 /bin/sh ${filesFolder}/guard &
@@ -29,13 +41,14 @@ while [ -z "$ending" ]; do
   while [ -z "$ending" ] && kill -0 "$guard"; do wait "$guard"; done
   [ -n "$ending" ] || sleep 1
 done
+${evictAtExit}
 `)
 
 const scriptsOf = ({ direct, setup }: PodRequest): Tags => ({
   ...(setup ? { setup: setup.program } : {}),
   guard: guestScript({ grantTo: null, direct: direct ? { guard: direct.guard, provider: 'kubernetes' } : null }),
   'read-tags': String.raw`sed 's/="\(.*\)"$/=\1/' ${filesFolder}/labels`,
-  'self-delete': `echo 'its guard or backstop ended it' > /dev/termination-log || true; kill -TERM 1`,
+  'self-delete': `echo '${guardMessage}' > /dev/termination-log || true; kill -TERM 1`,
 })
 
 const resourcesOf = (type: string, diskGB: number | null, limitsCpu: boolean): object => {
@@ -91,6 +104,7 @@ export const podOf = (config: KubernetesConfig, podName: string, request: PodReq
       { name: 'work', mountPath: folder },
       { name: 'files', mountPath: filesFolder },
       { name: 'state', mountPath: stateFolder },
+      { name: 'leasehold-exit', mountPath: exitFolder },
       ...(setup ? [{ name: 'leasehold-setup', mountPath: setup.folder }] : []),
     ],
   }
@@ -100,6 +114,7 @@ export const podOf = (config: KubernetesConfig, podName: string, request: PodReq
       { name: 'work', emptyDir: {} },
       { name: 'files', downwardAPI: { items: files } },
       { name: 'state', emptyDir: {} },
+      { name: 'leasehold-exit', emptyDir: { sizeLimit: '1Mi' } },
       ...(setup ? [{ name: 'leasehold-setup', emptyDir: {} }] : []),
     ],
     restartPolicy: 'Never',

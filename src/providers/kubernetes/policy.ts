@@ -18,6 +18,7 @@ export const fullRules = (config: KubernetesConfig): Rules => {
   return {
     ...reportRules,
     ...Object.fromEntries(['pod', ...companions].map((kind) => [`${kind}s`, ['get', 'list', 'create', 'patch', 'delete']])),
+    events: ['list'],
     'pods/exec': ['get', 'create'],
     // Some clusters require this for an owner reference with blockOwnerDeletion.
     ...(companions.length > 0 ? { 'pods/finalizers': ['update'] } : {}),

@@ -1,12 +1,13 @@
 /** Reads of one object, of an attempt's group, and of the whole namespace. */
 import type { ScopeId } from '../../model/ids.ts'
-import { hasCode, listingFailure } from '../cloud/errors.ts'
+import { CloudError, hasCode, listingFailure } from '../cloud/errors.ts'
 import { allPages, listCell, listUnreferenced, pagesOf } from '../cloud/pages.ts'
 import { ownerTag, productLabel } from '../cloud/tags.ts'
 import type * as Contract from '../contract.ts'
 import type { Cluster } from './client.ts'
 import { location, type KubernetesConfig } from './config.ts'
-import { companionsOf, container, describe, kinds, nameOf, parseName, readinessOf, type Kind, type KubeObject } from './resources.ts'
+import { companionsOf, container, describe, kinds, nameOf, parseName, type Kind, type KubeObject } from './resources.ts'
+import { boxState, readinessOf, type PodEvent, type Readiness } from './status.ts'
 
 const pageSize = 250
 
@@ -38,6 +39,30 @@ const addressOf = async (cluster: Cluster, config: KubernetesConfig, scope: stri
   return { target: { scope, namespace, pod: pod.metadata.name, uid: pod.metadata.uid, ...hints }, folder }
 }
 
+/** Oldest first. */
+const listEvents = async (cluster: Cluster, uid: string): Promise<PodEvent[]> => {
+  const query = { fieldSelector: `involvedObject.uid=${uid}` }
+  const { items } = await cluster.send<{ items: PodEvent[] | null }>({ verb: 'list', resource: 'events', query })
+  const secondOf = (event: PodEvent): string => (event.lastTimestamp ?? event.eventTime ?? '').slice(0, 19)
+  return (items ?? []).toSorted((a, b) => secondOf(a).localeCompare(secondOf(b)))
+}
+
+/** A pod normally starts within this time, so there is nothing to explain yet. */
+const quietMs = 5000
+
+/** Events only add detail, so a Role without them still works. */
+const readReadiness = async (cluster: Cluster, pod: KubeObject): Promise<Readiness> => {
+  const plain = readinessOf(pod)
+  if (plain.readiness !== 'starting' || cluster.serverTime() - Date.parse(pod.metadata.creationTimestamp ?? '') < quietMs) return plain
+  const state = boxState(pod).waiting?.reason ?? pod.status?.phase ?? 'Pending'
+  try {
+    return { readinessReason: state, ...readinessOf(pod, await listEvents(cluster, pod.metadata.uid)) }
+  } catch (error) {
+    if (!(error instanceof CloudError)) throw error
+    return { readinessReason: `${state}; its events cannot be read (${error.message})`, ...plain }
+  }
+}
+
 export const readResource = async (
   cluster: Cluster,
   config: KubernetesConfig,
@@ -48,7 +73,7 @@ export const readResource = async (
   if (exact.is === 'absent')
     return { kind: 'absent', proof: `${identity.kind} ${identity.nativeId} was not found, and its namespace exists`, contradictions: [] }
   const { kind, object } = exact
-  const boot = kind === 'pod' ? readinessOf(object) : {}
+  const boot = kind === 'pod' ? await readReadiness(cluster, object) : {}
   const address = boot.readiness === 'ready' ? { address: await addressOf(cluster, config, identity.scope, object) } : {}
   return { kind: 'present', found: { ...describe(identity.scope, kind, object), ...boot, ...address }, contradictions: [] }
 }

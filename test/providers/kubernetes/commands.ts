@@ -17,7 +17,7 @@ import { groupOf, kubernetesWorld } from './support.ts'
 
 const id = 'lh_0123456789ab'
 
-const open = async (cluster, mode, settings = {}, onEnd = onTestFinished) => {
+export const open = async (cluster, mode, settings = {}, onEnd = onTestFinished) => {
   const w = await kubernetesWorld(cluster, settings, onEnd)
   const env = { KUBECONFIG: w.kubeconfig, KUBERNETES_SERVICE_HOST: '' }
   const box = boxAt(w.root, id, { ...env, LEASEHOLD_DATA: w.root })

@@ -38,6 +38,13 @@ it.each([
   expect(() => provider.parseConfig({ podOverlay })).toThrow(`podOverlay cannot change ${path}`)
 })
 
+it('lets the overlay allow evictions', () => {
+  const podOverlay = {
+    metadata: { annotations: { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'true', 'karpenter.sh/do-not-disrupt': null } },
+  }
+  expect(provider.parseConfig({ podOverlay })).toMatchObject({ podOverlay })
+})
+
 it('stores no setting that an older version rejects', () => {
   expect(Object.keys(provider.parseConfig({})).filter((key) => /tag|overlay/i.test(key))).toEqual([])
 })

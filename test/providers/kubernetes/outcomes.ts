@@ -67,7 +67,9 @@ export const hasOutcomes = (cluster) => {
 
   it('fails a lease whose image cannot be pulled, and deletes its pods', async () => {
     const w = await kubernetesEngine(cluster(), { image: 'leasehold.invalid/missing:1' })
-    const lease = await w.lease()
+    const { id } = await w.start()
+    await w.when(id, ({ progress, state }) => state === 'failed' || progress?.includes('cannot pull'))
+    const lease = await w.when(id, ({ state }) => state === 'failed', 300_000)
     expect(JSON.stringify(lease)).toMatch(/"image_pull_failed"/)
     expect(JSON.stringify(lease)).toContain('cannot pull image leasehold.invalid/missing:1')
     await w.eventually('nothing is left', async () => (await w.objects()).length === 0)

@@ -85,12 +85,15 @@ echo "[{ \"RepoTags\": [\"$image\"], \"Config\": \"image.json\", \"Layers\": [\"
 tar -cf busybox.tar manifest.json image.json layer.tar
 for archive in busybox.tar "$@"; do retry ctr --namespace k8s.io images import "$archive"; done
 
+# A registry with the same image as 127.0.0.1:5000/busybox:1. It answers 503 while the file `registry-down` exists.
+node "$(dirname "$0")/registry.ts" > registry.log 2>&1 &
+
 # With in-place scaling and without cgroupsPerQOS, the kubelet of 1.34 can panic when a starting pod is deleted.
 cat > kubelet.json << END
 { "kind": "KubeletConfiguration", "apiVersion": "kubelet.config.k8s.io/v1beta1",
   "authentication": { "anonymous": { "enabled": true }, "webhook": { "enabled": false } }, "authorization": { "mode": "AlwaysAllow" },
   "cgroupsPerQOS": false, "enforceNodeAllocatable": [], "failCgroupV1": false, "failSwapOn": false, "oomScoreAdj": 0,
-  "syncFrequency": "3s", "featureGates": { "InPlacePodVerticalScaling": false },
+  "syncFrequency": "3s", "volumeStatsAggPeriod": "3s", "featureGates": { "InPlacePodVerticalScaling": false },
   "makeIPTablesUtilChains": false, "resolvConf": "", "imageGCHighThresholdPercent": 100, "evictionHard": { "memory.available": "1Mi" } }
 END
 retry kubectl get --raw /readyz

@@ -84,7 +84,7 @@ export const startCluster = async (archives: string[] = []) => {
   }
 
   /**
-   * A fault gets each request and `forward(path?)`, which resolves with the real `{ status, body }`. It returns such an answer, 'drop', or
+   * A fault gets each request and `forward(path?, body?)`, which resolves with the real `{ status, body }`. It returns such an answer, 'drop', or
    * undefined to leave the request alone.
    */
   const proxy = async () => {
@@ -93,8 +93,8 @@ export const startCluster = async (archives: string[] = []) => {
     const serve = async (incoming, outgoing) => {
       const { method, url, headers } = incoming
       const body = Buffer.concat(await Array.fromAsync(incoming))
-      const forward = async (path = url) => {
-        const response = await exchange(method, path, headers, body)
+      const forward = async (path = url, sent = body) => {
+        const response = await exchange(method, path, headers, sent)
         return { status: response.statusCode, body: await text(response) }
       }
       for (const fault of faults) {

@@ -18,6 +18,7 @@ metadata: { name: {{ quote $role }}, namespace: {{ quote .name }} }
 rules:
   - { apiGroups: [''], resources: [namespaces], verbs: [get] }
   - { apiGroups: [''], resources: [pods], verbs: {{ toJson $manage }} }
+  - { apiGroups: [''], resources: [events], verbs: [list] }
   - { apiGroups: [''], resources: [pods/exec], verbs: [get, create] }
   - { apiGroups: [''], resources: [services], verbs: {{ if .ports }}{{ toJson $manage }}{{ else }}[list]{{ end }} }
   - { apiGroups: [''], resources: [secrets], verbs: {{ if .registryAuth }}{{ toJson $manage }}{{ else }}[list]{{ end }} }
