@@ -5,6 +5,7 @@ import type { Connection } from '../box/connection.ts'
 import { outputStart, readDetached, startDetached } from '../box/detached/index.ts'
 import { runScript as runInBox } from '../box/script.ts'
 import { isProcessBox } from '../box/transport.ts'
+import { errorText } from '../lib/redact.ts'
 import { condense } from '../model/runners/output.ts'
 import type { RunnerSet } from '../model/settings/runners.ts'
 import type { Download } from './github/index.ts'
@@ -13,6 +14,8 @@ import { deprecatedStatus, diagnosticsScript, findScript, imageFolders, installS
 export interface Installed {
   folder: string
   version: string
+  /** Set if the image's runner is outdated: what was done about it. */
+  outdated?: string
 }
 
 /** What a box lacks for ordinary workflows. */
@@ -44,8 +47,7 @@ const runLikeRunner = async (
   return stdout.trim().split('\n')
 }
 
-const findDownload = (downloads: Download[], os: string, architecture: string): { checksum: string; curlConfig: string } => {
-  const download = downloads.find((one) => one.os === os && one.architecture === architecture)
+const sourceOf = (download: Download | undefined, os: string, architecture: string): { checksum: string; curlConfig: string } => {
   if (!download?.sha256_checksum)
     throw new Error(`GitHub lists no runner with a checksum for ${os} ${architecture}. Use an image that has the runner`)
   const token = download.temp_download_token
@@ -53,20 +55,39 @@ const findDownload = (downloads: Download[], os: string, architecture: string): 
   return { checksum: download.sha256_checksum.toLowerCase(), curlConfig: `url = ${JSON.stringify(download.download_url)}\n${header}` }
 }
 
-/** Installs whatever the box lacks of the runner and its libraries, and proves that the runner starts. */
+/**
+ * Installs whatever the box lacks of the runner and its libraries, and proves that the runner starts. GitHub does not say when it will
+ * refuse a version, so any runner that is older than its download is replaced. If that fails, the older one may still work.
+ */
 export const installRunner = async (
   connection: Connection,
   set: RunnerSet,
   downloads: () => Promise<Download[]>,
   signal: AbortSignal,
 ): Promise<Installed> => {
-  const found = (await runInBox(connection.shell(signal), findScript, foldersOf(connection))).trim()
-  const [, os, architecture = '', folder = ''] = /^(?:found|missing (\S+) (\S+)) (.*)/s.exec(found) ?? []
-  const download = os === undefined ? null : findDownload(await downloads(), os, architecture)
+  const [platform = '', found] = (await runInBox(connection.shell(signal), findScript, foldersOf(connection))).trim().split('\n')
+  const [, os = '', architecture = '', own = ''] = /^(\S+) (\S+) (.*)/.exec(platform) ?? []
+  const findDownload = async (): Promise<Download | undefined> =>
+    (await downloads()).find((one) => one.os === os && one.architecture === architecture)
   const mayInstall = isProcessBox(connection.access) ? 'nothing' : set.prepare ? 'tools' : 'needs'
-  const words = shellWords(installScript, folder, download?.checksum ?? '', mayInstall)
-  const lines = await runLikeRunner(connection, set, { what: 'install the runner', words, input: download?.curlConfig ?? '', signal })
-  return { folder, version: lines.at(-1) ?? '' }
+  const install = async (folder: string, source = { checksum: '', curlConfig: '' }): Promise<Installed> => {
+    const words = shellWords(installScript, folder, source.checksum, mayInstall, found ?? '')
+    const lines = await runLikeRunner(connection, set, { what: 'install the runner', words, input: source.curlConfig, signal })
+    return { folder, version: lines.at(-1) ?? '' }
+  }
+  if (found === undefined) return install(own, sourceOf(await findDownload(), os, architecture))
+
+  const existing = await install(found)
+  const download = await findDownload().catch(() => undefined)
+  const current = /\d+\.\d+\.\d+/.exec(download?.filename ?? '')?.[0]
+  if (current === undefined || existing.version.localeCompare(current, 'en', { numeric: true }) >= 0) return existing
+  const problem = `the image has runner ${existing.version}, which GitHub refuses from 30 days after the next release`
+  try {
+    return { ...(await install(own, sourceOf(download, os, architecture))), outdated: `${problem}, so each box downloads ${current}` }
+  } catch (error) {
+    signal.throwIfAborted()
+    return { ...existing, outdated: `${problem}, and ${current} could not replace it, so jobs may wait forever (${errorText(error)})` }
+  }
 }
 
 export const surveyBox = async (connection: Connection, set: RunnerSet, signal: AbortSignal): Promise<Survey> => {

@@ -17,7 +17,7 @@ import type { Machines } from './machines.ts'
 export interface RunnerCheck {
   project: string
   set: string
-  name: 'coordinator' | 'github' | 'jobTimeout' | 'public' | 'download' | 'boot' | 'tools' | 'cleanup'
+  name: 'coordinator' | 'github' | 'jobTimeout' | 'public' | 'download' | 'boot' | 'version' | 'tools' | 'cleanup'
   level: 'ok' | 'warning' | 'error'
   message: string
 }
@@ -105,10 +105,11 @@ export const checkBoot = async (machines: Machines, set: RunnerSet, stop: AbortS
     const found = await machines.trial(id, AbortSignal.any([stop, late])).catch((error: unknown) => {
       throw late.aborted ? new Error(`the box was not ready within ${formatDuration(bootSeconds * 1000)}`) : error
     })
+    if (found.outdated) tools.push({ name: 'version', level: 'warning', message: `${found.outdated}. Update the image` })
     const remedy = found.mayPrepare ? 'Set prepare: true, or use an image that has them' : 'Workflows that need them will fail'
     tools.push(
       found.missing.length === 0
-        ? { name: 'tools', level: 'ok', message: 'git, unzip and Docker are available' }
+        ? { name: 'tools', level: 'ok', message: 'git, unzip, Docker, Compose and Buildx are available' }
         : { name: 'tools', level: 'warning', message: `the box lacks ${found.missing.join(', ')}. ${remedy}` },
     )
     if (found.unreachable !== null)

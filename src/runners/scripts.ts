@@ -3,21 +3,21 @@ import { quote } from '../lib/shell-variables.ts'
 import { reportSeconds } from '../model/runners/scale.ts'
 
 /**
- * Prints `found FOLDER`, or `missing OS ARCHITECTURE FOLDER` in GitHub's terms. `$1`: the box's own folder for the runner; the rest: where an
- * image may have it. The runner writes into its folder, so a read-only one is copied.
+ * Prints `OS ARCHITECTURE FOLDER` for a download, then the folder of the box's runner, if any. `$1`: the box's own folder for the runner;
+ * the rest: where an image may have it. The runner writes into its folder, so a read-only one is copied.
  */
 export const findScript = `own=$1
 case $own in /*) ;; *) own=$PWD/$own ;; esac
 shift
+case $(uname -s) in Darwin) os=osx ;; *) os=linux ;; esac
+case $(uname -m) in x86_64) cpu=x64 ;; aarch64 | arm64) cpu=arm64 ;; arm*) cpu=arm ;; *) cpu=$(uname -m) ;; esac
+echo "$os $cpu $own"
 for folder in "$own" "$@"; do
   [ -x "$folder/run.sh" ] && [ -d "$folder/bin" ] || continue
   [ -w "$folder" ] || { rm -rf "$own.new" && cp -R "$folder" "$own.new" && mv "$own.new" "$own" && folder=$own; } || exit
-  echo "found $folder"
-  exit
-done
-case $(uname -s) in Darwin) os=osx ;; *) os=linux ;; esac
-case $(uname -m) in x86_64) cpu=x64 ;; aarch64 | arm64) cpu=arm64 ;; arm*) cpu=arm ;; *) cpu=$(uname -m) ;; esac
-echo "missing $os $cpu $own"`
+  echo "$folder"
+  break
+done`
 
 /** curl and apt read only the lower-case names, while the runner reads both. */
 const proxyVariables = `export http_proxy="\${http_proxy:-$HTTP_PROXY}" https_proxy="\${https_proxy:-$HTTPS_PROXY}" no_proxy="\${no_proxy:-$NO_PROXY}"`
@@ -48,11 +48,32 @@ done
 "with_$manager" "$@"`
 
 /**
- * Makes the runner able to start, and prints its version last. `$1`: its folder. `$2`: the archive's SHA-256, or empty if the box has the
- * runner. `$3`: what may be installed: `nothing`, `needs` or `tools`. Stdin: a curl configuration with the archive's address. Nothing is
- * unpacked before its checksum is verified.
+ * Runs as root. Lets a job call `apt-get` as on a hosted runner: without a prompt, and without a background upgrade that holds the locks.
+ * An upgrade that has begun is awaited, because killing it would leave packages half installed.
  */
-export const installScript = `folder=$1 checksum=$2 may=$3 source=$(cat)
+const quietAptScript = `printf '%s;\\n' 'APT::Periodic::Enable "0"' 'APT::Get::Assume-Yes "true"' 'DPkg::Lock::Timeout "300"' > /etc/apt/apt.conf.d/99leasehold
+systemctl stop apt-daily.timer apt-daily-upgrade.timer
+for _ in $(seq 90); do
+  systemctl is-active apt-daily.service apt-daily-upgrade.service | grep -q '^activ' || break
+  sleep 2
+done`
+
+/** Runs as root. Installs the Docker plugins in its arguments under the first name that the box's repositories have, if any. */
+const pluginsScript = `export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+if command -v apt-get; then
+  apt-get -qq update
+  install='apt-get -qq -y --no-remove install'
+else
+  install='dnf -q -y install'
+fi
+for name; do $install "docker-$name-plugin" || $install "docker-$name-v2" || $install "docker-$name"; done`
+
+/**
+ * Makes the runner able to start, and prints its version last. `$1`: its folder. `$2`: the archive's SHA-256, or empty if the box has the
+ * runner. `$3`: what may be installed: `nothing`, `needs` or `tools`. `$4`: the folder of an outdated runner, whose `.env` is kept.
+ * Stdin: a curl configuration with the archive's address. Nothing is unpacked before its checksum is verified.
+ */
+export const installScript = `folder=$1 checksum=$2 may=$3 outdated=$4 source=$(cat)
 ${proxyVariables}
 fail() { echo "$*" >&2; exit 1; }
 has() { command -v "$1" > /dev/null; }
@@ -63,7 +84,8 @@ add() {
   said=$(as_root sh -c ${quote(packagesScript)} leasehold "$@" 2>&1 > /dev/null) || fail "failed to install $* in the box: $said"
 }
 
-programs= missing=
+if [ "$may" = tools ] && has apt-get; then as_root sh -c ${quote(quietAptScript)} > /dev/null 2>&1; fi
+programs= missing= plugins=
 [ -z "$checksum" ] || programs='bash curl tar gzip'
 [ "$may" != tools ] || programs="$programs git unzip"
 # A container cannot run a Docker daemon.
@@ -78,6 +100,8 @@ case $programs in *docker)
   docker version > /dev/null 2>&1 || {
     as_root systemctl start docker && as_root usermod -aG docker "$(id -un)" && as_root chown "$(id -u)" /var/run/docker.sock
   } || fail 'failed to start Docker in the box'
+  for name in compose buildx; do docker "$name" version > /dev/null 2>&1 || plugins="$plugins $name"; done
+  [ -z "$plugins" ] || as_root sh -c ${quote(pluginsScript)} leasehold $plugins > /dev/null 2>&1
 esac
 
 if [ -n "$checksum" ]; then
@@ -91,7 +115,9 @@ if [ -n "$checksum" ]; then
   done
   sum=$(sha256sum "$new.tgz" 2> /dev/null || shasum -a 256 "$new.tgz") || exit
   [ "\${sum%% *}" = "$checksum" ] || fail "the download has the SHA-256 \${sum%% *}, but GitHub lists $checksum"
-  tar -xzof "$new.tgz" -C "$new" && rm -rf "$new.tgz" "$folder" && mv "$new" "$folder" || exit
+  tar -xzof "$new.tgz" -C "$new" || exit
+  [ -z "$outdated" ] || [ ! -f "$outdated/.env" ] || cp "$outdated/.env" "$new" || exit
+  rm -rf "$new.tgz" "$folder" && mv "$new" "$folder" || exit
   [ -x "$folder/run.sh" ] || fail 'the archive has no run.sh'
 fi
 
@@ -138,6 +164,7 @@ export const diagnosticsScript = `for folder; do cat "$folder"/_diag/Runner_*.lo
 export const surveyScript = `${proxyVariables}
 for program in git unzip docker; do command -v "$program" > /dev/null || echo "missing $program"; done
 ! command -v docker > /dev/null || docker version > /dev/null 2>&1 || echo 'missing access to a Docker daemon'
+for name in compose buildx; do ! command -v docker > /dev/null || docker "$name" version > /dev/null 2>&1 || echo "missing docker $name"; done
 ! command -v curl > /dev/null || said=$(curl --silent --show-error --max-time 20 --output /dev/null "$1" 2>&1) || echo "unreachable" $said`
 
 export const deprecatedStatus = 7

@@ -13,10 +13,24 @@ import { runHere } from '../support/run-here.ts'
 import { until } from '../support/until.ts'
 
 const built = join(import.meta.dirname, '../../.tmp')
-/** Gives the guest apt with a local repository, a Docker configuration that works in a container, and a background job with apt's lock. */
+/**
+ * Gives the guest apt with a local repository, stand-ins for Ubuntu's Docker plugins, a Docker configuration that works in a container, and
+ * a background job with apt's lock.
+ */
 const setup = `dpkg -i /packages/apt/*.deb
 echo 'deb [trusted=yes] file:/packages ./' > /etc/apt/sources.list
-mkdir -p /etc/docker
+mkdir -p /etc/docker /plugins
+cd /plugins
+for name in compose-v2 buildx; do
+  mkdir -p $name/DEBIAN $name/usr/libexec/docker/cli-plugins
+  printf 'Package: docker-%s\\nVersion: 1\\nArchitecture: all\\nMaintainer: test\\nDescription: stand-in\\n' $name > $name/DEBIAN/control
+  printf '#!/bin/sh\\ncat << END\\n{"SchemaVersion": "0.1.0", "Vendor": "test"}\\nEND\\n' > $name/usr/libexec/docker/cli-plugins/docker-\${name%-v2}
+  chmod -R 755 $name
+  dpkg-deb --build $name
+  { cat $name/DEBIAN/control; printf 'Filename: ./%s.deb\\nSize: %s\\n\\n' $name $(stat -c %s $name.deb); } >> Packages
+done
+echo 'deb [trusted=yes] file:/plugins ./' >> /etc/apt/sources.list
+systemctl start apt-daily.timer
 echo '{"iptables": false, "bridge": "none", "storage-driver": "vfs"}' > /etc/docker/daemon.json
 systemd-run python3 -c 'import fcntl, time; f = open("/var/lib/apt/lists/lock", "w"); fcntl.lockf(f, fcntl.LOCK_EX); time.sleep(6)'`
 
@@ -55,8 +69,10 @@ guestSuite('runners with a guest', () => {
     github.downloadFaults = ['stall']
     controller = start({ prepare: true })
     const wait = `until curl -s ${github.origin}/jobs | grep -q 'may[ ]end'; do sleep 0.2; done`
+    const ordinary =
+      'docker compose version; docker buildx version; sudo apt-get remove unzip; test $(systemctl is-active apt-daily.timer) = inactive'
     const job = github.queue({
-      run: `echo "$(id -un) on $ImageOS in $PWD"; git --version; unzip -v; docker version; env; ${wait}; cat /proc/[0-9]*/cmdline || true`,
+      run: `echo "$(id -un) on $ImageOS in $PWD"; git --version; unzip -v; docker version; ${ordinary}; env; ${wait}; cat /proc/[0-9]*/cmdline || true`,
     })
     await until(async () => (await lease())?.labels.job || controller.log().includes('runner failed'), 'the job has started', 240_000)
     expect(controller.log()).not.toContain('runner failed')

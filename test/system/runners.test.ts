@@ -1,6 +1,6 @@
 /** The real executable against a real coordinator with process boxes, and the fake GitHub. */
 import { generateKeyPairSync } from 'node:crypto'
-import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { spawnSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
 import { freePort, request, startCoordinator } from '../support/coordinator.ts'
 import { dummyApp, dummyToken } from '../support/github/fake.ts'
 import { runnersEnvironment, startRunners } from '../support/github/program.ts'
-import { startGitHub } from '../support/github/server.ts'
+import { startGitHub, writeRunner } from '../support/github/server.ts'
 import { cloudGuest } from '../support/guest/cloud.ts'
 import { refusal } from '../support/hetzner/fake.ts'
 import { isCreate, startHetzner } from '../support/hetzner/server.ts'
@@ -238,6 +238,26 @@ it('boots a box in the check, says why its runner cannot start, and deletes it',
   })
   expect([github.downloadFaults, github.sets.size, github.secrets]).toEqual([[], 0, []])
   expect((await leases()).filter(({ labels }) => labels.runner_check).map((lease) => lease.cleanup.state)).toEqual(['gone', 'gone'])
+})
+
+it.each([
+  ['replaces an outdated runner of the image', '1.99.0', {}, '2.0.0', /^warning: .*1.99.0.*downloads 2.0.0/],
+  ['keeps a current one', '2.0.0', { sha256_checksum: '0' }, '2.0.0', /^none/],
+  ['keeps an outdated one if the download fails', '1.99.0', { sha256_checksum: '0' }, '1.99.0', /could not replace it/],
+])('%s', { timeout: 90_000 }, async (_, version, download, started, warning) => {
+  await allGone()
+  const fleet = `image-${Date.now()}`
+  await api('POST', '/v1/fleets', { name: fleet, size: 1, ttlSeconds: 7200 })
+  await until(async () => (await api('GET', '/v1/fleets')).fleets.some(({ name, ready }) => name === fleet && ready), 'its box is ready')
+  for (const folder of globSync(`${root}/boxes/*/home`)) writeRunner(`${folder}/actions-runner`, '', `#!/bin/sh\necho ${version}`)
+  for (const one of github.downloads) Object.assign(one, download)
+  const results = await checks(['--boot'], { fleet, env: { DOCKER_HOST: `unix://${root}/none.sock` } })
+  await api('DELETE', `/v1/fleets/${fleet}`)
+  await until(() => globSync(`${root}/boxes/*/home`).length === 0, 'the fleet has no box')
+  expect([results.boot, results.version ?? 'none']).toEqual([
+    expect.stringContaining(`runner ${started} started`),
+    expect.stringMatching(warning),
+  ])
 })
 
 it("labels the check's box with its set, and does not take it for a runner", { timeout: 90_000 }, async () => {

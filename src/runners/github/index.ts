@@ -10,6 +10,8 @@ export interface Download {
   os: string
   architecture: string
   download_url: string
+  /** Such as `actions-runner-linux-x64-2.333.0.tar.gz`. */
+  filename?: string
   sha256_checksum?: string
   /** GitHub Enterprise Server requires it. */
   temp_download_token?: string

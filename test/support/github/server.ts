@@ -58,7 +58,12 @@ export const startGitHub = async (port = 0) => {
       temp_download_token: 'dummy-download',
       sha256_checksum: sha256(archive),
     }
-    fake.downloads = ['x64', 'arm64'].map((architecture) => ({ os: 'linux', architecture, filename: 'runner.tar.gz', ...download }))
+    fake.downloads = ['x64', 'arm64'].map((architecture) => ({
+      os: 'linux',
+      architecture,
+      filename: `actions-runner-linux-${architecture}-2.0.0.tar.gz`,
+      ...download,
+    }))
   }
   const publish = (script, listener) => offer(archiveOf(script, listener))
   const jobView = ({ runner, set: _set, ...job }) => ({ ...job, runner: runner?.name })
