@@ -4,6 +4,7 @@ import { nearest } from '../lib/nearest.ts'
 import { hidden, visible } from './commands.ts'
 import { createCli, type Cli } from './support/cli.ts'
 import { asCliError, exitCodes, messageOf, usageError } from './support/errors.ts'
+import { commandHint, usageHint } from './support/habits.ts'
 import { processIo, type Io } from './support/io.ts'
 import { load, mount } from './support/mount.ts'
 import { examples, withConnection } from './support/options.ts'
@@ -14,7 +15,7 @@ const pathOf = (command: Command): string => (command.parent ? `${pathOf(command
 
 const build = (cli: Cli): Command => {
   const program = new Command('leasehold')
-    .description('Tracks resources created by automation and deletes expired and orphaned ones.')
+    .description('Leases machines and containers, deletes expired and orphaned ones, and prunes Docker Swarm stacks.')
     .usage('[options] <command>')
     .exitOverride()
     .enablePositionalOptions()
@@ -38,30 +39,34 @@ const build = (cli: Cli): Command => {
 /**
  * Loads the commands that the line names. Rejects an unknown command here, because commander would answer `--help` with the parent's help,
  * or report a surplus argument.
+ * @returns the innermost command
  */
-const loadCalled = async (program: Command, argv: readonly string[], cli: Cli): Promise<void> => {
+const loadCalled = async (program: Command, argv: readonly string[], cli: Cli): Promise<Command> => {
   let command = program
   for (let at = 0; at < argv.length && command.commands.length > 0; at += 1) {
     const word = argv[at] as string
     if (word.startsWith('-')) {
       const option = command.options.find((one) => one.long === word.split('=')[0] || one.short === word)
-      if (option === undefined && word !== '--') return
+      if (option === undefined && word !== '--') break
       if (option?.required && !word.includes('=')) at += 1
       continue
     }
     const next = command.commands.find((one) => one.name() === word || one.aliases().includes(word))
     if (next === undefined) {
-      if (command.registeredArguments.length > 0) return
+      if (command.registeredArguments.length > 0) break
       const shown = command.createHelp().visibleCommands(command)
       const near = nearest(
         word,
         shown.map((one) => one.name()),
       )
-      throw usageError(`unknown command '${word}'; ${near === null ? `see "${pathOf(command)} --help"` : `did you mean ${near}?`}`)
+      const hint = command === program || near === null ? commandHint(pathOf(command), word) : undefined
+      const guess = near === null ? `see "${pathOf(command)} --help"` : `did you mean ${near}?`
+      throw usageError(`unknown command '${word}'; ${hint ?? guess}`)
     }
     await load(next, cli)
     command = next
   }
+  return command
 }
 
 /**
@@ -73,8 +78,12 @@ export const runCli = async (words: readonly string[], io: Io = processIo()): Pr
   const argv = words[0] === 'help' ? [...words.slice(1), '--help'] : words
   try {
     const program = build(cli)
-    await loadCalled(program, argv, cli)
-    await program.parseAsync(argv, { from: 'user' })
+    const called = await loadCalled(program, argv, cli)
+    await program.parseAsync(argv, { from: 'user' }).catch((error: unknown) => {
+      const hint = error instanceof CommanderError ? usageHint(called.name(), error.code, argv) : undefined
+      if (hint !== undefined) cli.say(hint)
+      throw error
+    })
     return cli.exitCode
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage

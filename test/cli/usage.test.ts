@@ -123,7 +123,7 @@ describe('the command line', () => {
     const { status, out } = await box.run(['--help'])
     expect(status).toBe(0)
     expect(out.match(/(?<=^ {2})[a-z]\S*/gm)?.join(' ')).toBe(
-      'run warmup ssh logs kill cp tunnel list status heartbeat extend stop dashboard machines explain discard receipt usage events findings sweep plans hold freeze cleanup swarm init serve doctor backend notify fleet runners backup restore admin login logout whoami completion version',
+      'run warmup ssh logs kill cp tunnel list status heartbeat extend stop dashboard machines explain receipt usage events findings sweep plans hold discard freeze cleanup swarm init serve doctor backend notify fleet runners backup restore admin login logout whoami completion version',
     )
   })
 
