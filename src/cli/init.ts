@@ -3,6 +3,7 @@ import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:
 import { basename, dirname, join, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { repositoryRoot } from '../lib/git-root.ts'
+import { keysFromFile } from '../model/settings/trust.ts'
 import { withStarter } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
@@ -43,6 +44,17 @@ const install = (content: string, file: string): void => {
   }
 }
 
+/** The working directory's file replaces the user's own, and with it perhaps their coordinator. */
+const warnIfHiding = async (cli: Cli, config: string): Promise<void> => {
+  const own = await cli.settings({ unapproved: 'skip' }).catch(() => null)
+  const keys = own === null || cli.io.environment['LEASEHOLD_CONFIG'] ? [] : keysFromFile(own)
+  if (keys.length === 0) return
+  const lost = keys.includes('url') ? `your coordinator ${own?.url.value}` : `your ${keys.join(', ')}`
+  cli.warn(
+    `commands in ${dirname(config)} now read this file instead of the one in ~/.config/leasehold, so they no longer use ${lost}. For a repository's defaults, delete it and run "leasehold init --repo"`,
+  )
+}
+
 const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Promise<void> => {
   const isRepo = flags['repo'] === true
   if (isRepo && name !== undefined) throw usageError("--repo takes no file: it writes .leasehold.yml at the repository's root")
@@ -59,8 +71,11 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
   const example = packaged(`docs/examples/${template}.yml`)
   const starter = isRepo ? withStarter(example, dirname(file)) : null
   if (config !== null) install(starter ?? example, config)
-  if (config !== null && /^leasehold\.ya?ml$/.test(basename(config)))
-    (await import('../leasing/settings/load.ts')).approveNewFile(config, cli.io)
+  if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) {
+    const { approveNewFile } = await import('../leasing/settings/load.ts')
+    approveNewFile(config, cli.io)
+    await warnIfHiding(cli, config)
+  }
   const next = isRepo
     ? `leasehold run ${starter === null ? '-- COMMAND' : '--job test'}`
     : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`

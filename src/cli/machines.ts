@@ -30,11 +30,12 @@ const parseKind = (text: string): MachineKind => {
   return kind
 }
 
-const readMachines = async (client: Client, { kind, owner, project, search, sort }: Options): Promise<MachineView[]> => {
+const readMachines = async (cli: Cli, client: Client, { kind, owner, project, search, sort }: Options): Promise<MachineView[]> => {
   const all: MachineView[] = []
   for (;;) {
     const query = { kind, owner, project, search, sort, order: orders[sort], limit: pageSize, offset: all.length }
-    const { machines } = await client.get<{ machines: MachineView[] }>('/v1/machines', { query })
+    const { machines, warnings = [] } = await client.get<{ machines: MachineView[]; warnings?: string[] }>('/v1/machines', { query })
+    for (const warning of warnings) cli.warn(warning)
     all.push(...machines)
     if (machines.length < pageSize) return all
   }
@@ -50,7 +51,7 @@ const checkBackend = async (client: Client, name: string, project: string | unde
 const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<MachineView>[] => [
   { title: 'NAME', cell: (one) => one.name },
   { title: 'KIND', cell: (one) => machineKinds[one.kind] },
-  { title: 'OWNER', cell: (one) => one.owner },
+  { title: 'OWNER', cell: (one) => one.ownerName ?? one.owner },
   ...(machines.some(({ project }) => project !== 'default') ? [{ title: 'PROJECT', cell: (one: MachineView) => one.project }] : []),
   { title: 'BACKEND', cell: (one) => one.backend },
   { title: 'AGE', cell: (one) => briefDuration(Math.max(0, nowMs - Date.parse(one.createdAt))) },
@@ -71,7 +72,7 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags) => {
     const options = flags as unknown as Options
     const { client } = await cli.session(flags)
-    const machines = (await readMachines(client, options)).filter(({ backend }) => backend === (options.backend ?? backend))
+    const machines = (await readMachines(cli, client, options)).filter(({ backend }) => backend === (options.backend ?? backend))
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
     cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : 'no machines are running')

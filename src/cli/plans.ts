@@ -72,7 +72,7 @@ export const define = (command: Command, cli: Cli): void => {
         { title: 'BACKEND', cell: (one) => `${one.project}/${one.backend}` },
         { title: 'REMOVALS', cell: (one) => one.removals.length, align: 'right' },
         { title: 'DROPPED', cell: (one) => one.dropped.length, align: 'right' },
-        { title: 'CREATED BY', cell: (one) => one.madeBy },
+        { title: 'CREATED BY', cell: (one) => one.madeByName ?? one.madeBy },
         { title: 'SEEN', cell: (one) => relative(one.seenAt, now) },
         { title: 'APPROVED BY', cell: (one) => one.approvedBy ?? '' },
         { title: 'REASON', cell: (one) => one.why ?? 'requested' },

@@ -98,7 +98,16 @@ export const define = (command: Command, cli: Cli): void => {
         refusals.push(error)
         return []
       })
-    const sweeping = all ? Promise.all((await projectsWithBackends(client)).map(ofProject)).then((each) => each.flat()) : request()
+    const ofProjects = async (names: string[]): Promise<SweepView[]> => (await Promise.all(names.map(ofProject))).flat()
+    // A team with one named project has no backend in "default".
+    const ofOnlyProject = async (error: unknown): Promise<SweepView[]> => {
+      if (project !== undefined || body.backend !== undefined || !(error instanceof ApiError) || error.code !== 'not_found') throw error
+      const names = await projectsWithBackends(client)
+      if (names.length === 1) return ofProjects(names)
+      if (names.length > 1) cli.say('other projects have backends; use --all-projects or --project')
+      throw error
+    }
+    const sweeping = all ? ofProjects(await projectsWithBackends(client)) : request().catch(ofOnlyProject)
     const sweeps = await cli.waiting(flags, 'Sweeping', sweeping)
     if (sweeps.length === 0 && refusals[0]) throw refusals[0]
     const standing = flags['json'] === true ? [] : await findingsForPerson(client, sweeps)

@@ -9,7 +9,7 @@ import type { Column } from './output/table.ts'
 
 const columns: Column<UsageRow>[] = [
   { title: 'PROJECT', cell: (row) => row.project },
-  { title: 'OWNER', cell: (row) => row.owner },
+  { title: 'OWNER', cell: (row) => row.ownerName ?? row.owner },
   { title: 'HOURS', cell: (row) => row.hours.toFixed(2), align: 'right' },
   { title: 'UNPRICED HOURS', cell: (row) => row.unpricedHours.toFixed(2), align: 'right' },
   {
@@ -22,8 +22,8 @@ const columns: Column<UsageRow>[] = [
 /** One line for each currency. Only an owner's first line has the hours, so that the columns can be summed. */
 const csvOf = (rows: readonly UsageRow[], by: string[]): string =>
   csv([
-    ['project', 'owner', ...by, 'hours', 'unpriced_hours', 'cost', 'currency'],
-    ...rows.flatMap(({ project, owner, label = null, hours, unpricedHours, cost }) =>
+    ['project', 'owner', ...by, 'hours', 'unpriced_hours', 'cost', 'currency', 'owner_name'],
+    ...rows.flatMap(({ project, owner, ownerName = owner, label = null, hours, unpricedHours, cost }) =>
       (cost.length > 0 ? cost : [{ amount: null, currency: null }]).map(({ amount, currency }, index) => [
         project,
         owner,
@@ -31,6 +31,7 @@ const csvOf = (rows: readonly UsageRow[], by: string[]): string =>
         ...(index === 0 ? [hours, unpricedHours] : [null, null]),
         amount,
         currency,
+        ownerName,
       ]),
     ),
   ])
@@ -56,7 +57,10 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags) => {
     const given = ['from', 'to', 'project', 'owner', 'by'].flatMap((key) => (typeof flags[key] === 'string' ? [[key, flags[key]]] : []))
     const { client } = await cli.session(flags)
-    const { usage } = await client.get<{ usage: UsageView }>('/v1/usage', { query: Object.fromEntries(given) as Record<string, string> })
+    const { usage, warnings = [] } = await client.get<{ usage: UsageView; warnings?: string[] }>('/v1/usage', {
+      query: Object.fromEntries(given) as Record<string, string>,
+    })
+    for (const warning of warnings) cli.warn(warning)
     if (flags.json !== true) cli.say(`${usage.rows.length > 0 ? 'Usage' : 'No usage'} from ${usage.from} to ${usage.to}`)
     const by = typeof flags['by'] === 'string' ? [flags['by']] : []
     if (by.length > 0 && usage.rows.length > 0 && usage.rows.every(({ label }) => label === null))

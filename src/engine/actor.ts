@@ -68,9 +68,13 @@ export const mayManageLease = (actor: Actor, lease: { id: string; owner: string;
     : actor.onlyLease === lease.id
 
 /** Why `mayManageLease` is false. */
-export const notManageable = (actor: Actor, lease: { id: string; owner: string }, verb: string): LeaseholdError => {
+export const notManageable = (
+  actor: Actor,
+  lease: { id: string; owner: string; owner_name: string | null },
+  verb: string,
+): LeaseholdError => {
   const isOtherRun = actor.job !== undefined && actor.role !== 'reader' && lease.owner === ownerOf(actor)
-  const owner = isOtherRun ? `another run of ${lease.owner}, under a rule with "isolate: run"` : lease.owner
+  const owner = isOtherRun ? `another run of ${lease.owner}, under a rule with "isolate: run"` : (lease.owner_name ?? lease.owner)
   return new LeaseholdError('forbidden', `${lease.id} belongs to ${owner}: only its owner, an operator or an admin can ${verb} it`)
 }
 

@@ -99,7 +99,9 @@ const filtered = (session: Session, filter: LeaseFilter) => {
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
     .$if(filter.owner !== null, (query) => query.where('owner', '=', filter.owner as string))
     .$if(search !== undefined, (query) =>
-      query.where(sql<boolean>`(lower(id || ' ' || slug || ' ' || owner) like ${pattern} escape '!' or ${hasResource})`),
+      query.where(
+        sql<boolean>`(lower(id || ' ' || slug || ' ' || owner || ' ' || coalesce(owner_name, '')) like ${pattern} escape '!' or ${hasResource})`,
+      ),
     )
     .$if(before !== undefined, (query) => query.where(sql<boolean>`(created_at, id) < (${before?.created_at}, ${before?.id})`))
     .$if(report !== null, (query) => query.where(report as NonNullable<typeof report>))

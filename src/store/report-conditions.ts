@@ -4,6 +4,7 @@
  */
 import { sql, type RawBuilder } from 'kysely'
 import type { Label } from '../model/reports/filter.ts'
+import { ownersCalled } from './owner-names.ts'
 import type { DialectName } from './store.ts'
 
 /** Filters for a list of leases or instances; null: no filter. Times are in ms. */
@@ -36,7 +37,7 @@ const every = (conditions: (RawBuilder<boolean> | null)[]): RawBuilder<boolean> 
 /** @returns null if no filter is set */
 export const leaseCondition = (dialect: DialectName, asked: ReportConditions): RawBuilder<boolean> | null =>
   every([
-    asked.owner === null ? null : sql<boolean>`leases.owner = ${asked.owner}`,
+    asked.owner === null ? null : sql<boolean>`leases.owner in (${ownersCalled(asked.owner)})`,
     asked.createdUntil === null ? null : sql<boolean>`leases.created_at <= ${asked.createdUntil}`,
     asked.label === null ? null : hasLabel(dialect, sql`leases.labels`, asked.label),
     asked.kind === null ? null : kindOf(sql`leases.instance_id`, asked),
@@ -48,7 +49,7 @@ export const instanceCondition = (dialect: DialectName, asked: ReportConditions)
     asked.createdUntil === null ? null : sql<boolean>`instances.created_at <= ${asked.createdUntil}`,
     asked.owner === null
       ? null
-      : sql<boolean>`not exists (select 1 from leases l where l.id = instances.lease_id and l.owner <> ${asked.owner})`,
+      : sql<boolean>`not exists (select 1 from leases l where l.id = instances.lease_id and l.owner not in (${ownersCalled(asked.owner)}))`,
     asked.label === null
       ? null
       : sql<boolean>`not exists (select 1 from leases l where l.id = instances.lease_id and not ${hasLabel(dialect, sql`l.labels`, asked.label)})`,

@@ -4,6 +4,7 @@ import type { PriceColumns } from '../model/cost.ts'
 import type { MachineKind, MachineSort } from '../model/wire/cost.ts'
 import { inProject, type HourlySum } from './costs.ts'
 import type { Session } from './store.ts'
+import { ownersCalled } from './owner-names.ts'
 
 const kind = sql`case
   when i.host_zone is not null then 'host'
@@ -83,11 +84,12 @@ export interface MachineFilter {
   offset: number
 }
 
-const sortColumns: Record<MachineSort, string> = {
+const ownerName = sql`coalesce((select shown from owner_names n where n.owner = machines.owner), owner)`
+
+const sortColumns: Record<Exclude<MachineSort, 'owner'>, string> = {
   cost: 'price_micros',
   name: 'name',
   kind: 'kind',
-  owner: 'owner',
   backend: 'backend',
   created: 'started_at',
 }
@@ -98,9 +100,11 @@ export const listMachineRows = async ({ db }: Session, project: string | null, f
   const conditions = [
     sql`1 = 1`,
     ...(filter.kind === undefined ? [] : [sql`kind = ${filter.kind}`]),
-    ...(filter.owner === undefined ? [] : [sql`owner = ${filter.owner}`]),
+    ...(filter.owner === undefined ? [] : [sql`owner in (${ownersCalled(filter.owner)})`]),
     ...(filter.search
-      ? [sql`lower(name || ' ' || native_id || ' ' || subject || ' ' || coalesce(owner, '')) like ${pattern} escape '!'`]
+      ? [
+          sql`lower(name || ' ' || native_id || ' ' || subject || ' ' || coalesce(owner || ' ' || ${ownerName}, '')) like ${pattern} escape '!'`,
+        ]
       : []),
   ]
   const query = sql<MachineRow>`select * from (
@@ -111,7 +115,7 @@ export const listMachineRows = async ({ db }: Session, project: string | null, f
       union all select ${common}, 'orphan', o.owner, o.name, o.location, o.native_id, o.target, 'resource', coalesce(a.called_at, a.opened_at)
       from ${orphaned(project)}
     ) machines where ${sql.join(conditions, sql` and `)}
-    order by ${sql.ref(sortColumns[filter.sort])} ${filter.order === 'asc' ? sql`asc` : sql`desc`} nulls last, native_id, subject
+    order by ${filter.sort === 'owner' ? ownerName : sql.ref(sortColumns[filter.sort])} ${filter.order === 'asc' ? sql`asc` : sql`desc`} nulls last, native_id, subject
     limit ${filter.limit} offset ${filter.offset}`
   return (await query.execute(db)).rows
 }

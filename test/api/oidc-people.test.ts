@@ -1,6 +1,7 @@
 /** Dashboard sign-in against a real local provider. Each `replica` is another API on the same database. */
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { createApi } from '../../src/api/index.ts'
+import { hex } from '../../src/lib/ids.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 import { elapse } from '../support/elapse.ts'
 import { clientSecret, oidcOptions, startIssuer } from '../support/oidc.ts'
@@ -56,6 +57,36 @@ eachStore('sign-in with OIDC', (openStore) => {
     [{ client: { clientSecretEnv: null } }, 401],
   ])('authenticates the client: %j', async (options, status) => {
     expect((await (await open(options)).signIn('ann')).status).toBe(status)
+  })
+
+  it('shows and filters owners by name, and keeps namesakes apart', async () => {
+    const { signIn } = await open({ client: { rules: [{ claims: { email: '*@example.com' }, project: 'default' }] } })
+    const name = 'sso:ann@example.com'
+    const leaseAs = async (user) => {
+      const token = (await signIn(user)).body.secret
+      const options = { token, headers: { prefer: 'respond-async' } }
+      return { token, ...(await bench.call('POST', '/v1/leases', { createAttemptID: `cat_${hex(16)}` }, options)).body.lease }
+    }
+    const [first, second] = [await leaseAs('ann'), await leaseAs('namesake')]
+    expect(first).toMatchObject({ owner: 'sso:ann', ownerName: name })
+    await bench.engine.runDue()
+    await elapse(bench.engine.context.store, 60_000)
+    const both = [`${name} (sso:ann)`, `${name} (sso:namesake)`]
+    const names = async (list, query) => {
+      const { body } = await bench.call('GET', `/v1/${list}?${new URLSearchParams(query)}`, undefined, { token: first.token })
+      return body.warnings ?? (body[list].rows ?? body[list]).map(({ ownerName }) => ownerName).toSorted()
+    }
+    for (const list of ['leases', 'machines', 'usage']) {
+      expect(await names(list, { owner: name })).toEqual(both)
+      for (const owner of ['sso:namesake', both[1]]) expect(await names(list, { owner })).toEqual([both[1]])
+    }
+    expect(await names('machines', { search: 'ANN@', sort: 'owner' })).toEqual(both)
+    expect(await names('leases', { search: 'ANN@', mine: true })).toEqual([both[0]])
+    expect(await names('usage', { owner: 'anne' })).toEqual([expect.stringContaining('no owner named "anne"')])
+    expect((await bench.call('GET', `/v1/instances?owner=${name}`)).body.instances).toHaveLength(2)
+    const release = ({ token }) => bench.call('POST', `/v1/leases/${first.id}/release`, {}, { token })
+    expect(await release(second)).toMatchObject({ status: 403, body: { message: expect.stringContaining(both[0]) } })
+    expect((await release(first)).status).toBe(200)
   })
 
   it('gives nothing to an unmatched person, an unverified address or a cancelled sign-in', async () => {

@@ -26,10 +26,10 @@ it('sends the filters of usage, and prints a table, JSON or CSV', async () => {
   expect(out).toMatch(/1\.50 EUR \+ 1\.50 USD\n.* unknown\n$/)
   expect(JSON.parse((await box.run(['usage', '-o', 'json'])).out)).toEqual(usage)
   expect((await box.run(['usage', '-o', 'csv'])).out.split('\r\n')).toEqual([
-    '"project","owner","hours","unpriced_hours","cost","currency"',
-    `"web","'=cmd",3,1,1.5,"EUR"`,
-    `"web","'=cmd",,,1.5,"USD"`,
-    '"web",,2,2,,',
+    '"project","owner","hours","unpriced_hours","cost","currency","owner_name"',
+    `"web","'=cmd",3,1,1.5,"EUR","'=cmd"`,
+    `"web","'=cmd",,,1.5,"USD","'=cmd"`,
+    '"web",,2,2,,,',
     '',
   ])
 })

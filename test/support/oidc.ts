@@ -21,6 +21,7 @@ export const gitlabJob = { project_path: 'acme/api', project_id: '202', namespac
 
 const people = {
   ann: { email: 'Ann@example.com', email_verified: true, groups: ['staff', 'platform'] },
+  namesake: { email: 'ann@example.com', email_verified: true, groups: [] },
   bob: { email: 'bob@example.org', email_verified: true, groups: [] },
   cat: { email: 'cat@example.com', email_verified: false, groups: [] },
 }

@@ -120,7 +120,7 @@ export const createSignInFlow = (context: EngineContext, issuer: DashboardClient
         )
       }
       log.info({ ...match.identity }, 'signed in with OIDC')
-      return startOidcSession(context, issuer.name, claims)
+      return startOidcSession(context, issuer.name, claims, match.identity)
     },
   }
 }

@@ -2,7 +2,7 @@
 import { Type } from 'typebox'
 import { readLimitGaps } from '../../engine/admin/access/limit-gaps.ts'
 import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
-import { listMachines, readCosts, readUsage } from '../../engine/cost/index.ts'
+import { listMachines, ownerWarnings, readCosts, readUsage } from '../../engine/cost/index.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { warningOf } from '../../model/lease/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
@@ -18,6 +18,7 @@ import {
   nothing,
   oneOf,
   orNull,
+  ownerName,
   ref,
   text,
   textOrNull,
@@ -27,10 +28,12 @@ import {
 import { Project } from '../schemas/views.ts'
 
 const tags = ['projects']
+const ownerUnknown = may(Type.Array(text(), { description: 'Set if the filter names an unknown owner.' }))
 const row = closed({
   day: may(text({ description: 'Only with `per=day`.' })),
   project: text(),
   owner: textOrNull(),
+  ownerName: ownerName(),
   label: may(textOrNull({ description: 'Only with `by`: the value of that label, or null for time without it.' })),
   hours: Type.Number(),
   unpricedHours: Type.Number(),
@@ -41,6 +44,7 @@ const machine = closed({
   name: text(),
   project: text(),
   owner: textOrNull(),
+  ownerName: ownerName(),
   backend: text(),
   location: text(),
   cloudID: text(),
@@ -83,12 +87,15 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           limit: limit(),
           offset: may(whole({ minimum: 0, maximum: 10_000_000 })),
         }),
-        response: answers({ 200: answer('By default, the most expensive first.', { machines: Type.Array(machine) }) }),
+        response: answers({
+          200: answer('By default, the most expensive first.', { machines: Type.Array(machine), warnings: ownerUnknown }),
+        }),
       },
     },
-    async ({ actor, query }) => ({
-      machines: await listMachines(context, actor, { sort: 'cost', order: 'desc', limit: defaultLimit, offset: 0, ...query }),
-    }),
+    async ({ actor, query }) => {
+      const machines = await listMachines(context, actor, { sort: 'cost', order: 'desc', limit: defaultLimit, offset: 0, ...query })
+      return { machines, ...(await ownerWarnings(context, actor, query, machines)) }
+    },
   )
   app.get(
     '/v1/usage',
@@ -106,11 +113,17 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           by: may(text({ minLength: 1, maxLength: 63, description: 'Split each row by the lease label with this key.' })),
         }),
         response: answers({
-          200: answer('Sorted by project and owner.', { usage: closed({ from: time(), to: time(), rows: Type.Array(row) }) }),
+          200: answer('Sorted by project and owner.', {
+            usage: closed({ from: time(), to: time(), rows: Type.Array(row) }),
+            warnings: ownerUnknown,
+          }),
         }),
       },
     },
-    async ({ actor, query }) => ({ usage: await readUsage(context, actor, query) }),
+    async ({ actor, query }) => {
+      const usage = await readUsage(context, actor, query)
+      return { usage, ...(await ownerWarnings(context, actor, query, usage.rows)) }
+    },
   )
   app.patch(
     '/v1/projects/:name',

@@ -2,7 +2,7 @@
 import { Type } from 'typebox'
 import { currencyPattern, machineKinds } from '../../model/cost.ts'
 import type { MachineKind } from '../../model/wire/index.ts'
-import { closed, expected, oneOf, orNull, text, textOrNull, whole } from './kinds.ts'
+import { closed, expected, oneOf, orNull, ownerName, text, textOrNull, whole } from './kinds.ts'
 
 export const price = () => orNull(closed({ perHour: Type.Number(), currency: text(), source: oneOf(['cloud', 'table']) }))
 
@@ -18,5 +18,7 @@ export const machineKind = oneOf(Object.keys(machineKinds) as MachineKind[])
 export const running = closed({
   ...total,
   byKind: Type.Array(closed({ kind: machineKind, ...total })),
-  byOwner: Type.Array(closed({ project: text(), owner: textOrNull(), ...total }), { description: 'The 100 most expensive.' }),
+  byOwner: Type.Array(closed({ project: text(), owner: textOrNull(), ownerName: ownerName(), ...total }), {
+    description: 'The 100 most expensive.',
+  }),
 })

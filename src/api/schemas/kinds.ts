@@ -70,7 +70,7 @@ export const countUnknown = (rows: readonly { unknown?: string[] }[]): number =>
 
 /** Report filters affect only what is shown, never what is deleted. */
 export const reportFilters = {
-  owner: may(text({ minLength: 1, description: 'Filter by owner.' })),
+  owner: may(text({ minLength: 1, description: "Filter by owner, or by a person's name." })),
   kind: may(text({ minLength: 1, description: 'Filter by resource kind.' })),
   label: may(text({ minLength: 1, description: 'Filter by label: `key=value`.' })),
   olderThanSeconds: may(whole({ minimum: 0, maximum: 3_155_760_000, description: 'Filter by minimum age.' })),
@@ -80,3 +80,6 @@ export const limit = () => may(whole({ minimum: 1, maximum: 500, default: 100, d
 export { defaultLimit } from '../../model/wire/index.ts'
 
 export const orNull = <T extends TSchema>(schema: T) => Type.Unsafe<Static<T> | null>({ anyOf: [schema, { type: 'null' }] })
+
+export const ownerName = () =>
+  may(text({ description: 'The name of a person who signs in with OIDC. For display: `owner` is the identity.' }))

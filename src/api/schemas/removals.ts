@@ -1,7 +1,7 @@
 /** The progress of removals, and operator actions on them. */
 import { Type } from 'typebox'
 import { removalStates } from '../../model/removal/state.ts'
-import { closed, component, flag, limit, may, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
+import { closed, component, flag, limit, may, oneOf, ownerName, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 
 export const removalQuery = closed({
   project: may(text({ minLength: 1, description: 'Filter by project.' })),
@@ -55,6 +55,7 @@ export const Removal = component(
     instanceID: text(),
     leaseID: textOrNull(),
     owner: textOrNull({ description: 'The owner of the lease.' }),
+    ownerName: ownerName(),
     cause: text(),
     openedAt: time(),
     ageSeconds: whole(),

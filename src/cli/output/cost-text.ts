@@ -18,7 +18,7 @@ export const runningFields = (running: RunningTotal): [string, string][] => {
   const { byKind, byOwner } = running
   const owners = byOwner
     .slice(0, mostOwners)
-    .map((one) => part(`${one.owner ?? 'no owner'}${one.project === 'default' ? '' : ` in ${one.project}`}`, one))
+    .map((one) => part(`${one.ownerName ?? one.owner ?? 'no owner'}${one.project === 'default' ? '' : ` in ${one.project}`}`, one))
   return [
     ['running', runningText(running)],
     ['by kind', byKind.map((one) => part(machineKinds[one.kind], one)).join(', ')],

@@ -57,7 +57,7 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
   { title: 'CLEANUP', cell: cleanupText, style: (lease) => stateStyle(lease.cleanup.state) },
   { title: 'PROJECT', cell: (lease) => lease.project },
   { title: 'PROVIDER', cell: (lease) => lease.provider },
-  { title: 'OWNER', cell: (lease) => lease.owner },
+  { title: 'OWNER', cell: (lease) => lease.ownerName ?? lease.owner },
   {
     title: 'COST/H',
     cell: (lease) => (isHistory(lease) ? null : hourlyCell(lease.price)),
@@ -117,7 +117,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): stri
     ['slug', lease.slug],
     ['state', isExpired ? 'active (expired, not deleted yet)' : lease.state],
     ['project', lease.project],
-    ['owner', lease.owner],
+    ['owner', lease.ownerName ?? lease.owner],
     ['provider', `${lease.provider} (backend ${lease.backend})`],
     ['fleet', lease.fleet],
     ['scope', lease.scope],

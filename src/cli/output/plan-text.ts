@@ -33,7 +33,7 @@ const nextStep = (plan: PlanView): string => {
 export const describePlan = (cli: Cli, plan: PlanView): string => {
   const now = cli.io.now()
   const head = `${plan.id}\n${plan.state}: ${counted(plan.removals.length, 'removal')} ${plan.project === noProject ? 'by prune' : `on backend ${plan.project}/${plan.backend}`} (${printable(plan.scope)}), out of ${plan.oursInScope} managed groups in that scope\n`
-  const made = `created by ${printable(plan.madeBy)} ${relative(plan.madeAt, now)}${plan.why === null ? '' : `: ${printable(plan.why)}`}\n`
+  const made = `created by ${printable(plan.madeByName ?? plan.madeBy)} ${relative(plan.madeAt, now)}${plan.why === null ? '' : `: ${printable(plan.why)}`}\n`
   const approval =
     plan.approvedBy === null
       ? ''
@@ -41,7 +41,10 @@ export const describePlan = (cli: Cli, plan: PlanView): string => {
   const each = plan.removals.map((one) => {
     const what = became(plan, one.target)
     const seen = `${one.rule}; seen ${one.timesSeen}x, first ${relative(one.firstSeenAt, now)}`
-    const proof = one.proof.map((fact) => `      ${printable(fact)}\n`).join('')
+    const proof = [one.why ?? [], one.proof]
+      .flat()
+      .map((fact) => `      ${printable(fact)}\n`)
+      .join('')
     return `  ${printable(one.target)}  ${printable(one.name)}  ${seen}${what === '' ? '' : `  [${what}]`}\n${proof}`
   })
   return `${head}${made}${approval}${each.join('')}${nextStep(plan)}\n`

@@ -14,6 +14,7 @@ import { databaseFile, replacedFolder, snapshot, stagedFile, swapInStaged, type 
 import { openSqliteStore } from '../../store/sqlite/index.ts'
 import type { Store } from '../../store/store.ts'
 import { tokenByHash } from '../../store/tokens.ts'
+import { recordRestore } from '../../leasing/settings/data-origin.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { confirm } from '../support/confirm.ts'
 import { CliError, messageOf, usageError } from '../support/errors.ts'
@@ -93,6 +94,7 @@ export const restore = async (cli: Cli, flags: Flags, backup: string, data: stri
     const { token, installation = facts.installation } = prepared
     if (replaces) await confirm(cli, flags, `this replaces ${databaseFile(data)}, and everything recorded since the backup`, 'restored')
     const folder = replacedFolder(data, checked)
+    recordRestore(data, checked)
     renameSync(checked, stagedFile(data))
     if (release) swapInStaged(data)
     else await cli.waiting(flags, 'Restarting the coordinator', waitForSwap(data))

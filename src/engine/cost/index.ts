@@ -7,9 +7,10 @@ import type { Costs, CostTotal, MachineKind, MachineView, RunningTotal, UsageVie
 import { machineTimes, orphanSums, type HourlySum } from '../../store/costs.ts'
 import { countLiveLeases, listMachineRows, machineSums, type MachineFilter, type MachineSum } from '../../store/running.ts'
 import type { Store } from '../../store/store.ts'
-import { requireFull, type Actor } from '../actor.ts'
+import { listOwnersCalled, withOwnerNames } from '../../store/owner-names.ts'
+import { listedProject, requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { requireKnown } from '../reports/validate-filters.ts'
+import { requireKnown, unknownOwner } from '../reports/validate-filters.ts'
 
 const countOf = (sums: readonly HourlySum[]): number => sums.reduce((all, { count }) => all + count, 0)
 
@@ -38,10 +39,11 @@ const sumCosts = (store: Store, project: string | null): Promise<Costs> =>
     const sums = await machineSums(session, project)
     const priced = sums.filter(({ leased, currency }) => leased && currency !== null)
     const count = Math.max(await countLiveLeases(session, project), countOf(priced))
+    const total = runningOf(sums.filter(({ running }) => running))
     return {
       leases: { count, unknown: count - countOf(priced), perHour: sumByCurrency(priced) },
       orphans: totalOf(await orphanSums(session, project)),
-      running: runningOf(sums.filter(({ running }) => running)),
+      running: { ...total, byOwner: await withOwnerNames(session, total.byOwner) },
     }
   })
 
@@ -67,13 +69,14 @@ export const listMachines = async (
 ): Promise<MachineView[]> => {
   requireFull(actor)
   const rows = await context.store.read(async (session) =>
-    listMachineRows(session, await requireKnown(context, session, actor, { project }), filter),
+    withOwnerNames(session, await listMachineRows(session, await requireKnown(context, session, actor, { project }), filter)),
   )
   return rows.map((row) => ({
     kind: row.kind,
     name: row.name,
     project: row.project,
     owner: row.owner,
+    ...(row.ownerName ? { ownerName: row.ownerName } : {}),
     backend: row.backend,
     location: row.location,
     cloudID: row.native_id,
@@ -117,8 +120,22 @@ export const readUsage = async (context: EngineContext, actor: Actor, input: Usa
   const days = per === 'day' ? Math.max(1, Math.ceil((to - from) / dayMs)) : 1
   if (days > mostDays) throw new LeaseholdError('bad_request', `per: usage by day covers at most ${mostDays} days; choose a shorter period`)
   const bounds = [...Array.from({ length: days }, (_, day) => from + day * dayMs), to]
-  const times = await context.store.read(async (session) =>
-    machineTimes(session, await requireKnown(context, session, actor, { project }), bounds, by),
-  )
-  return { from: iso(from), to: iso(to), rows: usageRows(times, per, by).filter((row) => owner === undefined || row.owner === owner) }
+  return context.store.read(async (session) => {
+    const times = await machineTimes(session, await requireKnown(context, session, actor, { project }), bounds, by)
+    const owners = owner === undefined ? null : await listOwnersCalled(session, owner)
+    const rows = usageRows(times, per, by).filter((row) => owners === null || owners.includes(row.owner ?? ''))
+    return { from: iso(from), to: iso(to), rows: await withOwnerNames(session, rows) }
+  })
+}
+
+/** A mistyped owner must not look like one without machines. */
+export const ownerWarnings = async (
+  { store }: EngineContext,
+  actor: Actor,
+  { owner, project }: Pick<UsageInput, 'owner' | 'project'>,
+  found: readonly unknown[],
+): Promise<{ warnings?: string[] }> => {
+  if (owner === undefined || owner.startsWith('fleet:') || found.length > 0) return {}
+  const problem = await store.read((session) => unknownOwner(session, actor, listedProject(actor, project), owner))
+  return problem === null ? {} : { warnings: [problem] }
 }

@@ -40,7 +40,7 @@ const canExtend = (lease: LeaseRow, provider: Scene['provider']): boolean =>
 
 const concludeLive = (lease: LeaseRow, provider: Scene['provider']): Pick<Conclusion, 'heldBack' | 'change' | 'outlook'> => {
   const end = endOfLife(lease)
-  const heldBack = [{ what: `active lease ${lease.id} of ${lease.owner}`, until: lease.expires_at }]
+  const heldBack = [{ what: `active lease ${lease.id} of ${lease.owner_name ?? lease.owner}`, until: lease.expires_at }]
   const renewable = lease.expires_at < end
   const outlook: Outlook = {
     result: `Will be deleted when the lease expires at ${stamp(lease.expires_at)}. ${renewable ? `Heartbeats can postpone this until ${stamp(end)}` : 'This is its TTL, which heartbeats cannot extend'}.`,

@@ -17,7 +17,7 @@ export const endOfLife = (lease: LeaseRow): number => hardEnd({ createdAt: lease
 
 export const leaseNode = (lease: LeaseRow): ExplanationNode => {
   const live = isLive(lease.state)
-  return node('lease', lease.updated_at, `lease ${lease.id} (${lease.slug}) of ${lease.owner} is ${lease.state}`, [
+  return node('lease', lease.updated_at, `lease ${lease.id} (${lease.slug}) of ${lease.owner_name ?? lease.owner} is ${lease.state}`, [
     node('lease', lease.created_at, 'Created'),
     node('lease', lease.last_touched_at, `Last heartbeat; idle timeout is ${briefDuration(lease.idle_seconds * 1000)}`),
     live ? node('lease', lease.expires_at, 'Expires unless renewed') : null,

@@ -18,6 +18,7 @@ import { appendEvents } from '../../store/events.ts'
 import { createRequest, leaseById, claimCreateRequest, liveLeases, slugIsLive, type LeaseRow } from '../../store/leases.ts'
 import type { ProjectRow } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
+import { ownerNameOf } from '../../store/owner-names.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireFleet, takeFromFleet } from '../fleet/assign.ts'
 import { wakeFleet } from '../fleet/wake.ts'
@@ -144,6 +145,7 @@ export const reserve = async (
     slug_ceded_at: 0,
     project: request.project,
     owner: ownerOf(actor),
+    owner_name: actor.owner === undefined ? null : await ownerNameOf(tx, actor.owner),
     provider: place.backend.provider,
     backend: place.backend.name,
     instance_id: instance.id,
@@ -308,7 +310,7 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
     const before = await replayOrClaim(tx, request, wantedId, leaseId, requestKey, fixed)
     // A replay returns the lease token, so it needs the right to manage the lease.
     if (before !== null && !mayManageLease(actor, before))
-      conflict(`${before.id} belongs to ${before.owner}; choose another lease id or createAttemptID`)
+      conflict(`${before.id} belongs to ${before.owner_name ?? before.owner}; choose another lease id or createAttemptID`)
     if (before !== null && !jobMayEnter(actor.job, before.job))
       conflict(`${before.id} was created by a job on another ref or in another environment; choose another lease id or createAttemptID`)
     if (before === null && request.keep && project?.allow_retain === 0)

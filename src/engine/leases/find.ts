@@ -139,10 +139,7 @@ export const listLeases = async (context: EngineContext, actor: Actor, input: Li
     return (await leaseViews(session, rows)).map((view) => {
       const kind = kinds.get(view.instanceID)
       const perhapsKinds = companionsOf(context.providers, view.provider)
-      return marked(
-        view,
-        shownBy(input, { owner: view.owner, kinds: kind === undefined ? null : [kind], perhapsKinds, labels: [view.labels] }),
-      )
+      return marked(view, shownBy(input, { ...view, kinds: kind === undefined ? null : [kind], perhapsKinds, labels: [view.labels] }))
     })
   })
 }

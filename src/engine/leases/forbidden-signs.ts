@@ -40,7 +40,7 @@ export const reportForbiddenSigns = async (
         .map(signText)
         .join('; '),
     )
-    const message = `${instance.name} of lease ${lease.id} (owner ${lease.owner}) will be kept past its lease by ${by}, although project ${project} does not allow retention`
+    const message = `${instance.name} of lease ${lease.id} (owner ${lease.owner_name ?? lease.owner}) will be kept past its lease by ${by}, although project ${project} does not allow retention`
     const about = { project, scope: attempt.scope, target: instanceTarget(instance), alsoTargets: [leaseTarget(lease)] }
     await store.write((tx) =>
       by === ''

@@ -24,7 +24,7 @@ export const reportKept = async (
   const allowsRetain = signs.length === 0 || (await findProject(tx, row.project))?.allow_retain !== 0
   const code = keptFinding(signs, { keptForMs: tx.now - since, allowsRetain })
   if (code === null) return
-  const owner = lease ? `lease ${lease.id} (owner ${lease.owner})` : `project ${row.project}`
+  const owner = lease ? `lease ${lease.id} (owner ${lease.owner_name ?? lease.owner})` : `project ${row.project}`
   const hasMachine = remainingMachine(pass.facts) !== null && pass.attempt.machine_ended_at === null
   const codes = signs.map((sign) => sign.code)
   const kept = `${row.name} of ${owner} has been kept since ${iso(since)} (${row.held_by})`

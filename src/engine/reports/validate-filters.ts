@@ -11,6 +11,7 @@ import { listBackends } from '../../store/backends.ts'
 import { findProject, listProjects } from '../../store/projects.ts'
 import { listTokens } from '../../store/tokens.ts'
 import type { Session } from '../../store/store.ts'
+import { listOwnersCalled } from '../../store/owner-names.ts'
 import { listedProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { membersOf } from './member-snapshot.ts'
@@ -88,14 +89,22 @@ const requireProvider = async (
   refuse('provider', name, 'no provider', namesOf([...context.providers.keys(), ...backends.map((row) => row.provider)]))
 }
 
-/** An owner is valid if it has a token or had a lease. The list of all owners is expensive, so it is read only for the error. */
-const requireOwner = async (session: Session, actor: Actor, project: string | null, name: string): Promise<void> => {
-  if (name === actor.name) return
+/**
+ * Null if the owner has a token, has signed in or had a lease. The list of all owners is expensive, so it is read only for the message.
+ * People belong to no project, so a caller who is limited to one learns only of those with a lease in it.
+ */
+export const unknownOwner = async (session: Session, actor: Actor, project: string | null, name: string): Promise<string | null> => {
+  if (name === actor.name || name === actor.owner) return null
   const tokens = (await listTokens(session, project)).map((row) => row.name)
-  if (tokens.includes(name) || (await exists(session, 'leases', 'owner', name, project))) return
+  if (tokens.includes(name)) return null
+  const owners = await listOwnersCalled(session, name)
+  if (actor.project === null && owners.length > 1) return null
+  for (const owner of owners) if (await exists(session, 'leases', 'owner', owner, project)) return null
   const mine = project === null ? sql`` : sql`where project = ${project}`
-  const { rows } = await sql<{ owner: string }>`select distinct owner from leases ${mine}`.execute(session.db)
-  refuse('owner', name, 'no owner named', namesOf([...rows.map((row) => row.owner), ...tokens]))
+  const { rows } = await sql<{ owner: string }>`select distinct coalesce(owner_name, owner) as owner from leases ${mine}`.execute(
+    session.db,
+  )
+  return `no owner named ${JSON.stringify(name)} is known here; ${listed(namesOf([...rows.map((row) => row.owner), ...tokens]))}`
 }
 
 const requireKind = (context: Pick<EngineContext, 'providers'>, name: string): void => {
@@ -156,7 +165,8 @@ export const requireKnown = async (
   if (filters.project !== undefined) await requireProject(session, actor, filters.project)
   if (filters.backend !== undefined) await requireBackend(session, project, filters.backend)
   if (filters.provider !== undefined) await requireProvider(session, context, project, filters.provider)
-  if (filters.owner !== undefined) await requireOwner(session, actor, project, filters.owner)
+  const ownerProblem = filters.owner === undefined ? null : await unknownOwner(session, actor, project, filters.owner)
+  if (ownerProblem !== null) throw new LeaseholdError('bad_request', `owner: ${ownerProblem}`)
   if (filters.kind !== undefined) requireKind(context, filters.kind)
   if (filters.label !== undefined && parseLabel(filters.label) === null)
     throw new LeaseholdError('bad_request', `label: must be key=value, not ${JSON.stringify(filters.label)}`)

@@ -3,6 +3,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
 import { shortPlanId, type PlanEntry } from '../../model/sweep/limits.ts'
 import { planMs, projectOf, type ApprovedPlan, type Granted } from '../../model/sweep/plans.ts'
+import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
 import type { PlanApproval } from '../../model/removal/evidence.ts'
 import type { PlannedRemoval } from '../../model/wire/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
@@ -40,6 +41,7 @@ const shown = (entry: OrphanEntry, finding: string | null): PlannedRemoval => {
     firstSeenAt: iso(quarantine?.firstSeenAt ?? 0),
     lastSeenAt: iso(quarantine?.lastSeenAt ?? 0),
     timesSeen: quarantine?.timesSeen ?? 0,
+    why: redact(verdict.text ?? reasonOf(verdict.reason).text),
     proof: verdict.kind === 'orphan' ? verdict.facts.slice(0, mostFacts).map((one) => redact(one.fact)) : [],
   }
 }

@@ -1,5 +1,5 @@
 /** Tells a data folder that this user's Leasehold filled from one whose files arrived in a clone or an archive. */
-import { lstatSync, readFileSync, type BigIntStats } from 'node:fs'
+import { lstatSync, readFileSync, rmSync, writeFileSync, type BigIntStats } from 'node:fs'
 import { join } from 'node:path'
 import { bootId, findMachineId } from '../../lib/host.ts'
 import { parseMapping } from '../../lib/mapping.ts'
@@ -49,6 +49,24 @@ const wasCreatedThere = (place: string, stat: BigIntStats): boolean => {
   return stat.birthtimeNs > 0n ? bornAt === String(stat.birthtimeNs) : machineId != null && machineId === findMachineId()
 }
 
+const restoreRecord = (data: string): string => join(data, 'restored.json')
+
+/** A restored database names the original's location until it is adopted, so its own is recorded beside it. A rename does not change it. */
+export const recordRestore = (data: string, file: string): void => {
+  const { ino, birthtimeNs } = lstatSync(file, { bigint: true })
+  const place = { inode: String(ino), bornAt: String(birthtimeNs), bootId: bootId(), machineId: findMachineId() }
+  rmSync(restoreRecord(data), { force: true })
+  writeFileSync(restoreRecord(data), JSON.stringify(place), { flag: 'wx' })
+}
+
+const wasRestoredThere = (data: string, stat: BigIntStats): boolean => {
+  try {
+    return lstatSync(restoreRecord(data)).isFile() && wasCreatedThere(readFileSync(restoreRecord(data), 'utf8'), stat)
+  } catch {
+    return false
+  }
+}
+
 const contentHash = (file: string): string => {
   try {
     return sha256(readFileSync(file, 'utf8'))
@@ -65,7 +83,7 @@ export const dataOrigin = (data: string): DataOrigin => {
     if (stat === null) continue
     hasDatabase = true
     const place = stat.isFile() ? recordedPlace(join(data, name)) : ''
-    if (!wasCreatedThere(place, stat)) foreign.push(`${name} ${stat.ino}`)
+    if (!wasCreatedThere(place, stat) && !wasRestoredThere(data, stat)) foreign.push(`${name} ${stat.ino}`)
   }
   for (const name of privateEntries) {
     const stat = statOf(join(data, name))

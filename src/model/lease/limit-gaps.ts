@@ -21,6 +21,7 @@ export interface ProjectLimits {
   capCurrency: string | null
   maxTtlSeconds: number | null
   allowRetain: boolean
+  hasDefault: boolean
   backends: readonly BackendPricing[]
 }
 
@@ -89,6 +90,12 @@ export const projectGaps = (project: ProjectLimits, usage: MonthUsage): Gap[] =>
     ]
   const ofBackends = project.backends.flatMap((backend) => pricingGap(project, backend, usage.currencies) ?? [])
   return ofBackends.length > 0 ? ofBackends : [usageGap(project, usage) ?? []].flat()
+}
+
+export const defaultGaps = ({ name, backends, hasDefault }: ProjectLimits): Gap[] => {
+  if (hasDefault || backends.length === 0) return []
+  const message = `project "${name}" has no default backend, so a lease without --backend fails`
+  return [{ message, remedy: `choose one: leasehold backend update ${backends[0]?.name} --project ${name} --default` }]
 }
 
 const limits: Record<string, (project: ProjectLimits) => boolean> = {

@@ -15,6 +15,7 @@ export interface ReportFilter {
 /** What is known about one row. Null means unknown. */
 export interface ReportFacts {
   owner: string | null
+  ownerName?: string | null | undefined
   /** The kind of each of its resources. */
   kinds: readonly string[] | null
   /** Kinds that it may also have: companions of its resource that are not recorded. */
@@ -56,9 +57,15 @@ const kindAnswer = ({ kinds, perhapsKinds = [] }: ReportFacts, wanted: string): 
   return kinds === null || perhapsKinds.includes(wanted) ? 'unknown' : 'no'
 }
 
+/** A name that two people share is followed by the owner. */
+const ownerAnswer = ({ owner, ownerName }: ReportFacts, wanted: string): Answer => {
+  if (owner === null) return 'unknown'
+  return owner === wanted || ownerName === wanted || ownerName === `${wanted} (${owner})` ? 'yes' : 'no'
+}
+
 export const shownBy = (filter: ReportFilter, facts: ReportFacts): Shown => {
   const answers: [Unknown, Answer][] = []
-  if (filter.owner !== undefined) answers.push(['owner', facts.owner === null ? 'unknown' : facts.owner === filter.owner ? 'yes' : 'no'])
+  if (filter.owner !== undefined) answers.push(['owner', ownerAnswer(facts, filter.owner)])
   if (filter.kind !== undefined) answers.push(['kind', kindAnswer(facts, filter.kind)])
   if (filter.label !== undefined) answers.push(['label', labelAnswer(facts.labels, parseLabel(filter.label))])
   if (answers.some(([, answer]) => answer === 'no')) return null

@@ -28,7 +28,7 @@ export interface RunningTotal extends CostTotal {
   /** Only kinds that have machines. */
   byKind: (CostTotal & { kind: MachineKind })[]
   /** The 100 most expensive owners, as in `UsageRow`. */
-  byOwner: (CostTotal & { project: string; owner: string | null })[]
+  byOwner: (CostTotal & { project: string; owner: string | null; ownerName?: string })[]
 }
 
 export interface Costs {
@@ -44,6 +44,7 @@ export interface MachineView {
   name: string
   project: string
   owner: string | null
+  ownerName?: string
   backend: string
   location: string
   cloudID: string
@@ -65,6 +66,7 @@ export interface UsageRow {
   project: string
   /** `fleet:NAME` for the time that a fleet's machines had no lease; null for machines without an owner. */
   owner: string | null
+  ownerName?: string
   /** Only in usage by a label: its value, or null for time without that label. */
   label?: string | null
   /** Includes `unpricedHours`. */

@@ -67,6 +67,7 @@ export interface LeaseView {
   state: LeaseState
   project: string
   owner: string
+  ownerName?: string
   provider: string
   backend: string
   scope: string | null
@@ -296,6 +297,7 @@ export interface AuditRow {
   state: LeaseState
   project: string
   owner: string
+  ownerName?: string
   provider: string
   cloudID: string | null
   expiresAt: string

@@ -27,6 +27,7 @@ export interface RemovalView {
   leaseID: string | null
   /** The owner of its lease. */
   owner: string | null
+  ownerName?: string
   cause: string
   openedAt: string
   ageSeconds: number

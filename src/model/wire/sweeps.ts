@@ -46,6 +46,8 @@ export interface PlannedRemoval {
   firstSeenAt: string
   lastSeenAt: string
   timesSeen: number
+  /** Why it may be deleted; missing in plans of older versions. */
+  why?: string
   proof: string[]
 }
 export interface PlanView {
@@ -70,6 +72,7 @@ export interface PlanView {
   /** The managed groups in the account when the plan was made. */
   oursInScope: number
   madeBy: string
+  madeByName?: string
   madeAt: string
   seenAt: string
   approvedBy: string | null

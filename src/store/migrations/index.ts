@@ -38,6 +38,7 @@ import { backstop } from './0033-backstop.ts'
 import { charges } from './0034-charges.ts'
 import { keeping } from './0035-keeping.ts'
 import { signs } from './0036-signs.ts'
+import { ownerNames } from './0037-owner-names.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -77,4 +78,5 @@ export const migrations: readonly Migration[] = [
   charges,
   keeping,
   signs,
+  ownerNames,
 ]

@@ -113,6 +113,13 @@ export interface OidcSessionsTable {
   claims: string
   expires_at: number
 }
+export interface OwnerNamesTable {
+  owner: string
+  /** As of the person's last sign-in. */
+  name: string
+  /** The name, followed by the owner if someone else has that name too. */
+  shown: string
+}
 export interface TokensTable {
   id: string
   name: string
@@ -187,6 +194,8 @@ export interface LeasesTable extends Due {
   slug: string
   project: string
   owner: string
+  /** A copy of `owner_names.shown`, so that reading a lease needs no join. */
+  owner_name: string | null
   provider: string
   backend: string
   instance_id: InstanceId
@@ -327,6 +336,7 @@ export interface Schema extends PruneTables {
   tokens: TokensTable
   sessions: SessionsTable
   oidc_sessions: OidcSessionsTable
+  owner_names: OwnerNamesTable
   outbox: OutboxTable
   backends: BackendsTable
   scopes: ScopesTable

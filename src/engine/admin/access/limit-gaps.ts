@@ -1,6 +1,7 @@
 /** Reads which limits cannot take effect: for the request that causes it, for the start and for `doctor`. */
 import { costOf, monthlyCapOf, monthStart, type PriceTable } from '../../../model/cost.ts'
 import {
+  defaultGaps,
   isBoundByLimits,
   pricingGap,
   projectGaps,
@@ -32,6 +33,7 @@ const readProjects = async (session: Session, { providers }: EngineContext): Pro
       capCurrency: row.cap_currency,
       maxTtlSeconds: row.max_ttl_seconds,
       allowRetain: row.allow_retain === 1,
+      hasDefault: backends.some((one) => one.project === row.name && one.is_default === 1),
       backends: backends
         .filter(({ project }) => project === row.name)
         .map(({ name, provider, config }) => ({
@@ -71,7 +73,7 @@ export const readLimitGaps = async (context: EngineContext, actor: Actor, projec
     const projects = await readProjects(session, context)
     const gaps: Gap[] = []
     for (const one of projects.filter(({ name }) => name === (project ?? name)))
-      gaps.push(...driftGaps(context, one.row), ...projectGaps(one, await readUsage(session, one, now)))
+      gaps.push(...driftGaps(context, one.row), ...defaultGaps(one), ...projectGaps(one, await readUsage(session, one, now)))
     if (actor.project !== null) return gaps
     const valid = (await listTokens(session, null)).filter((row) => row.revoked_at === null && (row.expires_at ?? Infinity) > now)
     const avoidable = scopeGap(projects, [...new Set(valid.filter(isUnscoped).map(({ name }) => name))])

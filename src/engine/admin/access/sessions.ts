@@ -3,11 +3,12 @@ import { secret as newSecret } from '../../../lib/ids.ts'
 import { iso } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { sessionPrefix } from '../../../model/oidc/login.ts'
-import type { Claims } from '../../../model/oidc/match.ts'
+import type { Claims, Identity } from '../../../model/oidc/match.ts'
 import type { Role } from '../../../model/wire/index.ts'
 import type { OidcSessionsTable, SessionsTable } from '../../../store/schema/index.ts'
 import type { Session, Tx } from '../../../store/store.ts'
 import { tokenByHash, tokenById, type TokenRow } from '../../../store/tokens.ts'
+import { recordOwnerName } from '../../../store/owner-names.ts'
 import type { EngineContext } from '../../context.ts'
 import { hashOfToken } from './tokens.ts'
 
@@ -103,8 +104,10 @@ export const tokenOfSession = async (session: Session, hash: string): Promise<To
 }
 
 /** The session of a person who signed in with OIDC. It keeps the claims, so that every request is subject to the current rules. */
-export const startOidcSession = (context: EngineContext, issuer: string, claims: Claims): Promise<Issued> =>
-  context.store.write(async ({ db, now }) => {
+export const startOidcSession = (context: EngineContext, issuer: string, claims: Claims, person: Identity): Promise<Issued> =>
+  context.store.write(async (tx) => {
+    const { db, now } = tx
+    await recordOwnerName(tx, person.owner, person.name)
     const secret = newSecret(sessionPrefix)
     const row = { hash: hashOfToken(secret), issuer, claims: JSON.stringify(claims), expires_at: now + kinds.session.lastsMs }
     await db.deleteFrom('oidc_sessions').where('expires_at', '<=', now).execute()

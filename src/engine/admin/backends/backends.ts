@@ -10,7 +10,14 @@ import { masked } from '../../../model/settings/shown.ts'
 import { checkSetup } from '../../../model/provision/setup.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
 import type { Config, Provider } from '../../../providers/contract.ts'
-import { findBackend, insertBackend, listBackends as list, markBackendDeleted, type BackendRow } from '../../../store/backends.ts'
+import {
+  findBackend,
+  insertBackend,
+  listBackends as list,
+  markBackendDeleted,
+  updateBackend,
+  type BackendRow,
+} from '../../../store/backends.ts'
 import { forUpdate } from '../../../store/bulk.ts'
 import { listFleets } from '../../../store/fleets.ts'
 import { unreleasedHosts } from '../../../store/hosts.ts'
@@ -181,6 +188,9 @@ export const deleteBackend = async (context: EngineContext, actor: Actor, name: 
     await refuseForFleets(tx, project, name)
     await refuseForHosts(tx, project, name)
     await markBackendDeleted(tx, project, name)
+    // As with a project's first backend, there is nothing to choose.
+    const [only, another] = (await list(tx, project)).filter((one) => one.deleted_at === null)
+    if (known.is_default === 1 && only && !another && !context.direct) await updateBackend(tx, only, only.config, true)
     await appendEvents(tx, [event(tx, 'backend.deleted', {}, { project, actor: actor.name, targets: [backendTarget(known)] })])
     return (await findBackend(tx, project, name)) as BackendRow
   })

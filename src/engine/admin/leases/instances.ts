@@ -46,7 +46,8 @@ export const listInstances = async (
       const kind = kinds.get(view.id)
       const labels = lease === undefined ? null : [JSON.parse(lease.labels) as Record<string, string>]
       const perhapsKinds = companionsOf(context.providers, view.provider)
-      return marked(view, shownBy(input, { owner: lease?.owner ?? null, kinds: kind === undefined ? null : [kind], perhapsKinds, labels }))
+      const who = { owner: lease?.owner ?? null, ownerName: lease?.owner_name }
+      return marked(view, shownBy(input, { ...who, kinds: kind === undefined ? null : [kind], perhapsKinds, labels }))
     })
   })
 }

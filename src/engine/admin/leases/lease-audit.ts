@@ -17,6 +17,7 @@ import { removalsOfLeases, type RemovalRow } from '../../../store/removals.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
+import { conditionsOf } from '../../reports/marks.ts'
 import { requireKnown } from '../../reports/validate-filters.ts'
 import { ownSince } from '../health/problems.ts'
 import { eachBounded } from '../../../lib/bounded.ts'
@@ -162,6 +163,7 @@ const auditRow = (subject: AuditedLease, check: ResourceCheck, now: number): Aud
     state: lease.state,
     project: lease.project,
     owner: lease.owner,
+    ...(lease.owner_name ? { ownerName: lease.owner_name } : {}),
     provider: lease.provider,
     cloudID: subject.nativeId,
     expiresAt: iso(lease.expires_at),
@@ -185,13 +187,14 @@ export const auditLeases = async (context: EngineContext, actor: Actor, input: A
   const unknown = input.state?.find((state) => !leaseStates.includes(state as LeaseState))
   if (unknown !== undefined) throw new LeaseholdError('bad_request', `state: must be one of ${leaseStates.join(', ')}, not "${unknown}"`)
   const states = input.state && input.state.length > 0 ? (input.state as LeaseState[]) : null
+  const now = await context.store.now()
   const filter = {
     states,
     provider: input.provider ?? null,
-    owner: input.owner ?? null,
+    owner: null,
+    report: conditionsOf(context.providers, { owner: input.owner }, now),
     limit: input.limit,
   }
-  const now = await context.store.now()
   const cases = await context.store.read(async (session) => {
     const known = { ...filter, project: await requireKnown(context, session, actor, input) }
     return load(

@@ -135,6 +135,7 @@ const view = (context: EngineContext, row: RemovalRow, related: Related, now: nu
     instanceID: row.instance_id,
     leaseID: row.lease_id,
     owner: lease?.owner ?? null,
+    ...(lease?.owner_name ? { ownerName: lease.owner_name } : {}),
     cause: row.cause,
     openedAt: iso(row.opened_at),
     ageSeconds: Math.max(0, Math.floor((now - row.opened_at) / 1000)),

@@ -96,6 +96,7 @@ export const findingFacts = async (session: Session, rows: readonly FindingRow[]
         row.id,
         {
           owner: lease?.owner ?? null,
+          ownerName: lease?.owner_name,
           kinds: members.length > 0 ? members.map((member) => member.kind) : kind === undefined ? null : [kind],
           labels: seen ? members.map((member) => member.labels ?? null) : ofLease,
         },

@@ -17,6 +17,7 @@ import { readObstacles } from '../../../store/obstacles.ts'
 import { droppedOf, entriesOf, planTargets, writePlan } from '../../sweep/approved.ts'
 import { dryRun } from '../../sweep/dry-run.ts'
 import { eachBounded } from '../../../lib/bounded.ts'
+import { ownerNameOf } from '../../../store/owner-names.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { requestSweepOf, backendsFor, workFor, type SweepInput } from './sweeps.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
@@ -46,6 +47,11 @@ const view = (row: PlanRow): PlanView => ({
   approvalReason: row.approval_reason,
   settledAt: isoOrNull(row.settled_at),
 })
+
+const namedView = async (session: Session, row: PlanRow): Promise<PlanView> => {
+  const madeByName = await ownerNameOf(session, row.made_by)
+  return { ...view(row), ...(madeByName === null ? {} : { madeByName }) }
+}
 
 export const planNotFound = (key: string): LeaseholdError =>
   new LeaseholdError('not_found', `no plan "${key}" exists, or this token cannot read it; "leasehold plans" lists them`)
@@ -100,24 +106,26 @@ export const listPlans = async (
   input: { project?: string; backend?: string; state?: PlanRow['state']; limit: number },
 ): Promise<PlanView[]> => {
   requireFull(actor)
-  const rows = await context.store.read(async (session) => {
+  return context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
-    return list(session, { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit })
+    const rows = await list(session, { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit })
+    const views: PlanView[] = []
+    for (const row of rows) views.push(await namedView(session, row))
+    return views
   })
-  return rows.map(view)
 }
 
 /** @throws LeaseholdError not_found, bad_request for too little of a hash */
 export const getPlan = async (context: EngineContext, actor: Actor, key: string): Promise<PlanView> => {
   requireFull(actor)
-  return view(await context.store.read((session) => resolvePlan(session, actor, key)))
+  return context.store.read(async (session) => namedView(session, await resolvePlan(session, actor, key)))
 }
 
 /** Why the actor cannot approve the plan, or null. */
 const obstacle = (context: EngineContext, actor: Actor, row: PlanRow): string | null => {
   if (row.state !== 'waiting') return `it is ${row.state}${row.approved_by === null ? '' : `, approved by ${row.approved_by}`}`
   if (context.fourEyes && row.made_by === ownerOf(actor))
-    return `${row.made_by} created this plan, and fourEyes requires a different approver`
+    return `${actor.name} created this plan, and fourEyes requires a different approver`
   // Prune has its own opt-ins, and plans only what they allow.
   if (row.project === noProject) return null
   const mode = context.sweepSettings(row.provider).mode
