@@ -43,7 +43,7 @@ const partlyRelease = [
   'test/system/{install,kubernetes,runners-real}.test.ts',
   'test/deploy/files.test.ts',
   'test/library/boxes.test.ts',
-  'test/prune/apply/pairs.test.ts',
+  'test/prune/apply/{advice,pairs}.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/cli/boxes/docker.test.ts',
   'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',

@@ -1,9 +1,10 @@
 /** Taking over a stack that `docker stack deploy` created. It needs `adopt: true` on the release and a plan that is approved by its hash. */
-import { labelsIn, nameIn } from './diff/observed.ts'
+import { labelsIn, nameIn, type Listing, type LiveObject } from './diff/observed.ts'
 import type { JsonMap } from './document.ts'
 import type { SwarmKind } from './names.ts'
 import { claimLabel, createdLabel, namespaceLabel, uidLabel } from './swarm/stamp.ts'
 import type { Labels } from './swarm/types.ts'
+import { keptByLabel } from './sweep/wanted.ts'
 
 /** It has exactly the declared name, is part of the stack, and has no label of any Leasehold controller. */
 export const isAdoptable = (spec: JsonMap, name: string, release: string): boolean =>
@@ -11,21 +12,27 @@ export const isAdoptable = (spec: JsonMap, name: string, release: string): boole
   labelsIn(spec)[namespaceLabel] === release &&
   !Object.keys(labelsIn(spec)).some((key) => key.startsWith('leasehold.'))
 
-/** A secret that was adopted before, and that prune kept when it deleted that release and its records. */
-export const isLeftoverSecret = (spec: JsonMap, name: string, release: string, hasRecords: (uid: string) => boolean): boolean => {
-  const { [namespaceLabel]: stack, [uidLabel]: uid, [createdLabel]: created } = labelsIn(spec)
-  return nameIn(spec) === name && stack === release && created === undefined && typeof uid === 'string' && !hasRecords(uid)
+/** A network, config or secret that prune kept when it deleted an earlier release of this name and its records. */
+export const isLeftover = (spec: JsonMap, name: string, release: string, hasRecords: (uid: string) => boolean): boolean => {
+  const { [namespaceLabel]: stack, [uidLabel]: uid } = labelsIn(spec)
+  return nameIn(spec) === name && stack === release && typeof uid === 'string' && !hasRecords(uid)
 }
 
+/** A leftover needs no approval if it has a keep label and git still declares one, because prune cannot delete it either way. */
+export const staysProtected = (kind: SwarmKind, live: JsonMap, wanted: Labels): boolean =>
+  keptByLabel(kind, live) !== null && keptByLabel(kind, { Labels: wanted }) !== null
+
 /**
- * The labels that an existing object should have. A network's labels are immutable, so an adopted one never gets ownership labels.
+ * The labels that an existing object should have. A network's labels are immutable, so it keeps the ownership labels that it has, if any.
  * An adopted secret is never marked as created, so pruning it needs an approval: git may not have its content.
  */
 export const labelsFor = (kind: SwarmKind, wanted: Labels, live: JsonMap): Labels => {
-  const lacks = (label: string): boolean => labelsIn(live)[label] === undefined
-  const omitted =
-    kind === 'network' && lacks(uidLabel) ? [uidLabel, claimLabel] : kind === 'secret' && lacks(createdLabel) ? [createdLabel] : []
-  return Object.fromEntries(Object.entries(wanted).filter(([label]) => !omitted.includes(label)))
+  const has = labelsIn(live) as Labels
+  const fixed = kind === 'network' ? [uidLabel, claimLabel] : kind === 'secret' ? [createdLabel] : []
+  return Object.fromEntries([
+    ...Object.entries(wanted).filter(([label]) => !fixed.includes(label)),
+    ...Object.entries(has).filter(([label]) => fixed.includes(label)),
+  ])
 }
 
 export const adoptionNotes = {
@@ -42,3 +49,15 @@ export const adopts = ({ entries }: { entries: readonly { action: string }[] }):
 
 export const needsApproval =
   'adopting existing objects needs an approved plan: run "leasehold swarm plan", then apply it with --approve HASH'
+
+/** swarmcli-cd finds a departed release by its own records, and then deletes everything with the stack's label, whoever owns it now. */
+export const oldControllerWarning = (release: string, configs: Listing<LiveObject>): string[] => {
+  const records = (configs.ok ? configs.list : []).filter(
+    ({ Spec }) => labelsIn(Spec)['com.swarmcli.release'] === release && labelsIn(Spec)['com.swarmcli.type'] === 'release',
+  )
+  if (records.length === 0) return []
+  const names = records.map(({ Spec }) => nameIn(Spec)).toSorted()
+  return [
+    `swarmcli-cd can still delete stack ${release}, because its records exist: stop that controller, then run "docker config rm ${names.join(' ')}"`,
+  ]
+}

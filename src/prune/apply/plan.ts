@@ -5,7 +5,6 @@ import { healthOf, type ReleaseHealth } from '../../model/prune/health.ts'
 import { asDeclared, digestless, readManifest } from '../../model/prune/manifest.ts'
 import { declaredButUnclaimed } from '../../model/prune/owner.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
-import { apiRefusals } from '../../model/prune/swarm/api-version.ts'
 import type { Versionable } from '../../model/prune/swarm/types.ts'
 import type { Observation } from './observe.ts'
 import { declaredBy, isRecorded, situationOf, type PlanInput, type Situation } from './situation.ts'
@@ -56,7 +55,7 @@ export const planFor = (observation: Observation, input: PlanInput): PlannedRele
     drift: driftIn(situation, observation, input),
     health: healthOf(services, observed.services, observation.releases.tasksOf(ids)),
     broken: situation.repairs.size > 0,
-    refusals: [...whyRefused(situation, input), ...apiRefusals(input.objects.services, observation.apiVersion)],
+    refusals: whyRefused(situation, input),
     unclaimed: records?.revisions.length ? declaredButUnclaimed(records.stamp, isRecorded(situation) === 'whole') : false,
     notes: [
       ...(records?.doubts.map((doubt) => doubt.why) ?? []),

@@ -4,6 +4,7 @@
  */
 import { adopts, needsApproval } from '../../model/prune/adoption.ts'
 import { isWriting } from '../../model/prune/diff/plan.ts'
+import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
 import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import { withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
@@ -26,6 +27,7 @@ export interface ApplyInput {
   wave?: number | undefined
   /** Rendered without ownership labels (`stamp: null`). They are added here, once the release has its uid. */
   objects: ReleaseObjects
+  oldVolumes?: OldVolumes | undefined
   /** How many revisions to keep; 0 keeps all. */
   historyMax: number
   /** What to do when the Swarm differs from a declaration that is already recorded. `repair` converges and also redeploys broken services. */
@@ -70,7 +72,8 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const confirmed = await confirmSwarm(context)
   if (confirmed.kind !== 'done') return confirmed
   const { clusterId, controllerId, signer } = context
-  const asked = { clusterId, controllerId, signer, application: input.application, objects: input.objects, records: read.records }
+  const { application, objects, oldVolumes } = input
+  const asked = { clusterId, controllerId, signer, application, objects, oldVolumes, records: read.records }
   const situation = situationOf(observation, asked)
   if (input.approved !== null && input.approved !== situation.hash) return { kind: 'changed', hash: situation.hash }
   const writes = [servicesToWrite(situation.objects, situation.plan)]

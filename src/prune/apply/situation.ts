@@ -4,7 +4,7 @@ import { activeClaims } from '../../model/prune/claims.ts'
 import { planRelease, type OnRecord, type ReleasePlan } from '../../model/prune/diff/plan.ts'
 import { planHash } from '../../model/prune/diff/plan-hash.ts'
 import type { Observed } from '../../model/prune/diff/observed.ts'
-import { blockChangedVolumes, type DeployedSpec } from '../../model/prune/diff/volumes.ts'
+import { blockChangedVolumes, type DeployedSpec, type OldVolumes } from '../../model/prune/diff/volumes.ts'
 import type { JsonMap } from '../../model/prune/document.ts'
 import { currentOf, newestOf } from '../../model/prune/history.ts'
 import { asDeclared, digestless, manifestText, readManifest, sameService, type Manifest } from '../../model/prune/manifest.ts'
@@ -30,6 +30,7 @@ export interface PlanInput {
   records: SwarmRecords | null
   /** Computes the keyed digests. */
   signer: Signer
+  oldVolumes?: OldVolumes | undefined
 }
 
 export interface Situation {
@@ -49,6 +50,7 @@ export interface Situation {
   observed: Observed
   /** All objects of the Swarm, of which `observed` are those that concern the release. */
   swarm: Observed
+  apiVersion: string | null
   /** As shown and approved. It omits `pull` repairs, because only the registry can tell whether they would help. */
   plan: ReleasePlan
   /** The plan without any repair. */
@@ -101,13 +103,13 @@ export const situationOf = (observation: Observation, input: PlanInput): Situati
 
 /** Lazy, because the live specs usually settle the question before any manifest is parsed. */
 function* deployedSpecs({ services }: Observed, records: ReleaseRecords | null, signer: Signer): Generator<DeployedSpec> {
-  for (const { Spec } of services.ok ? services.list : []) yield { spec: Spec, comparable: (declared) => declared }
+  for (const { Spec } of services.ok ? services.list : []) yield { spec: Spec, from: 'live', comparable: (declared) => declared }
   if (records === null) return
   for (const { state, body, key } of records.revisions.toReversed()) {
     if (state !== 'committed') continue
     const mask = key.publicKey === signer.publicKey ? (spec: JsonMap): JsonMap => spec : digestless
     for (const [name, spec] of readManifest(body.manifest)?.services ?? [])
-      yield { spec: mask(spec), comparable: (declared) => mask(asDeclared(declared, records.release, name, signer.digest)) }
+      yield { spec: mask(spec), from: 'record', comparable: (declared) => mask(asDeclared(declared, records.release, name, signer.digest)) }
   }
 }
 
@@ -121,7 +123,7 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
   const sameKey = newest?.key.publicKey === signer.publicKey
   const wanted = readManifest(manifest)
   const uid = records?.uid ?? null
-  const stamped = uid === null ? objects : stampObjects(objects, { uid }, signer.digest)
+  const stamped = stampObjects(objects, uid === null ? null : { uid }, signer.digest)
   const observed = observation.releases.of({ release: objects.release, uid, names: namesOf(objects) })
   const live = records === null ? [] : claimsOf(records)
   const ids = new Map(live.map((claim) => [`${claim.kind} ${claim.name}`, claim.object]))
@@ -137,7 +139,7 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
     networkName: observation.releases.networkName,
   }
   const deployed = (): Iterable<DeployedSpec> => deployedSpecs(observed, records, signer)
-  const diff = blockChangedVolumes(planRelease(stamped, observed, uid, facts), objects, deployed)
+  const diff = blockChangedVolumes(planRelease(stamped, observed, uid, facts), objects, deployed, input.oldVolumes)
   const repairs = repairsOf(diff, observation.objects, observation.releases.tasksOf)
   const plan = keepForRollback(withShownRepairs(diff, repairs), observed)
   const hash = planHash({ clusterId: input.clusterId, owner, uid, manifestHash: sha256(manifest), plan })
@@ -152,6 +154,7 @@ const situationWith = (objects: ReleaseObjects, observation: Observation, input:
     sameKey,
     observed,
     swarm: observation.objects,
+    apiVersion: observation.apiVersion,
     plan,
     diff,
     repairs,

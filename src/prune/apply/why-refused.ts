@@ -1,6 +1,9 @@
 /** Validates an apply before it starts: the names, the records and the plan. */
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
 import { refusalsOf } from '../../model/prune/refusals.ts'
+import { addressRefusals, apiRefusals } from '../../model/prune/swarm/api-version.ts'
+import { servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
+import { networksToCreate, subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import { nameProblems } from '../../model/prune/twins.ts'
 import { noHead } from '../records/deploy.ts'
 import type { ReleaseRecords } from '../records/read.ts'
@@ -9,7 +12,7 @@ import { presentIn } from './observe.ts'
 import { groupOf, type PlanInput, type Situation } from './situation.ts'
 
 /** One sentence for each reason to refuse the apply. */
-export const whyRefused = ({ plan, records, observed, objects }: Situation, input: PlanInput): string[] => {
+export const whyRefused = ({ plan, records, observed, objects, swarm, apiVersion }: Situation, input: PlanInput): string[] => {
   const { release } = input.objects
   if (input.records === null) return ['the records on the Swarm could not be read']
   const names = nameProblems({
@@ -21,11 +24,15 @@ export const whyRefused = ({ plan, records, observed, objects }: Situation, inpu
   const group = groupOf(input.records, release, input)
   const several =
     group.length > 1 ? [`conflicting records ${group.map((one) => one.uid).join(' and ')} exist for ${release} and need manual review`] : []
+  const networks = networksToCreate(objects, plan)
   return [
     ...names,
     ...several,
     ...(records === null ? [] : whyOfRecords(records, input.controllerId)),
     ...refusalsOf(plan, group.length > 0),
+    ...subnetRefusals(networks, swarm.networks.ok ? swarm.networks.list : []),
+    ...addressRefusals(networks, servicesToWrite(objects, plan), apiVersion),
+    ...apiRefusals(objects.services, apiVersion),
   ]
 }
 

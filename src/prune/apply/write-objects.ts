@@ -5,6 +5,7 @@ import { nameIn, type Listing, type LiveObject } from '../../model/prune/diff/ob
 import { orderByPorts, portHolders, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import { stampObjects } from '../../model/prune/swarm/stamp-objects.ts'
 import { claimId } from '../../model/prune/swarm/stamp.ts'
+import { subnetsOf } from '../../model/prune/swarm/subnets.ts'
 import type { FileSpec, Labels, NamedSpec } from '../../providers/swarm/index.ts'
 import type { Applied } from '../records/deploy.ts'
 import type { RecordsContext } from '../records/write.ts'
@@ -65,8 +66,10 @@ export const writeObjects = async (writing: Writing): Promise<Applied | { kind: 
   const live = situation.swarm.services
   const { order } = orderByPorts(servicesToWrite(objects, situation.plan), portHolders(live.ok ? live.list : []))
   const services = objects.services.toSorted((a, b) => order.indexOf(a.Name) - order.indexOf(b.Name))
+  // Fixed subnets come first, or Swarm could choose one of them for another network.
+  const networks = objects.networks.toSorted((a, b) => subnetsOf(b).length - subnetsOf(a).length)
   const steps: { kind: ListedKind; named: { Name: string; Labels: Labels }; make: () => NamedSpec | FileSpec }[] = [
-    ...objects.networks.map((one) => ({ kind: 'network' as const, named: one, make: () => networkSpec(one) })),
+    ...networks.map((one) => ({ kind: 'network' as const, named: one, make: () => networkSpec(one) })),
     ...objects.configs.map((one) => ({ kind: 'config' as const, named: one, make: () => fileSpec(one) })),
     ...objects.secrets.map((one) => ({ kind: 'secret' as const, named: one, make: () => fileSpec(one) })),
     ...services.map((one) => ({ kind: 'service' as const, named: one, make: () => serviceSpec(one, ids) })),

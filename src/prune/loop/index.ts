@@ -75,6 +75,7 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     changed: (name, clusterId, before, now) => reportMode(store, { name, clusterId, controllerId }, before?.mode ?? null, now),
   })
   await requireOwnedSwarms(context, swarms, options.abandon ?? [])
+  const reach = createReach(context, options.reach ?? { image: null, engines: new Map() })
   const loop = createLoop({
     context,
     keeper,
@@ -82,13 +83,13 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     swarms,
     intervalMs: options.intervalMs,
     pruning: options.pruning ?? noPruning,
-    reach: createReach(context, options.reach ?? { image: null, engines: new Map() }),
+    reach,
     hostname: options.environment['HOSTNAME'] ?? '',
     appSetUrl: appSet.mode === 'git' ? appSet.url : null,
   })
   let timer: NodeJS.Timeout | undefined
   return {
-    service: createPruneService({ context, keeper, sources, swarms, wake: () => loop.wake() }),
+    service: createPruneService({ context, keeper, sources, swarms, reach, wake: () => loop.wake() }),
     controllers: createControllerCommands(context, swarms, () => loop.isLeader()),
     volumes: createVolumeService(context),
     webhookSecret: options.webhookSecret,

@@ -138,6 +138,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     declared,
     rendered,
     sweeper,
+    reach,
     graceMs: pruning.graceMs,
   }
 

@@ -1,14 +1,17 @@
 /** Plans an application's apply against one snapshot of its Swarm, without any call or write. */
 import { sha256 } from '../../lib/sha256.ts'
+import { oldControllerWarning } from '../../model/prune/adoption.ts'
 import type { Application } from '../../model/prune/app-set.ts'
 import { driftOfAll, syncOf, type Drift, type Health, type Note, type Sync } from '../../model/prune/application.ts'
 import { applicationPlanHash } from '../../model/prune/diff/plan-hash.ts'
 import { planText } from '../../model/prune/diff/plan-text.ts'
+import type { OldVolumes } from '../../model/prune/diff/volumes.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import { healthReason, worst } from '../../model/prune/health.ts'
 import { contested, type DeclaredRelease } from '../../model/prune/places.ts'
 import { volumeRefusals, type VolumeOwners } from '../../model/prune/swarm/allow.ts'
 import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
+import { networksToCreate, subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { withVersions } from '../../model/prune/swarm/versions.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
@@ -39,6 +42,7 @@ export interface PlannedApplication {
   drift: Drift
   /** A deployed object is missing or changed. Rollbacks and extra objects do not count, because an apply cannot fix them. */
   repairable: boolean
+  oldVolumes: OldVolumes | undefined
   refusals: string[]
 }
 
@@ -50,6 +54,7 @@ export interface PlanAround {
   others: readonly DeclaredRelease[]
   /** The releases that this process has rendered for the Swarm. A concurrent first sync has left no records yet. */
   rendered?: readonly ReleaseObjects[]
+  oldVolumes?: OldVolumes
 }
 
 const unclaimedNote = (application: string, release: string): Note => ({
@@ -77,6 +82,7 @@ export const planApplication = (
       objects: one.objects,
       records,
       signer,
+      oldVolumes: around.oldVolumes,
     }),
   }))
   const names = new Set(own.map((one) => one.release.toLowerCase()))
@@ -95,13 +101,17 @@ export const planApplication = (
       orphaned.filter((one) => !isHandedOver(one.release)),
     ),
   })
+  const newNetworks = plans.map(({ one, planned }) => networksToCreate(one.objects, planned.plan))
   const parts = plans.map(({ one, planned }, index): PlannedPart => {
     const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === one.entry.name.toLowerCase())
     const claimed =
       rivals === undefined
         ? []
         : [`applications ${rivals.applications.join(' and ')} both declare release ${one.entry.name}, so neither deploys it`]
-    const refused = [...planned.refusals, ...volumeRefusals(one.objects, application.allow, owners), ...(portClashes[index] ?? [])]
+    const overlaps = subnetRefusals(newNetworks[index] ?? [], newNetworks.slice(0, index).flat())
+    const volumes = volumeRefusals(one.objects, application.allow, owners)
+    const refused = [...new Set([...planned.refusals, ...overlaps, ...volumes, ...(portClashes[index] ?? [])])]
+    const warnings = [...oldControllerWarning(one.entry.name, snapshot.observation.objects.configs), ...one.warnings.map(faultLine)]
     const refusals = [...claimed, ...refused]
     const notes: Note[] = [
       ...claimed.map((text): Note => ({ code: 'claimed-twice', text })),
@@ -109,7 +119,7 @@ export const planApplication = (
       ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
       ...(planned.unclaimed ? [unclaimedNote(application.name, one.entry.name)] : []),
       ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
-      ...one.warnings.map((each): Note => ({ code: 'warning', text: faultLine(each) })),
+      ...warnings.map((text): Note => ({ code: 'warning', text })),
     ]
     const objects = withVersions(one.objects, signer.digest, ({ kind, base }) =>
       planned.versioned.some((each) => each.kind === kind && each.base === base),
@@ -126,6 +136,7 @@ export const planApplication = (
       { release: '', hash: sha256(JSON.stringify(parts.map(({ entry }) => [entry.name, entry.wave]))) },
     ]),
     parts,
+    oldVolumes: around.oldVolumes,
     orphaned: orphaned.map((one) => one.release),
     sync: records === null ? 'unknown' : syncOf(planned.map((one) => one.sync)),
     health: worst(planned.map((one) => one.health.health)),
@@ -165,7 +176,7 @@ export const releasePlanView = (part: PlannedPart): ReleasePlanView => {
     missing: planned.plan.missing,
     unknown: planned.plan.unknown,
     notes,
-    text: planText(planned.plan) + part.warnings.map((one) => `. warning   ${faultLine(one)}\n`).join(''),
+    text: planText(planned.plan) + notes.map(({ code, text }) => (code === 'warning' ? `. warning   ${text}\n` : '')).join(''),
   }
 }
 

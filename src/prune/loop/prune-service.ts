@@ -4,6 +4,7 @@ import { event } from '../../engine/record.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Application } from '../../model/prune/app-set.ts'
+import type { OldVolume } from '../../model/prune/diff/volumes.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import {
   applicationRow,
@@ -29,6 +30,8 @@ import { about } from './status-events.ts'
 import { applicationView, diffView, passes, statusView } from './views.ts'
 import { createImages } from '../apply/images.ts'
 import { sweepOfApplication } from '../sweep/views.ts'
+import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
+import type { Reach } from '../volumes/reach.ts'
 import { explainPrune, overrideBlock } from '../sweep/requests.ts'
 
 const sharedSnapshotMs = 1000
@@ -38,6 +41,7 @@ export interface ServiceParts {
   keeper: AppSetKeeper
   sources: Sources
   swarms: Swarms
+  reach: Reach
   /** Wakes the loop, in case this process is the leader. */
   wake(): void
 }
@@ -54,6 +58,15 @@ const declaredBy = (rows: readonly ApplicationRow[]): DeclaredRelease[] =>
           application,
         })),
   )
+
+/** A requested plan starts no job, so for nodes that it cannot reach it relies on the last reconciliation. */
+const lastCheckOf = (row: ApplicationRow, volume: string): OldVolume => {
+  const entries = (diffView(row).releases ?? []).flatMap((one) => one.entries)
+  const wasAbsent = entries.some(({ kind, name, action }) => kind === 'volume' && name === volume && action === 'update')
+  return wasAbsent
+    ? { state: 'absent' }
+    : { state: 'unknown', where: 'this plan could not check every node; "leasehold swarm status" shows the last check' }
+}
 
 export const createPruneService = (parts: ServiceParts): PruneService => {
   const { context, keeper, sources, swarms } = parts
@@ -100,7 +113,15 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     if (!rendered.ok) return { kind: 'failed', application: row.application, error: rendered.error, faults: rendered.faults }
     const { clusterId, snapshots, swarm } = found.place
     const around = { clusterId, controllerId, signer: identity.signer, others }
-    const planned = planApplication(application, rendered.rendered, await snapshots.after(askedMs), around)
+    const snapshot = await snapshots.after(askedMs)
+    const readOnly = { ...around, swarm, signal, trustedKeys: [], epoch: 0, ownsLease: () => false, now: () => store.now() }
+    const planned = await planWithOldVolumes(
+      (oldVolumes) => planApplication(application, rendered.rendered, snapshot, { ...around, oldVolumes }),
+      async (volume) => {
+        const old = await findOldVolume(parts.reach, readOnly, snapshot.observation.tasks, volume)
+        return old.state === 'unknown' ? lastCheckOf(row, volume.name) : old
+      },
+    )
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
     const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned.parts)))]
     return { kind: 'plan', plan: planView(application, { ...planned, refusals }, await store.now()) }

@@ -8,9 +8,7 @@ import { errorText } from '../../lib/redact.ts'
 import { adopts } from '../../model/prune/adoption.ts'
 import { decideSync, nextReconcileMs, type RequestOutcome } from '../../model/prune/application.ts'
 import type { Fault } from '../../model/prune/fault.ts'
-import type { DeclaredRelease } from '../../model/prune/places.ts'
 import { unknownRollout } from '../../model/prune/rollout/types.ts'
-import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { endRequest, saveApplication } from '../../store/prune/applications.ts'
 import { appendEvents } from '../../store/events.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
@@ -18,14 +16,11 @@ import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
 import { createImages } from '../apply/images.ts'
 import { obstacleTo } from '../sweep/context.ts'
-import type { LoopContext } from './context.ts'
+import { plannerFor, type PlanContext } from './current-plan.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
-import type { Leader } from './leader.ts'
-import { imagesToDeploy, planApplication, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
-import { renderApplication, type Rendered } from './render.ts'
-import { checkRollout } from './rollout.ts'
+import { imagesToDeploy, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
+import { renderApplication } from './render.ts'
 import type { EndedRequestView, RequestView } from './service.ts'
-import type { Snapshot } from './snapshots.ts'
 import type { Sources } from './sources.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
 import { about, statusEvents, newlyUnhealthy, synced, syncStarted } from './status-events.ts'
@@ -37,17 +32,9 @@ const sharedSnapshotMs = 1000
 /** The retry delay for a temporary block. */
 const deferMs = 15_000
 
-export interface ReconcileContext {
-  loop: LoopContext
-  leader: Leader
+export interface ReconcileContext extends PlanContext {
   sources: Sources
-  swarms: Swarms
-  /** The releases in all applications' last plans. */
-  declared(): DeclaredRelease[]
-  /** The releases that all applications last rendered for a Swarm. */
-  rendered(clusterId: string): ReleaseObjects[]
   sweeper: Pick<Sweeper, 'beforeApply'>
-  graceMs: number
 }
 
 /** Another process is now active, so this one must report nothing more. */
@@ -217,6 +204,7 @@ const apply = async (
       drift: request !== null ? 'repair' : application.driftDetection === 'live' ? 'converge' : 'leave',
       logins: context.loop.logins?.(application.registryAuth),
       exactly: request !== null && request.approve !== null,
+      oldVolumes: planned.oldVolumes,
       history: entry.rolloutHistory,
       startedAt: now,
       slots: place.slots,
@@ -253,18 +241,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   if (found.kind === 'unknown')
     return fail(application.swarm === '' ? `the Swarm: ${found.why}` : `Swarm ${application.swarm}: ${found.why}`, null)
   const { place } = found
-  const plan = async (declared: Rendered, reading: Promise<Snapshot>): Promise<PlannedApplication> => {
-    const [now, seen] = await Promise.all([loop.store.now(), reading])
-    const planned = planApplication(application, declared, seen, {
-      clusterId: place.clusterId,
-      controllerId: loop.controllerId,
-      signer: loop.identity.signer,
-      others: context.declared(),
-      rendered: context.rendered(place.clusterId),
-    })
-    checkRollout(entry, planned, seen, now, context.graceMs)
-    return planned
-  }
+  const plan = plannerFor(context, entry, application, place)
   const rendered = await renderApplication(sources, application, specHash, entry.rendered, signal, askedMs)
   if (!rendered.ok) {
     const before = entry.rendered

@@ -11,7 +11,7 @@ import type { PlannedPart } from './plan.ts'
 import { rolloutRelease } from './rollout.ts'
 import type { Slots } from './slots.ts'
 
-export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins'> {
+export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVolumes'> {
   application: string
   commit: string
   /** In the order in which they are applied. */
@@ -79,6 +79,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         historyMax: policy.historyMax,
         drift,
         logins,
+        oldVolumes: input.oldVolumes,
         approved: exactly ? part.planned.hash : null,
       }),
     )

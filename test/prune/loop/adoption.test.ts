@@ -59,6 +59,22 @@ describe('a stack that was deployed by hand', { timeout: 120_000 }, () => {
     expect(await unmanaged()).toEqual([])
   })
 
+  it('warns of the records by which swarmcli-cd could delete it, until they are removed', async () => {
+    const w = await world()
+    for (const release of ['shop', 'other']) {
+      const labels = { 'com.swarmcli.type': 'release', 'com.swarmcli.release': release }
+      await w.byHand('config', { Name: `swarmcli.release.${release}.v1`, Data: base64('x'), Labels: labels })
+    }
+    const advice = 'stop that controller, then run "docker config rm swarmcli.release.shop.v1"'
+    const notes = async () => (await w.prune().service.application('shop')).releases[0].notes.map((one) => one.text).join()
+    expect((await w.plan()).text).toContain(advice)
+    expect(await w.apply((await w.plan()).hash)).toMatchObject({ outcome: 'applied' })
+    expect(await notes()).toContain(advice)
+    w.fake.take('config', 'swarmcli.release.shop.v1')
+    await w.pass()
+    expect(await notes()).not.toContain('swarmcli')
+  })
+
   it('is not touched by automated sync, by an apply without a hash, or after it changed', async () => {
     const w = await world()
     expect(await w.prune().service.application('shop')).toMatchObject({ waitsForPerson: true, error: null })

@@ -1,8 +1,10 @@
 /** A commit that Swarm would reject or ignore changes nothing, in any release. */
 import { describe, expect, it } from 'vitest'
 import { templateProblem } from '../../../src/model/prune/swarm/templates.ts'
+import { root } from '../../support/engine.ts'
 import { renderFaults } from '../../support/releases.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
+import { volumeWorld } from '../../support/prune-volumes.ts'
 import { imagesOn, releaseFile, writesOn } from '../../support/prune-world.ts'
 import { applyTest, planTest } from '../../support/swarm-apply.ts'
 import { EngineSaysNo, FakeSwarm } from '../../support/swarm-engine.ts'
@@ -58,6 +60,9 @@ describe('a published port', { timeout: 120_000 }, () => {
     w.repo.commit({ 'shop.yml': stack({ web: { ...web, image: 'web:2' } }) })
     await w.pass()
     expect(await errorOf(w)).toContain('service shop_web: the Swarm has no ingress network')
+    w.repo.commit({ 'shop.yml': stack({ web: { ...host, image: 'web:2' } }) })
+    await w.pass()
+    expect(imagesOn(w.fake)).toContain('shop_web web:2')
   })
 })
 
@@ -70,6 +75,18 @@ describe('pruneFirst', { timeout: 120_000 }, () => {
     w.repo.commit({ 'shop.yml': stack({ api: { image: 'api:1', deploy: { mode: 'global' } }, www: web }) })
     await w.pass(5)
     expect([await errorOf(w), writesOn(w.fake, from)]).toEqual([expect.stringContaining('shop_api: Swarm cannot change the mode'), []])
+  })
+
+  it.each([
+    ['a subnet that the Engine rejects', '10.9.0.1/24', 'use 10.9.0.0/24'],
+    ['two new releases whose subnets overlap', '10.8.0.0/16', 'overlaps 10.8.1.0/24 of network base_default'],
+  ])('deletes nothing for %s', async (_, subnet, advice) => {
+    const on = (range: string) => stack({ www: { image: 'web:1' } }, { networks: { default: { ipam: { config: [{ subnet: range }] } } } })
+    const w = await shopWith({ prune: true, pruneFirst: true })
+    const from = w.fake.calls.length
+    w.repo.commit({ 'shop.releases.yaml': releaseFile({ base: {}, next: {} }), 'base.yml': on('10.8.1.0/24'), 'next.yml': on(subnet) })
+    await w.pass(4)
+    expect([await errorOf(w), writesOn(w.fake, from)]).toEqual([expect.stringContaining(advice), []])
   })
 
   it('deletes nothing while the credentials of the new image cannot be read', async () => {
@@ -129,6 +146,93 @@ describe('a release', () => {
   ])('cannot declare the network %j', async (network, fault) => {
     const faults = await renderFaults([stack({ a: { image: 'a:1' } }, { networks: { default: network } })])
     expect(faults).toEqual([expect.stringContaining(fault)])
+  })
+})
+
+it('applies new options of a volume once every node is known not to have it', async () => {
+  const w = await volumeWorld()
+  const declare = (data: object) =>
+    w.repo.commit({ 'db.yml': stack({ app: { image: 'db:1', volumes: ['data:/data'] } }, { volumes: { data } }) })
+  const errorAfterPoll = async () => {
+    await w.pass()
+    return (await w.prune().service.application('db')).error
+  }
+  declare({ driver_opts: { type: 'nfs', o: 'addr=192.0.2.7', device: ':/data' } })
+  expect(await errorAfterPoll()).toContain('delete the volume on every node (a task still mounts it)')
+  w.fake.take('service', 'db_app')
+  w.a.volumes = []
+  w.b.volumes = []
+  expect(await errorAfterPoll()).toContain('it still exists on')
+  w.c.volumes = []
+  w.engines.delete('c')
+  expect(await errorAfterPoll()).toContain('could not be checked')
+  expect((await w.prune().service.plan('db'))[0].plan.refused).toHaveLength(1)
+  w.engines.set('c', w.c.engine)
+  expect((await w.prune().service.plan('db'))[0].plan.refused).toEqual([])
+  expect([await errorAfterPoll(), JSON.stringify(w.service('db_app')?.spec)]).toEqual([null, expect.stringContaining('192.0.2.7')])
+  declare({})
+  expect(await errorAfterPoll()).toContain('immutable')
+})
+
+it('sees no drift in addresses that the Engine spells differently', async () => {
+  const ipam = (...subnets: string[]) => ({ config: subnets.map((subnet) => ({ subnet })) })
+  const file = stack(
+    { app: { image: 'a:1', dns: ['2001:0DB8:0:0:0:0:0:1'] } },
+    { networks: { default: { ipam: ipam('FD00:0:0:1::/64') } } },
+  )
+  const w = await shopWith({}, { 'shop.yml': file })
+  const actionsWith = async (server: string, Subnet: string) => {
+    w.fake.change('service', 'shop_app', (spec) => Object.assign(spec.TaskTemplate.ContainerSpec.DNSConfig, { Nameservers: [server] }))
+    w.fake.change('network', 'shop_default', (spec) => Object.assign(spec.IPAM, { Config: [{ Subnet }] }))
+    return (await w.prune().service.plan('shop'))[0].plan.releases[0].entries.map((one) => one.action)
+  }
+  expect(await actionsWith('2001:db8::1', 'fd00:0:0:1::/64')).toEqual(['unchanged', 'unchanged'])
+  expect(await actionsWith('2001:db8::2', 'fd00:0:0:2::/64')).toEqual(['blocked', 'update'])
+})
+
+describe('a pruned stack that returns to git', () => {
+  const labelled = (labels: object) =>
+    stack(
+      { app: { image: 'app:1', configs: ['conf'], secrets: ['key'] } },
+      {
+        networks: { default: { labels: { DoNotDelete: 'true' } } },
+        configs: { conf: { file: 'conf.txt', labels } },
+        secrets: { key: { file: 'key.txt', labels } },
+      },
+    )
+  const kept = ['shop_conf', 'shop_default', 'shop_key']
+  const returned = async (files = {}) => {
+    const w = await shopWith({}, { 'shop.yml': labelled({ DoNotDelete: 'true' }) })
+    w.declare()
+    await w.pass(3)
+    expect(w.names()).toEqual(kept)
+    w.repo.commit(files)
+    w.declare({ name: 'shop' })
+    await w.pass()
+    return w
+  }
+
+  it('uses the objects that their keep labels saved, which the next prune keeps too', async () => {
+    const w = await returned()
+    expect(await w.prune().service.application('shop')).toMatchObject({ sync: 'synced', drift: 'none', health: 'healthy', error: null })
+    w.declare()
+    await w.pass(3)
+    expect([w.names(), await w.stages()]).toEqual([kept, []])
+  })
+
+  it('does not use a secret whose content has changed', async () => {
+    const w = await returned({ 'key.txt': 'changed' })
+    expect(w.service('shop_app')?.spec.TaskTemplate.ContainerSpec.Secrets[0].SecretName).toMatch(/^shop_key-/)
+  })
+
+  it('needs an approved adoption for an object that would lose its keep label', async () => {
+    const w = await returned({ 'shop.yml': labelled({}) })
+    expect(await errorOf(w)).toContain('set "adopt: true"')
+    w.repo.commit({ 'shop.releases.yaml': 'releases: [{name: shop, compose: [shop.yml], adopt: true}]' })
+    const [{ plan }] = await w.prune().service.plan('shop')
+    await w.prune().service.apply('shop', { actor: root, approve: plan.hash })
+    await w.settle()
+    expect([await errorOf(w), w.names()]).toEqual([null, ['shop_app', ...kept]])
   })
 })
 

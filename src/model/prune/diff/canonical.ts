@@ -4,6 +4,7 @@
  */
 import { byText } from '../compose/shapes.ts'
 import { isMap, type Json, type JsonMap } from '../document.ts'
+import { canonicalAddress } from '../swarm/addresses.ts'
 
 const second = 1_000_000_000
 /** Fields that the Engine sets itself. */
@@ -24,6 +25,7 @@ export const canonicalService = (spec: JsonMap, networkName: (id: string) => str
         StopGracePeriod: 10 * second,
         ...container,
         Isolation: keyword(container['Isolation'], 'default'),
+        DNSConfig: dnsOf(mapOf(container['DNSConfig'])),
         Env: envOf(container['Env']),
         Mounts: keyed(listOf(container['Mounts']).map(mountOf), (one) => textOf(one['Target'])),
         Secrets: keyed(container['Secrets'], (one) => textOf(mapOf(one['File'])['Name']), ['SecretID']),
@@ -59,6 +61,12 @@ const updateOf = (given: JsonMap): JsonMap => ({
   Monitor: given['Monitor'] || 5 * second,
   // The Engine stores a 32-bit float.
   MaxFailureRatio: Number(Math.fround(Number(given['MaxFailureRatio'] ?? 0)).toPrecision(6)),
+})
+
+/** Engine 29 reports addresses in their shortest form. */
+const dnsOf = (given: JsonMap): JsonMap => ({
+  ...given,
+  Nameservers: listOf(given['Nameservers']).map((one) => canonicalAddress(textOf(one)) ?? one),
 })
 
 const mountOf = (value: Json): JsonMap => {

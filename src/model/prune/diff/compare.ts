@@ -1,8 +1,10 @@
 /** Compares a declared object with the live one: what differs, and whether an update can change it. */
 import { compareDigests } from '../digest.ts'
 import { isMap, valueAt, type Json, type JsonMap } from '../document.ts'
+import { canonicalSubnet } from '../swarm/addresses.ts'
 import { encryptedNames } from '../swarm/encrypted.ts'
 import { contentLabel, createdLabel } from '../swarm/stamp.ts'
+import { subnetsOf } from '../swarm/subnets.ts'
 import type { FileObjectSpec, NetworkSpec } from '../swarm/types.ts'
 import { canonicalService } from './canonical.ts'
 import { changesBetween, type Change } from './changes.ts'
@@ -58,16 +60,12 @@ export const compareNetwork = (want: NetworkSpec, live: JsonMap): Compared => {
     Options: Object.fromEntries(opts),
     IPAMDriver: valueAt(of, ['IPAM', 'Driver']) || 'default',
     // The Engine chooses a subnet if none is declared.
-    ...((want.IPAM?.Config ?? []).length > 0 && { Subnets: subnetsOf(of['IPAM']) }),
+    ...((want.IPAM?.Config ?? []).length > 0 && { Subnets: subnetsOf(of).map(canonicalSubnet).toSorted() }),
   })
   const wanted = want as unknown as JsonMap
   const changes = changesBetween(view(live, options), view(wanted, Object.entries(want.Options ?? {})))
-  return { changes, why: 'networks are immutable: rename the network, or remove it first' }
-}
-
-const subnetsOf = (ipam: Json | undefined): Json => {
-  const config = isMap(ipam) && Array.isArray(ipam['Config']) ? ipam['Config'] : []
-  return config.map((one) => (isMap(one) ? (one['Subnet'] ?? null) : null))
+  const fix = subnetsOf(want).length === 0 ? '' : ', and give it a subnet that does not overlap the old one'
+  return { changes, why: `networks are immutable: rename the network${fix}` }
 }
 
 const fileObject = (of: JsonMap): JsonMap => {

@@ -2,7 +2,7 @@
  * Computes the changes that make a Swarm match a release. The plan is shown before anything is done, and an apply is based on it. It never
  * authorizes a deletion: a `delete` entry is only a candidate, which a sweep must verify.
  */
-import { adoptHint, adoptionNotes, isAdoptable, isLeftoverSecret, labelsFor } from '../adoption.ts'
+import { adoptHint, adoptionNotes, isAdoptable, isLeftover, labelsFor, staysProtected } from '../adoption.ts'
 import type { SwarmKind } from '../names.ts'
 import { namespaceLabel, uidLabel } from '../swarm/stamp.ts'
 import type { Labels, ReleaseObjects } from '../swarm/types.ts'
@@ -206,9 +206,10 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
   const found = wanted.map((want) => {
     const one = there.get(want.Name.toLowerCase())
     if (!one) return entry(want.Name, 'create', null)
-    const isLeftover = kind === 'secret' && isLeftoverSecret(one.Spec, want.Name, release, hasRecords)
-    const adoptable = !isOwned(one) && (isLeftover || isAdoptable(one.Spec, want.Name, release))
-    if (!isOwned(one) && !(adoptable && adopt)) {
+    const isLeft = kind !== 'service' && !isOwned(one) && isLeftover(one.Spec, want.Name, release, hasRecords)
+    const isReused = isLeft && staysProtected(kind, one.Spec, want.Labels)
+    const adoptable = !isOwned(one) && !isReused && (isLeft || isAdoptable(one.Spec, want.Name, release))
+    if (!isOwned(one) && !isReused && !(adoptable && adopt)) {
       const why = hasReleaseUid(one) ? replacedText : takenBy(one.Spec, release)
       return entry(want.Name, 'taken', one, [], adoptable ? `${why} (${adoptHint})` : why)
     }

@@ -9,8 +9,13 @@ import type { ReleasePlan } from './plan.ts'
 /** A service spec that the release has deployed. `comparable` masks a declared spec in the same way as this one. */
 export interface DeployedSpec {
   spec: JsonMap
+  from: 'live' | 'record'
   comparable: (declared: JsonMap) => JsonMap
 }
+
+/** What the nodes reported of a volume whose definition changed. `where` is a clause for the refusal. */
+export type OldVolume = { state: 'absent' } | { state: 'present' | 'unknown'; where: string }
+export type OldVolumes = ReadonlyMap<string, OldVolume>
 
 const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 
@@ -31,29 +36,41 @@ const definitionIn = (spec: JsonMap, release: string, volume: string): JsonMap |
 const volumeChanges = ({ release, services }: ReleaseObjects, volume: string, deployed: Iterable<DeployedSpec>): Change[] => {
   const declared = (services as unknown as JsonMap[]).find((one) => definitionIn(one, release, volume) !== null) ?? {}
   let latest: Change[] | undefined
-  for (const { spec, comparable } of deployed) {
+  for (const { spec, from, comparable } of deployed) {
     const before = definitionIn(spec, release, volume)
     if (before === null) continue
     const changes = changesBetween(before, definitionIn(comparable(declared), release, volume))
     if (changes.length === 0) return []
     latest ??= changes
+    // An older revision may describe a volume that has since been deleted and created differently.
+    if (from === 'record') break
   }
   return latest ?? []
 }
 
-const immutable = 'the driver, options and labels of a volume are immutable: give it a new name and copy its data, or revert the change'
+const immutable =
+  'the driver, options and labels of a volume are immutable: give it a new name and copy its data, revert the change, or remove the services that mount it and delete the volume on every node'
 
 /**
  * Blocks each volume whose declared change could not take effect.
  * @param deployed the live specs, then the recorded ones from the newest
  */
-export const blockChangedVolumes = (plan: ReleasePlan, wanted: ReleaseObjects, deployed: () => Iterable<DeployedSpec>): ReleasePlan => ({
+export const blockChangedVolumes = (
+  plan: ReleasePlan,
+  wanted: ReleaseObjects,
+  deployed: () => Iterable<DeployedSpec>,
+  old?: OldVolumes,
+): ReleasePlan => ({
   ...plan,
   entries: plan.entries.map((entry) => {
     const volume = entry.kind === 'volume' ? wanted.volumes.find(({ Name }) => Name === entry.name) : undefined
     const changes = volume === undefined ? [] : volumeChanges(wanted, volume.Name, deployed())
     if (volume === undefined || changes.length === 0) return entry
+    const found = old?.get(volume.Name)
+    if (found?.state === 'absent')
+      return { ...entry, action: 'update', changes, why: 'no node has the old volume, so it is created as declared' }
+    const why = found === undefined ? immutable : `${immutable} (${found.where})`
     const addsKeep = changes.some(({ field }) => field === `Labels.${explicitKeepLabel(volume.Labels)}`)
-    return { ...entry, action: 'blocked', changes, why: addsKeep ? `${immutable}. To protect the existing volume, add a hold` : immutable }
+    return { ...entry, action: 'blocked', changes, why: addsKeep ? `${why}. To protect the existing volume, add a hold` : why }
   }),
 })

@@ -6,6 +6,7 @@ import type { Path } from '../document.ts'
 import { caseTwins, nameProblem, scopedName, type SwarmKind } from '../names.ts'
 import { byText, compact } from '../compose/shapes.ts'
 import type { Blame, Compose, FileObjectDef, Problem, VolumeDef } from '../compose/types.ts'
+import { parseSubnet } from './addresses.ts'
 import { convertService } from './convert-service.ts'
 import { isReserved, stamped, type Stamp } from './stamp.ts'
 import {
@@ -53,12 +54,6 @@ const ownOf = <T>(record: Record<string, T>, key: string): T | undefined => (Obj
 
 const localDrivers: ReadonlySet<string> = new Set(['bridge', 'host', 'ipvlan', 'macvlan', 'nat', 'null'])
 
-const isSubnet = (text: string): boolean => {
-  const [, address = '', bits] = /^([\da-f:.]+)\/(\d+)$/i.exec(text) ?? []
-  if (address.includes(':')) return Number(bits) <= 128 && URL.canParse(`http://[${address}]`)
-  return Number(bits) <= 32 && /^\d+(?:\.\d+){3}$/.test(address) && address.split('.').every((part) => Number(part) <= 255)
-}
-
 /** Only networks that a service uses are created. A service without networks uses `default`. */
 const networksOf = ({ release, compose, stamp }: ConvertInput, external: External, blame: Blame): NetworkSpec[] => {
   const used = new Set(
@@ -81,7 +76,7 @@ const networksOf = ({ release, compose, stamp }: ConvertInput, external: Externa
       )
     if (name === 'default') blame(['networks', key, 'name'], 'the network name "default" is reserved by Docker', 'Choose another name')
     const ipam = def.ipam
-    for (const subnet of (ipam?.subnets ?? []).filter((one) => !isSubnet(one)))
+    for (const subnet of (ipam?.subnets ?? []).filter((one) => parseSubnet(one) === null))
       blame(['networks', key, 'ipam'], `"${subnet}" is not a valid subnet`, 'Use CIDR notation, such as 10.1.0.0/24')
     return compact<NetworkSpec>({
       Name: name,

@@ -9,19 +9,25 @@ const reference = new RegExp(`^(?![a-f0-9]{64}$)(?:${registry}/)?${component}(?:
 const constraint = /^\s*[a-z_][\w.-]+\s*[=!]=\s*[\w:.*()?+[\]\\^$|/-][\w\s:.*()?+[\]\\^$|/-]*$/i
 
 const millisecond = 1e6
-const leastNanoCpus = 1e6
-const leastMemoryBytes = 4 * 1024 * 1024
+/** Swarm accepts limits as low as these reservations, but then no node can start the container. */
+const minimums = [
+  { key: 'Limits', cpus: 0.01, mebibytes: 6 },
+  { key: 'Reservations', cpus: 0.001, mebibytes: 4 },
+] as const
 
 /** Zero selects the default. */
 const isBelow = (value: number | undefined, least: number): boolean => value !== undefined && value !== 0 && value < least
 
 const resourceProblems = ({ TaskTemplate: { Resources: resources } }: ServiceSpec): string[] =>
-  Object.entries({ limits: resources?.Limits, reservations: resources?.Reservations }).flatMap(([key, amounts]) => [
-    ...(isBelow(amounts?.NanoCPUs, leastNanoCpus) ? [`deploy.resources.${key}.cpus is below Swarm's minimum: use at least 0.001`] : []),
-    ...(isBelow(amounts?.MemoryBytes, leastMemoryBytes)
-      ? [`deploy.resources.${key}.memory is below Swarm's minimum: use at least 4M (a number without a unit means bytes)`]
-      : []),
-  ])
+  minimums.flatMap(({ key, cpus, mebibytes }) => {
+    const path = `deploy.resources.${key.toLowerCase()}`
+    return [
+      ...(isBelow(resources?.[key]?.NanoCPUs, cpus * 1e9) ? [`${path}.cpus is below Docker's minimum: use at least ${cpus}`] : []),
+      ...(isBelow(resources?.[key]?.MemoryBytes, mebibytes * 2 ** 20)
+        ? [`${path}.memory is below Docker's minimum: use at least ${mebibytes}M (a number without a unit means bytes)`]
+        : []),
+    ]
+  })
 
 const durationProblems = ({ TaskTemplate: task, UpdateConfig: update }: ServiceSpec): string[] => {
   const health = task.ContainerSpec.Healthcheck

@@ -7,8 +7,8 @@ import type { FileObjectSpec, Mount, ReleaseObjects, ServiceSpec } from './types
 export const secretDigest = (release: string, { Name, Data }: FileObjectSpec, digest: Digest): string =>
   digest(`secret ${release}/${Name}`, Data.reveal())
 
-/** Gives each object the labels that it is created with. */
-export const stampObjects = (objects: ReleaseObjects, stamp: Stamp, digest: Digest): ReleaseObjects => {
+/** Gives each object the labels that it is created with. Without a stamp, only secrets get one: the digest of their content. */
+export const stampObjects = (objects: ReleaseObjects, stamp: Stamp | null, digest: Digest): ReleaseObjects => {
   const { release } = objects
   const mount = (one: Mount): Mount => {
     // An external volume gets no ownership labels.

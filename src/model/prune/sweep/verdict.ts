@@ -122,7 +122,9 @@ export const reasonToSpare = (facts: PlanFacts, inspected: Inspected | null): Sp
   if (inspected !== null) {
     if (inspected.id !== target.id || inspected.name !== target.name)
       return spare('contradicted', 'the lookup returned a different object than requested')
-    if (inspected.uid !== null && inspected.uid !== target.uid) return spare('contradicted', 'it has the label of another release')
+    // A reused network keeps the immutable labels of the release that left it, including the keep label.
+    if (inspected.uid !== null && inspected.uid !== target.uid)
+      return inspected.kept ? spare('keep-label', inspected.kept) : spare('contradicted', 'it has the label of another release')
     const recorded = claim.read ? (claim.value?.object ?? null) : null
     if (recorded !== null && recorded !== inspected.id)
       return spare('stranger', 'it has the name of an object that this release created, but is a different object')

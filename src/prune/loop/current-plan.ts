@@ -1,0 +1,54 @@
+/** The plan of a reconciliation. It also updates the application's rollout from the same snapshot. */
+import type { Application } from '../../model/prune/app-set.ts'
+import type { DeclaredRelease } from '../../model/prune/places.ts'
+import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
+import type { Reach } from '../volumes/reach.ts'
+import type { LoopContext } from './context.ts'
+import type { Entry } from './entry.ts'
+import type { Leader } from './leader.ts'
+import { planApplication, type PlannedApplication } from './plan.ts'
+import type { Rendered } from './render.ts'
+import { checkRollout } from './rollout.ts'
+import type { Snapshot } from './snapshots.ts'
+import type { SwarmPlace, Swarms } from './swarm-place.ts'
+
+export interface PlanContext {
+  loop: LoopContext
+  leader: Leader
+  swarms: Swarms
+  /** The releases in all applications' last plans. */
+  declared(): DeclaredRelease[]
+  /** The releases that all applications last rendered for a Swarm. */
+  rendered(clusterId: string): ReleaseObjects[]
+  reach: Reach
+  graceMs: number
+}
+
+type Planner = (rendered: Rendered, reading: Promise<Snapshot>) => Promise<PlannedApplication>
+
+/** @param application as the reconciliation found it; the entry's may change meanwhile */
+export const plannerFor =
+  (context: PlanContext, entry: Entry, application: Application, place: SwarmPlace): Planner =>
+  async (rendered, reading) => {
+    const { loop, swarms, leader, reach } = context
+    const [now, snapshot] = await Promise.all([loop.store.now(), reading])
+    const planned = await planWithOldVolumes(
+      (oldVolumes) =>
+        planApplication(application, rendered, snapshot, {
+          clusterId: place.clusterId,
+          controllerId: loop.controllerId,
+          signer: loop.identity.signer,
+          others: context.declared(),
+          rendered: context.rendered(place.clusterId),
+          oldVolumes,
+        }),
+      async (volume) => {
+        const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
+        if (writer.kind !== 'may') return { state: 'unknown', where: `the nodes were not checked: ${writer.why}` }
+        return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
+      },
+    )
+    checkRollout(entry, planned, snapshot, now, context.graceMs)
+    return planned
+  }
