@@ -4,11 +4,18 @@
 ARG BASE=node:24-bookworm-slim
 # Optional: an image to copy the sops program from, for encrypted files in Swarm applications.
 ARG SOPS_IMAGE=${BASE}
+# Optional: an image to copy the helm program from, for charts in Swarm applications.
+ARG HELM_IMAGE=${BASE}
 
 FROM ${SOPS_IMAGE} AS sops
 ARG BASE
 ARG SOPS_IMAGE
 RUN mkdir /tmp/out && if [ "$SOPS_IMAGE" != "$BASE" ]; then cp "$(command -v sops)" /tmp/out/; fi
+
+FROM ${HELM_IMAGE} AS helm
+ARG BASE
+ARG HELM_IMAGE
+RUN mkdir /tmp/out && if [ "$HELM_IMAGE" != "$BASE" ]; then cp "$(command -v helm)" /tmp/out/; fi
 
 FROM ${BASE} AS build
 # Optional: an npm mirror.
@@ -41,6 +48,7 @@ RUN apt-get update \
   && ln -s /etc/leasehold /home/leasehold/.config/leasehold \
   && ln -s /opt/leasehold/bin/leasehold /usr/local/bin/leasehold
 COPY --from=sops /tmp/out/ /usr/local/bin/
+COPY --from=helm /tmp/out/ /usr/local/bin/
 COPY --from=build /opt/leasehold /opt/leasehold
 
 ENV LEASEHOLD_DATA=/var/lib/leasehold \

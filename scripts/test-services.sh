@@ -5,7 +5,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 tier=${1:?usage: test-services.sh merge|release}
-PATH=$PWD/node_modules/.bin:$PATH:/usr/sbin:/sbin:$PWD/.tmp/sops/bin
+PATH=$PWD/node_modules/.bin:$PATH:/usr/sbin:/sbin:$PWD/.tmp/sops/bin:$PWD/.tmp/deploy/bin
 
 install() { # install NAME COMMAND...
   local name=$1 start=$SECONDS

@@ -2,7 +2,8 @@
 export interface FileTree {
   /** Its name in errors and output; never contains a credential. */
   readonly name: string
-  read(path: string): Promise<FileResult>
+  /** @param within a folder that symlinks must not lead out of */
+  read(path: string, within?: string): Promise<FileResult>
   /** The names directly in a folder. Those of subfolders end in `/`. */
   list(folder: string): Promise<ListResult>
 }

@@ -7,7 +7,7 @@ import { mostFileBytes, type FileResult, type FileTree, type ListResult } from '
 /** The files of a folder. Symlinks are followed within it, and rejected if they lead outside. */
 export const folderTree = (folder: string, name: string = folder): FileTree => ({
   name,
-  read: (path) => readWithin(folder, path),
+  read: (path, within = '') => readWithin(folder, path, within),
   list: (path) => listWithin(folder, path),
 })
 
@@ -25,13 +25,14 @@ const listWithin = async (folder: string, path: string): Promise<ListResult> => 
   }
 }
 
-const readWithin = async (folder: string, path: string): Promise<FileResult> => {
+const readWithin = async (folder: string, path: string, within: string): Promise<FileResult> => {
   const inside = joinPath('', path)
   if (inside === null || inside === '') return refuse('the path points outside the directory')
   try {
     const root = await realpath(folder)
     const real = await realpath(join(root, inside))
     if (!real.startsWith(root === sep ? sep : root + sep)) return refuse('a symlink points outside the directory')
+    if (!real.startsWith(join(await realpath(join(root, within)), sep))) return refuse(`a symlink points outside ${within}`)
     // Do not follow symlinks or block here: the path may have been replaced since it was checked.
     const file = await open(real, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
     try {

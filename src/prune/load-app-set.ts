@@ -57,7 +57,11 @@ export type LoadedReleases = { ok: true; document: Document; releases: ReleaseEn
 /** Loads an application's release file from its repository's tree. */
 export const loadReleases = async (tree: FileTree, path: string): Promise<LoadedReleases> => {
   const read = await readDocument(tree, path, path)
-  if (!read.ok) return read
-  const result = readReleaseFile(read.document, path)
-  return result.ok ? { ok: true, document: read.document, releases: result.releases } : { ok: false, faults: inOrder(result.faults) }
+  return read.ok ? releasesIn(read.document, path) : read
+}
+
+/** @param path the file that the document's paths are relative to; `''` for the repository's root */
+export const releasesIn = (document: Document, path: string): LoadedReleases => {
+  const result = readReleaseFile(document, path)
+  return result.ok ? { ok: true, document, releases: result.releases } : { ok: false, faults: inOrder(result.faults) }
 }

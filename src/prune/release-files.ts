@@ -6,7 +6,7 @@ import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts
 import type { ReleaseEntry } from '../model/prune/release-file.ts'
 import { folderOf, joinPath } from '../model/prune/repository-path.ts'
 import { addPlaceholder, type Placeholders } from '../model/prune/swarm/encrypted.ts'
-import { textOf, type FileTree } from './file-tree.ts'
+import { textOf, type FileResult, type FileTree } from './file-tree.ts'
 import type { Decrypt } from './sops.ts'
 import { parseYaml } from './yaml.ts'
 
@@ -17,6 +17,8 @@ export interface Reading {
   releaseFile: Document
   /** Absent in offline validation, which checks encrypted files without their values. */
   decrypt?: Decrypt | undefined
+  /** Replaces `tree` for the files that a rendered chart references. */
+  chartFiles?: ChartFiles
   faults: Fault[]
   warnings: Fault[]
   placeholders: Placeholders
@@ -31,6 +33,8 @@ interface File {
 
 type Role = 'compose' | 'values' | 'env' | 'secrets' | 'configs'
 
+export type ChartFiles = (role: Role, path: string) => Promise<FileResult>
+
 const readFile = async (
   from: Reading,
   role: Role,
@@ -41,8 +45,8 @@ const readFile = async (
     from.faults.push(faultAt(named.spot, `${named.as}: ${message}`, fix))
     return null
   }
-  if (path === null) return fail('the path points outside the repository')
-  const file = await from.tree.read(path)
+  if (path === null) return fail(`the path points outside the ${from.chartFiles ? 'chart' : 'repository'}`)
+  const file = await (from.chartFiles?.(role, path) ?? from.tree.read(path))
   if (!file.ok) return fail(file.message)
   const text = textOf(file.bytes) ?? ''
   if (text.startsWith('version https://git-lfs.github.com/spec/'))
@@ -62,7 +66,7 @@ export const readReferenced = (from: Reading, role: Role, file: string, spot: Sp
   readFile(from, role, joinPath(folderOf(from.release.compose[0] ?? ''), file), {
     as: file,
     spot,
-    base: 'the directory of the first Compose file',
+    base: from.chartFiles ? "the chart's directory" : 'the directory of the first Compose file',
   })
 
 const decode = ({ faults }: Reading, { path, bytes }: File): string | null => {

@@ -19,6 +19,7 @@ import { fillPlaceholders } from '../model/prune/swarm/encrypted.ts'
 import type { Stamp } from '../model/prune/swarm/stamp.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
 import { mergeValues } from '../model/prune/values.ts'
+import { renderChart, type Charts } from './chart/index.ts'
 import { readDocuments, readEnvFile, readReferenced, type Reading } from './release-files.ts'
 
 export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'releaseFile' | 'decrypt'> {
@@ -26,6 +27,7 @@ export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'release
   stamp: Stamp | null
   /** Null if the application's `allow` lists are unknown here, in which case they are not checked. */
   allow: Allow | null
+  charts: Charts
 }
 
 export type RenderResult = { ok: true; objects: ReleaseObjects; compose: Compose; warnings: Fault[] } | { ok: false; faults: Fault[] }
@@ -38,14 +40,24 @@ const report = (to: Rendering, spot: Spot, { message, fix, warning }: Problem): 
 export const renderRelease = async (input: RenderInput): Promise<RenderResult> => {
   const rendering: Rendering = { ...input, faults: [], warnings: [], placeholders: new Map() }
   const { faults } = rendering
+  if (input.release.chart !== undefined) {
+    const chart = await renderChart(rendering, input.release.chart, input.charts)
+    if (chart === null) return { ok: false, faults: inOrder(faults) }
+    return await renderCompose({ ...rendering, chartFiles: chart.files }, [chart.document], new Map())
+  }
   const values = mergeValues(await readDocuments(rendering, 'values'))
   const files = await readDocuments(rendering, 'compose')
   if (!values.ok) faults.push(...values.faults)
   // With a file missing, later steps would report variables and names that do exist.
   if (!values.ok || faults.length > 0) return { ok: false, faults: inOrder(faults) }
+  return await renderCompose(rendering, files, values.values)
+}
+
+const renderCompose = async (rendering: Rendering, files: readonly Document[], values: Values): Promise<RenderResult> => {
+  const { faults } = rendering
   const composes: Compose[] = []
   for (const document of files) {
-    const compose = await readCompose(rendering, document, values.values)
+    const compose = await readCompose(rendering, document, values)
     if (compose) composes.push(compose)
   }
   if (faults.length > 0) return { ok: false, faults: inOrder(faults) }

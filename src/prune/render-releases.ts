@@ -5,6 +5,7 @@ import { faultAt, inOrder, type Fault } from '../model/prune/fault.ts'
 import type { ReleaseEntry } from '../model/prune/release-file.ts'
 import { collisions } from '../model/prune/swarm/collisions.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
+import type { Charts } from './chart/index.ts'
 import type { FileTree } from './file-tree.ts'
 import { renderRelease } from './render-release.ts'
 import type { Decrypt } from './sops.ts'
@@ -22,6 +23,7 @@ export interface RenderReleasesInput {
   /** Null if the application's `allow` lists are unknown here, in which case they are not checked. */
   allow: Allow | null
   releaseFile: Document
+  charts: Charts
   decrypt?: Decrypt | undefined
 }
 
@@ -31,12 +33,13 @@ export const renderReleases = async ({
   releases,
   allow,
   releaseFile,
+  charts,
   decrypt,
 }: RenderReleasesInput): Promise<{ rendered: RenderedRelease[]; faults: Fault[] }> => {
   const faults: Fault[] = []
   const rendered: RenderedRelease[] = []
   for (const entry of releases) {
-    const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile, decrypt })
+    const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile, charts, decrypt })
     if (result.ok) rendered.push({ entry, objects: result.objects, warnings: result.warnings })
     else faults.push(...result.faults)
   }

@@ -1,13 +1,16 @@
 /** Validates application files without a Swarm, a network or a coordinator, for CI before a merge. */
+import { tmpdir } from 'node:os'
 import { basename, dirname, join, relative } from 'node:path'
 import { repositoryRoot } from '../lib/git-root.ts'
-import { readAppSet } from '../model/prune/app-set.ts'
+import { readAppSet, type Application } from '../model/prune/app-set.ts'
+import { asReleaseFile } from '../model/prune/chart/source.ts'
 import { isMap, type Document } from '../model/prune/document.ts'
 import { faultAt, faultOf, inOrder, type Fault } from '../model/prune/fault.ts'
 import { readReleaseFile } from '../model/prune/release-file.ts'
 import { specProblems } from '../model/prune/swarm/rules.ts'
 import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
-import { textOf } from './file-tree.ts'
+import { createHelm, type Helm } from './chart/helm.ts'
+import { textOf, type FileTree } from './file-tree.ts'
 import { folderTree } from './folder-tree.ts'
 import { renderReleases } from './render-releases.ts'
 import { parseYaml } from './yaml.ts'
@@ -35,7 +38,8 @@ export interface FileReport {
 }
 
 /** `path` is absolute. Referenced files must be inside its repository, or its folder if it has none. Reported paths are relative to `from`. */
-export const validateFile = async (path: string, from: string): Promise<FileReport> => {
+export const validateFile = async (path: string, from: string, searchPath?: string): Promise<FileReport> => {
+  const helm = createHelm({ folder: tmpdir(), searchPath })
   const root = repositoryRoot(dirname(path))
   const tree = folderTree(root)
   const inside = join(relative(root, dirname(path)), basename(path))
@@ -60,20 +64,67 @@ export const validateFile = async (path: string, from: string): Promise<FileRepo
   const has = (key: string): boolean => isMap(document.value) && key in document.value
   if (has('applications')) {
     const result = readAppSet(document)
-    return result.ok
-      ? report('app-set', [], { applications: result.appSet.applications.map((one) => one.name) })
-      : report('app-set', result.faults)
+    if (!result.ok) return report('app-set', result.faults)
+    const { applications } = result.appSet
+    const { faults, warnings, releases } = await checkChartSources(tree, document, applications, helm)
+    return report('app-set', faults, { applications: applications.map((one) => one.name), releases, warnings: named(warnings) })
   }
   if (!has('releases')) return report(null, [neither(document)])
-  const read = readReleaseFile(document, inside)
-  if (!read.ok) return report('releases', read.faults)
-  const { rendered, faults } = await renderReleases({ tree, releases: read.releases, allow: null, releaseFile: document })
-  for (const { entry, objects } of rendered)
+  const { faults, warnings, releases } = await checkReleases(tree, document, inside, helm)
+  return report('releases', faults, { releases, warnings: named(warnings) })
+}
+
+type Checked = Pick<FileReport, 'faults' | 'warnings' | 'releases'>
+
+const unchecked = (document: Document, index: number, release: string, where: string): Fault =>
+  faultAt(
+    document.spotOf(['releases', index, 'chart']),
+    `release ${release} was not checked, because its chart is ${where}`,
+    'Run "leasehold swarm plan"',
+  )
+
+const checkReleases = async (tree: FileTree, document: Document, path: string, helm: Helm): Promise<Checked> => {
+  const read = readReleaseFile(document, path)
+  if (!read.ok) return { faults: read.faults, warnings: [], releases: [] }
+  const remote = read.releases.filter(({ chart }) => chart !== undefined && 'repository' in chart)
+  const releases = read.releases.filter((one) => !remote.includes(one))
+  const { rendered, faults } = await renderReleases({ tree, releases, allow: null, releaseFile: document, charts: { helm } })
+  for (const { entry, objects } of rendered) {
+    const spot = document.spotOf(['releases', entry.index, entry.chart ? 'chart' : 'compose'])
     for (const service of objects.services)
-      for (const problem of specProblems(service))
-        faults.push(faultAt(document.spotOf(['releases', entry.index, 'compose']), `service ${service.Name}: ${problem}`, null))
-  const releases = rendered.map(({ entry, objects }) => summaryOf(objects, entry.wave))
-  return report('releases', faults, { releases, warnings: named(rendered.flatMap((one) => one.warnings)) })
+      for (const problem of specProblems(service)) faults.push(faultAt(spot, `service ${service.Name}: ${problem}`))
+  }
+  return {
+    faults,
+    warnings: [
+      ...remote.map(({ index, name }) => unchecked(document, index, name, 'in a chart repository')),
+      ...rendered.flatMap((one) => one.warnings),
+    ],
+    releases: rendered.map(({ entry, objects }) => summaryOf(objects, entry.wave)),
+  }
+}
+
+/** An application's repository may be another one, so its chart is rendered only if this checkout has that path. */
+const checkChartSources = async (
+  tree: FileTree,
+  document: Document,
+  applications: readonly Application[],
+  helm: Helm,
+): Promise<Checked> => {
+  const all: Checked[] = []
+  for (const [index, { source }] of applications.entries()) {
+    if (source.chart === undefined) continue
+    const { path, release } = source.chart
+    const file = asReleaseFile(source.chart, { document, path: ['applications', index, 'source', 'chart'] })
+    const isElsewhere = path !== null && !(await tree.list(path)).ok && !(await tree.read(path)).ok
+    if (isElsewhere) all.push({ faults: [], warnings: [unchecked(file, 0, release, 'not in this checkout')], releases: [] })
+    else all.push(await checkReleases(tree, file, '', helm))
+  }
+  return {
+    faults: all.flatMap((one) => one.faults),
+    warnings: all.flatMap((one) => one.warnings),
+    releases: all.flatMap((one) => one.releases),
+  }
 }
 
 const neither = (document: Document): Fault => {

@@ -13,10 +13,11 @@ export type ParseResult = { ok: true; document: Document; warnings: Fault[] } | 
  * How unquoted scalars are read.
  * - `strict`: `yes`, `no`, `on` and `off` are errors.
  * - `compose`: those words are strings, as in current Docker versions.
+ * - `chart`: as `compose`, but an integer is a `bigint`, a float may have any form, and every key is a string.
  * - `verbatim`: numbers and booleans are strings too, exactly as written.
  * - `settings`: as `verbatim`, but unknown tags are ignored and syntax errors do not quote the file, which may contain a token.
  */
-export type Scalars = 'strict' | 'compose' | 'verbatim' | 'settings'
+export type Scalars = 'strict' | 'compose' | 'chart' | 'verbatim' | 'settings'
 
 const longestFileBytes = 4 * 1024 * 1024
 const mostAliases = 100
@@ -99,6 +100,7 @@ const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
   const parsed = parseDocument(source, {
     version: '1.1',
     customTags: plainTags,
+    intAsBigInt: scalars === 'chart',
     lineCounter: lines,
     prettyErrors: false,
     // Duplicate keys are found in the walk, because the parser's check is quadratic.
@@ -185,9 +187,14 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
   } else if (isScalar(node)) {
     keepText(node, to.scalars === 'settings' && isBackendConfig(path) ? 'compose' : to.scalars)
     checkSpaces(node, path, to)
-    const problem = scalarProblem(node)
+    const problem = to.scalars === 'chart' ? chartNumberProblem(node) : scalarProblem(node)
     if (problem) to.faults.push(faultAt(to.spot(startOf(node)), problem.message, problem.fix))
-    else if (typeof node.value === 'number' && String(node.value) !== node.source && !numericKeys.has(path.at(-1)))
+    else if (
+      to.scalars !== 'chart' &&
+      typeof node.value === 'number' &&
+      String(node.value) !== node.source &&
+      !numericKeys.has(path.at(-1))
+    )
       to.warnings.push(
         faultAt(
           to.spot(startOf(node)),
@@ -224,7 +231,7 @@ const keepText = (node: Scalar, scalars: Scalars): void => {
   const isWord = typeof value === 'boolean' && !/^(?:true|false)$/i.test(source)
   const isPunctuation = typeof value === 'number' && /^[-+._]+$/.test(source)
   const isVerbatim = (scalars === 'verbatim' || scalars === 'settings') && (typeof value === 'number' || typeof value === 'boolean')
-  if (isVerbatim || isPunctuation || (isWord && scalars === 'compose')) node.value = source
+  if (isVerbatim || isPunctuation || (isWord && (scalars === 'compose' || scalars === 'chart'))) node.value = source
 }
 
 const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => {
@@ -233,6 +240,7 @@ const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => 
   if (isAlias(key) || !isScalar(key)) return void to.faults.push(faultAt(to.spot(at), 'a key must be a plain string'))
   if (key.value === '<<' || typeof key.value === 'symbol') return walk(pair.value, [...path, '<<'], to)
   keepText(key, to.scalars)
+  if (to.scalars === 'chart' && typeof key.value !== 'string') key.value = key.source
   if (key.anchor) to.anchors.set(key.anchor, 1)
   // An empty key names the default Swarm.
   if (to.scalars === 'settings') key.value ??= ''
@@ -259,4 +267,9 @@ const scalarProblem = (node: Scalar): { message: string; fix: string } | null =>
   const exact = Number.isInteger(node.value) ? Number.isSafeInteger(node.value) : Number.isFinite(node.value)
   if (exact && !/^[-+]?[\d.]+e/i.test(source)) return null
   return { message: `the number ${source} cannot be represented exactly`, fix: 'Quote the value' }
+}
+
+const chartNumberProblem = ({ value, source }: Scalar): ReturnType<typeof scalarProblem> => {
+  const fits = typeof value === 'bigint' ? BigInt.asIntN(64, value) === value : typeof value !== 'number' || Number.isFinite(value)
+  return fits ? null : { message: `the number ${source} does not fit in 64 bits`, fix: 'Quote the value' }
 }

@@ -111,11 +111,31 @@ describe('a release file', () => {
     ])
   })
 
-  it('refuses charts and their keys, and names the migration guide', async () => {
-    expect(await faults('repositories: []\nreleases:\n- {name: web, compose: [c], chart: x}\n')).toEqual([
-      expect.stringMatching(/^1:1: repositories: charts are not supported; docs\/guide\/migrate.md/),
-      expect.stringMatching(/^3:29: chart: charts are not supported; docs\/guide\/migrate.md/),
+  it("reads swarmcli's charts and repositories, and ignores its owner", async () => {
+    const loaded = await load(`owner: team
+repositories: [{name: ops, url: "https://Charts.example.org/ops/"}]
+releases: [{name: a, chart: ../charts/a}, {name: b, chart: ops/b, version: v1.2.0}]`)
+    expect(loaded.releases.map((one) => one.chart)).toEqual([
+      { path: 'charts/a' },
+      { repository: 'https://charts.example.org/ops', name: 'b', version: '1.2.0' },
     ])
+  })
+
+  it.each([
+    ['chart: ./a, compose: [c]', '', 'compose cannot be used with chart'],
+    ['compose: [c], version: 1.0.0', '', 'version cannot be used without chart'],
+    ['chart: ./a, version: 1.0.0', '', 'a local chart has the version'],
+    ['chart: ../../a', '', 'not a path inside the repository'],
+    ['chart: ops/a', '', 'has no version'],
+    ['chart: charts/a', '', 'unknown chart repository'],
+    ['chart: "oci://example.org/a"', '', 'OCI charts are not supported'],
+    ['chart: ./a', 'oci://example.org', 'OCI chart repositories'],
+    ['chart: ./a', 'http://example.org', 'only from HTTPS'],
+    ['chart: ./a', 'https://me:hunter2@example.org', 'authenticated chart repositories'],
+  ])('refuses {%s} %s', async (keys, url, message) => {
+    const found = await faults(`repositories: [{name: ops, url: "${url || 'https://example.org'}"}]\nreleases: [{name: a, ${keys}}]`)
+    expect(found).toEqual([expect.stringContaining(message)])
+    expect(found.join()).not.toContain('hunter2')
   })
 
   it('says that the file is empty, or is not a mapping', async () => {

@@ -33,6 +33,7 @@ const releaseOnly = [
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
   'test/system/{aws-replicas,demo,direct-crowd,hosts,image,unattended}.test.ts',
   'test/house/run.test.ts',
+  'test/prune/chart/real-swarm.test.ts',
   'test/prune/loop/real-adoption.test.ts',
   'test/action/ssh.test.ts',
   'test/prune/sweep/real-{rollout,swarm,wanted}.test.ts',

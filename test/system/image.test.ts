@@ -43,7 +43,7 @@ toolSuite('on a real Docker Engine', () => {
       return name
     }
 
-    it('has every SDK at the locked version, git, ssh and SOPS, and no build tools', async () => {
+    it('has every SDK at the locked version, git, ssh, SOPS and Helm, and no build tools', async () => {
       const { packages } = readJson('package-lock.json')
       const sdks = Object.keys(readJson('package.json').peerDependencies).filter((name) => name !== 'vitest')
       const script = `process.chdir('/opt/leasehold')
@@ -53,8 +53,8 @@ toolSuite('on a real Docker Engine', () => {
         }`
       const versions = await once('node', '-e', script, ...sdks)
       expect(versions.split('\n')).toEqual(sdks.map((name) => packages[`node_modules/${name}`].version))
-      const programs = await once('sh', '-ec', 'git --version; ssh -V 2>&1; sops --version --disable-version-check')
-      expect(programs).toMatch(/^git version.*\nOpenSSH.*\nsops 3/)
+      const programs = await once('sh', '-ec', 'git --version; ssh -V 2>&1; helm version --short; sops --version --disable-version-check')
+      expect(programs).toMatch(/^git version.*\nOpenSSH.*\nv\d.*\nsops 3/)
       expect((await once('ls', '/opt/leasehold/node_modules')).split('\n')).not.toContain('vitest')
     })
 

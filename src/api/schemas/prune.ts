@@ -164,6 +164,16 @@ const Rollout = component(
   'Whether the commit has worked: every declared service has run its spec for the grace period without a failure, or has completed.',
 )
 
+const chartSource = Type.Object({
+  release: text(),
+  path: textOrNull(),
+  ref: textOrNull(),
+  version: textOrNull(),
+  repositories: Type.Array(Type.Object({ name: text(), url: text() })),
+  values: Type.Array(text()),
+  adopt: flag(),
+})
+
 const policy = Type.Object({
   automated: flag(),
   intervalSeconds: Type.Number(),
@@ -182,7 +192,12 @@ export const Application = component(
     state: oneOf(['waiting', 'active', 'draining']),
     swarm: text(),
     clusterId: textOrNull(),
-    source: Type.Object({ repoURL: text(), revision: text(), releaseFile: text() }),
+    source: Type.Object({
+      repoURL: text(),
+      revision: text(),
+      releaseFile: text({ description: 'Empty if `chart` is set.' }),
+      chart: Type.Optional(chartSource),
+    }),
     policy,
     commit: textOrNull({ description: 'The commit read by the latest reconciliation.' }),
     sync: oneOf(syncs, { description: 'Git compared with the release records on the Swarm.' }),

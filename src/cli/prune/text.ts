@@ -170,6 +170,7 @@ export const describeStatus = (cli: Cli, status: PruneStatusView): string => {
 export const describeApplication = (cli: Cli, one: ApplicationView): string => {
   const now = cli.io.now()
   const { source, policy, request, ended } = one
+  const { chart } = source
   const asked = (by: string, at: string, approve: string | null): string =>
     `by ${by} ${relative(at, now)}${approve === null ? '' : `, for plan ${approve.slice(0, 12)}`}`
   const head = cli.fields([
@@ -180,7 +181,10 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     ['drift', one.drift],
     ['rollout', [rolloutIn(one)?.state, rolloutIn(one)?.why].filter(Boolean).join(': ') || null],
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
-    ['source', `${source.repoURL} ${source.revision} ${source.releaseFile}`],
+    [
+      'source',
+      `${source.repoURL} ${source.revision} ${chart === undefined ? source.releaseFile : `chart ${chart.path ?? `${chart.ref} ${chart.version}`}`}`,
+    ],
     ['commit', one.commit],
     ['policy', `${policy.automated ? 'automatic' : 'manual'}, checked every ${formatDuration(policy.intervalSeconds * 1000)}`],
     ['planned', one.plannedAt === null ? 'never' : relative(one.plannedAt, now)],

@@ -13,7 +13,7 @@ export const defineValidate = (validate: Command, cli: Cli): void => {
   validate
     .summary('Validate app set and release files offline')
     .description(
-      'Validates app sets, release files and the files they reference, without contacting a Swarm or the network. Each error has a line, a column and a suggested fix. Keys that Swarm ignores are warnings. Exits with status 2 if there are errors.',
+      'Validates app sets, release files and the files they reference, without contacting a Swarm or the network. Local charts are rendered with Helm, and charts from a repository are reported as unchecked. Each error has a line, a column and a suggested fix. Keys that Swarm ignores are warnings. Exits with status 2 if there are errors.',
     )
     .requiredOption('--file <file>', 'app set or release file (repeatable)', andAlso)
   withJson(validate)
@@ -25,7 +25,7 @@ export const defineValidate = (validate: Command, cli: Cli): void => {
     const { validateFile } = await import('../../prune/validate.ts')
     const { faultLine } = await import('../../model/prune/fault.ts')
     const reports: FileReport[] = []
-    for (const file of files) reports.push(await validateFile(resolve(cli.io.folder, file), cli.io.folder))
+    for (const file of files) reports.push(await validateFile(resolve(cli.io.folder, file), cli.io.folder, cli.io.environment['PATH']))
     const ok = reports.every((one) => one.ok)
     if (!ok) cli.exitCode = exitCodes.usage
     cli.show(flags, { version: 1, ok, files: reports }, () => reports.map((one) => reportText(one, faultLine)).join(''))
@@ -38,10 +38,11 @@ const reportText = (report: FileReport, faultLine: (fault: FileReport['faults'][
     const count = report.faults.length === 1 ? '1 error' : `${report.faults.length} errors`
     return `${warnings}${[...report.faults.map(faultLine), `${report.file}: ${count}`].map(printable).join('\n')}\n`
   }
+  const none = report.warnings.length === 0 ? 'none' : 'none checked'
   const what =
     report.kind === 'app-set'
       ? `app set of ${report.applications.length}${report.applications.length > 0 ? `: ${report.applications.join(', ')}` : ''}`
-      : `releases: ${report.releases.length === 0 ? 'none' : report.releases.map(summaryText).join('; ')}`
+      : `releases: ${report.releases.length === 0 ? none : report.releases.map(summaryText).join('; ')}`
   return `${warnings}${printable(`${report.file}: ok, ${what}`)}\n`
 }
 

@@ -80,6 +80,7 @@ export const openPrune = async (
   try {
     // Loaded lazily, because only installations with applications need YAML and Compose.
     const { createPrune } = await import('../../prune/loop/index.ts')
+    const { outboundAgent } = await import('../../providers/cloud/outbound.ts')
     const prune = await createPrune({
       store,
       log,
@@ -98,6 +99,7 @@ export const openPrune = async (
       webhookSecret: readWebhookSecret(settings.webhookSecretFile),
       logins: (secret) => loginsFrom(environment, secret),
       environment,
+      httpsAgent: outboundAgent('https:'),
       time: { monotonic: steadyNow, pause },
     })
     return {

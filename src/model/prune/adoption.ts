@@ -2,9 +2,9 @@
 import { labelsIn, nameIn, type Listing, type LiveObject } from './diff/observed.ts'
 import type { JsonMap } from './document.ts'
 import type { SwarmKind } from './names.ts'
+import { keepLabelIn } from './swarm/keep-label.ts'
 import { claimLabel, createdLabel, namespaceLabel, uidLabel } from './swarm/stamp.ts'
 import type { Labels } from './swarm/types.ts'
-import { keptByLabel } from './sweep/wanted.ts'
 
 /** It has exactly the declared name, is part of the stack, and has no label of any Leasehold controller. */
 export const isAdoptable = (spec: JsonMap, name: string, release: string): boolean =>
@@ -19,8 +19,8 @@ export const isLeftover = (spec: JsonMap, name: string, release: string, hasReco
 }
 
 /** A leftover needs no approval if it has a keep label and git still declares one, because prune cannot delete it either way. */
-export const staysProtected = (kind: SwarmKind, live: JsonMap, wanted: Labels): boolean =>
-  keptByLabel(kind, live) !== null && keptByLabel(kind, { Labels: wanted }) !== null
+export const staysProtected = (live: JsonMap, wanted: Labels): boolean =>
+  keepLabelIn(labelsIn(live)) !== null && keepLabelIn(wanted) !== null
 
 /**
  * The labels that an existing object should have. A network's labels are immutable, so it keeps the ownership labels that it has, if any.

@@ -22,7 +22,7 @@ export interface SyncPolicy {
   /** If false, changes are planned and shown, and wait for a manual sync. */
   automated: boolean
   intervalMs: number
-  /** Whether an apply waits until what it wrote is healthy. */
+  /** Whether an apply waits until what it wrote has worked. */
   wait: boolean
   timeoutMs: number
   /** How many revisions of a release are kept; 0 keeps all. */
@@ -51,7 +51,6 @@ export interface AppSet {
 
 export type AppSetResult = { ok: true; appSet: AppSet } | { ok: false; faults: Fault[] }
 
-const notYet = 'not supported yet'
 const longestName = 63
 const day = 86_400_000
 const allowed = ['hostPaths', 'secrets', 'configs', 'volumes', 'networks'] as const
@@ -82,14 +81,16 @@ export const readAppSet = (document: Document): AppSetResult => {
 const readApplication = (reader: Reader, index: number): Application | null => {
   const path = ['applications', index]
   const keys = ['name', 'allow', 'registryAuth', 'source', 'destination', 'syncPolicy', 'driftDetection']
-  const found = mapping(reader, path, keys, { self: notYet })
+  const found = mapping(reader, path, [...keys, 'self'])
   if (!found) return null
+  if (flag(reader, [...path, 'self'], false))
+    blame(reader, [...path, 'self'], 'self is not supported', 'Remove this application, which deploys swarmcli-cd itself', 'key')
   const name = text(reader, [...path, 'name'], 'Give the application a name')
   if (name !== undefined && (!applicationName.test(name) || name.length > longestName)) {
     const fix = `Use at most ${longestName} lower-case letters, digits, ".", "_" and "-", starting with a letter or digit`
     blame(reader, [...path, 'name'], `"${name}" is not a valid application name`, fix)
   }
-  const source = readSource(reader, [...path, 'source'])
+  const source = readSource(reader, [...path, 'source'], name ?? 'unnamed')
   const swarm = readDestination(reader, index)
   const registryAuth = readRegistryAuth(reader, index)
   const allow = readAllow(reader, index)

@@ -38,5 +38,5 @@ export const kindOf = (value: Json | undefined): string => {
   if (value === null || value === undefined) return 'null'
   if (Array.isArray(value)) return 'a list'
   if (typeof value === 'object') return 'a mapping'
-  return typeof value === 'string' ? 'a string' : typeof value === 'number' ? 'a number' : 'a boolean'
+  return typeof value === 'string' ? 'a string' : typeof value === 'boolean' ? 'a boolean' : 'a number'
 }

@@ -1,4 +1,5 @@
-/** An application's release file: its releases, each built from Compose files and values. Charts are not supported. */
+/** An application's release file: its releases, each built from Compose files or a chart, and values. */
+import { readChartReference, readRepositories, type ChartReference } from './chart/reference.ts'
 import type { Document } from './document.ts'
 import type { Fault } from './fault.ts'
 import { caseTwins, nameProblem, releaseName } from './names.ts'
@@ -9,7 +10,9 @@ export interface ReleaseEntry {
   name: string
   /** Paths in the repository; each overrides the ones before it. */
   compose: readonly string[]
-  /** Paths in the repository of flat YAML files; each overrides the ones before it. */
+  /** If it is set, `compose` is empty. */
+  chart?: ChartReference
+  /** Paths in the repository; each overrides the ones before it. Only a chart's values may be nested. */
   values: readonly string[]
   /** Lower ones are applied first. */
   wave: number
@@ -21,24 +24,19 @@ export interface ReleaseEntry {
 
 export type ReleaseFileResult = { ok: true; releases: ReleaseEntry[] } | { ok: false; faults: Fault[] }
 
-const noCharts = 'charts are not supported; docs/guide/migrate.md shows how to convert one to a Compose file'
-
 /** `file` is the release file's path in its repository. Paths in it are relative to its folder. */
 export const readReleaseFile = (document: Document, file: string): ReleaseFileResult => {
   const reader = readerOf(document)
   const releases: ReleaseEntry[] = []
-  if (
-    mapping(reader, [], ['apiVersion', 'releases'], {
-      repositories: noCharts,
-      owner: 'the owner is always the application that references this file',
-    })
-  ) {
+  // swarmcli's `owner` is ignored: the owner is always the application that references this file.
+  if (mapping(reader, [], ['apiVersion', 'owner', 'repositories', 'releases'])) {
+    const repositories = readRepositories(reader)
     const version = text(reader, ['apiVersion'])
     if (version !== undefined && version !== 'v1')
       blame(reader, ['apiVersion'], `unsupported apiVersion "${version}"`, 'Use v1, or omit the key')
     const list = listAt(reader, ['releases'], 'Write "releases: []" for no releases')
     for (const index of (list ?? []).keys()) {
-      const release = readRelease(reader, index, folderOf(file))
+      const release = readRelease(reader, index, folderOf(file), repositories)
       if (release) releases.push(release)
     }
   }
@@ -51,9 +49,10 @@ export const readReleaseFile = (document: Document, file: string): ReleaseFileRe
   return reader.faults.length > 0 ? { ok: false, faults: reader.faults } : { ok: true, releases }
 }
 
-const readRelease = (reader: Reader, index: number, folder: string): ReleaseEntry | null => {
+const readRelease = (reader: Reader, index: number, folder: string, repositories: ReadonlyMap<string, string>): ReleaseEntry | null => {
   const path = ['releases', index]
-  if (!mapping(reader, path, ['name', 'compose', 'values', 'wave', 'adopt'], { chart: noCharts, version: noCharts })) return null
+  const given = mapping(reader, path, ['name', 'compose', 'chart', 'version', 'values', 'wave', 'adopt'])
+  if (given === null) return null
   const name = text(reader, [...path, 'name'], 'Give the release a name')
   if (name !== undefined) {
     const problem = releaseName.test(name)
@@ -73,10 +72,19 @@ const readRelease = (reader: Reader, index: number, folder: string): ReleaseEntr
       )
       return []
     })
-  const given = listAt(reader, [...path, 'compose'], 'List its Compose files: compose: [docker-compose.yml]')
-  if (given?.length === 0) blame(reader, [...path, 'compose'], 'the release has no Compose file', 'List at least one')
-  const compose = given === null ? [] : files('compose')
+  const isChart = 'chart' in given
+  const misplaced = isChart ? 'compose' : 'version'
+  if (misplaced in given)
+    blame(reader, [...path, misplaced], `${misplaced} cannot be used ${isChart ? 'with' : 'without'} chart`, 'Remove the key', 'key')
+  const chart = isChart ? readChartReference(reader, path, folder, repositories) : null
+  const listed = isChart
+    ? null
+    : listAt(reader, [...path, 'compose'], 'List its Compose files: compose: [docker-compose.yml], or set chart')
+  if (listed?.length === 0) blame(reader, [...path, 'compose'], 'the release has no Compose file', 'List at least one')
+  const compose = listed === null ? [] : files('compose')
   const values = files('values')
   const wave = whole(reader, [...path, 'wave'], { least: -1000, most: 1000, otherwise: 0 })
-  return name === undefined ? null : { name, compose, values, wave, adopt: flag(reader, [...path, 'adopt'], false), index }
+  return name === undefined
+    ? null
+    : { name, compose, ...(chart && { chart }), values, wave, adopt: flag(reader, [...path, 'adopt'], false), index }
 }

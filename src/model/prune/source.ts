@@ -1,4 +1,5 @@
-/** Where an application is declared: a repository, a revision of it, and the release file in it. */
+/** Where an application is declared: a repository, a revision of it, and the release file or chart in it. */
+import { readChartSource, type ChartSource } from './chart/source.ts'
 import { blame, mapping, text, type Reader } from './reader.ts'
 import type { Path } from './document.ts'
 import { joinPath } from './repository-path.ts'
@@ -8,16 +9,22 @@ export interface Source {
   repoURL: string
   /** A branch, a tag or a full commit id. */
   revision: string
-  /** A normalized path inside the repository. */
+  /** A normalized path inside the repository; empty if `chart` is set. */
   releaseFile: string
+  /** Absent when unset, so that existing applications keep their spec hash. */
+  chart?: ChartSource
 }
 
 /** Reports errors and returns null if the source is invalid. */
-export const readSource = (reader: Reader, path: Path): Source | null => {
-  if (!mapping(reader, path, ['repoURL', 'revision', 'releaseFile'], { chart: 'not supported yet' })) return null
+export const readSource = (reader: Reader, path: Path, application: string): Source | null => {
+  const given = mapping(reader, path, ['repoURL', 'revision', 'releaseFile', 'chart'])
+  if (given === null) return null
+  const isChart = (given['chart'] ?? null) !== null
+  const chart = isChart ? readChartSource(reader, [...path, 'chart'], application) : null
   const repoURL = text(reader, [...path, 'repoURL'], 'Set the repository to an HTTPS or SSH URL, or an absolute path')
   const revision = text(reader, [...path, 'revision'], 'Set a branch, a tag or a commit')
-  const named = text(reader, [...path, 'releaseFile'], 'Set the path of the release file in the repository')
+  const named = text(reader, [...path, 'releaseFile'], isChart ? null : 'Set the path of the release file in the repository, or chart')
+  if (isChart && named !== undefined) blame(reader, [...path, 'chart'], 'both releaseFile and chart are set', 'Use one of them', 'key')
   const repositoryWrong = repoURL === undefined ? null : repositoryProblem(repoURL)
   if (repositoryWrong) blame(reader, [...path, 'repoURL'], repositoryWrong.message, repositoryWrong.fix)
   const revisionWrong = revision === undefined ? null : revisionProblem(revision)
@@ -31,8 +38,9 @@ export const readSource = (reader: Reader, path: Path): Source | null => {
       'Use a path relative to the repository root, without "..", such as deploy/releases.yaml',
     )
   }
-  if (repoURL === undefined || revision === undefined || !releaseFile || repositoryWrong || revisionWrong) return null
-  return { repoURL, revision, releaseFile }
+  if (repoURL === undefined || revision === undefined || repositoryWrong || revisionWrong) return null
+  if (chart !== null) return { repoURL, revision, releaseFile: '', chart }
+  return releaseFile ? { repoURL, revision, releaseFile } : null
 }
 
 interface Problem {

@@ -1,9 +1,10 @@
 /** Validates an apply before it starts: the names, the records and the plan. */
+import { networksToCreate } from '../../model/prune/diff/plan.ts'
 import { controllerOf, parseStamp } from '../../model/prune/owner.ts'
 import { refusalsOf } from '../../model/prune/refusals.ts'
 import { addressRefusals, apiRefusals } from '../../model/prune/swarm/api-version.ts'
 import { servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
-import { networksToCreate, subnetRefusals } from '../../model/prune/swarm/subnets.ts'
+import { subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import { nameProblems } from '../../model/prune/twins.ts'
 import { noHead } from '../records/deploy.ts'
 import type { ReleaseRecords } from '../records/read.ts'

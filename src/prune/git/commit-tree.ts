@@ -58,10 +58,13 @@ export const commitTree = (
   }
   return {
     name,
-    async read(path) {
+    async read(path, within = '') {
       const inside = await resolve(path)
       if (typeof inside !== 'string') return inside
       if (inside === '') return refuse('the path points outside the repository')
+      const folder = await resolve(within)
+      if (typeof folder !== 'string') return folder
+      if (folder !== '' && !inside.startsWith(`${folder}/`)) return refuse(`a symlink points outside ${within}`)
       const entry = entries.get(inside)
       if (!entry) return refuse('file not found')
       if (entry.bytes > mostFileBytes) return refuse(`the file is larger than ${mostFileBytes / 1024 / 1024} MiB`)

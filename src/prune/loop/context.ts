@@ -1,4 +1,5 @@
 /** The options and context that all parts of the loop share. */
+import type { Agent } from 'node:http'
 import type { Log } from '../../engine/context.ts'
 import type { EngineCalls } from '../../providers/swarm/index.ts'
 import type { Store } from '../../store/store.ts'
@@ -42,6 +43,8 @@ export interface LoopOptions {
   webhookSecret?: string | undefined
   environment: Readonly<Record<string, string | undefined>>
   time: LoopTime
+  /** For chart downloads. Without it, no proxy is used. */
+  httpsAgent?: Agent
   gitLimits?: GitLimits
   /** Replaces git, for tests that poll many times. */
   openRepository?: typeof openRepository

@@ -8,7 +8,9 @@
  * - **request**: a manually requested sync.
  */
 import { faultLine } from '../../model/prune/fault.ts'
+import { pinChart } from '../../store/prune/charts.ts'
 import type { Store } from '../../store/store.ts'
+import { createChartRepositories } from '../chart/repositories.ts'
 import { identityOf } from '../controller/identity.ts'
 import { parseCredentials } from '../git/credentials.ts'
 import { loadAppSet } from '../load-app-set.ts'
@@ -64,6 +66,11 @@ export const createPrune = async (options: LoopOptions): Promise<Prune> => {
     knownHostsFile: options.knownHostsFile,
     ageKeyFile: options.ageKeyFile,
     environment: options.environment,
+    chartRepositories: createChartRepositories({
+      agent: options.httpsAgent,
+      caFile: options.environment['SSL_CERT_FILE'],
+      pin: (chart, digest) => store.write((tx) => pinChart(tx, chart, digest)),
+    }),
     openRepository: options.openRepository,
     monotonic: () => time.monotonic(),
     ...(options.gitLimits && { limits: options.gitLimits }),

@@ -1,7 +1,8 @@
 /** Turns an application's source into Swarm objects: fetched, pinned to one commit, and rendered completely or not at all. */
 import type { Application } from '../../model/prune/app-set.ts'
+import { asReleaseFile } from '../../model/prune/chart/source.ts'
 import type { Fault } from '../../model/prune/fault.ts'
-import { loadReleases } from '../load-app-set.ts'
+import { loadReleases, releasesIn } from '../load-app-set.ts'
 import { renderReleases, type RenderedRelease } from '../render-releases.ts'
 import type { Sources } from './sources.ts'
 
@@ -30,19 +31,20 @@ export const renderApplication = async (
   signal: AbortSignal,
   afterMs: number | null = null,
 ): Promise<RenderedResult> => {
-  const { repoURL, revision, releaseFile } = application.source
+  const { repoURL, revision, releaseFile, chart } = application.source
   const fetched = await sources.fetch(repoURL, revision, signal, afterMs)
   if (!fetched.ok) return { ok: false, commit: null, error: `${repoURL} at ${revision}: ${fetched.message}`, faults: [] }
   const { commit, tree } = fetched
   if (before?.commit === commit && before.specHash === specHash) return { ok: true, rendered: before }
   return sources.rendering.run(signal, async () => {
-    const loaded = await loadReleases(tree, releaseFile)
+    const loaded = chart === undefined ? await loadReleases(tree, releaseFile) : releasesIn(asReleaseFile(chart), '')
     if (!loaded.ok) return failed(commit, loaded.faults)
     const { rendered, faults } = await renderReleases({
       tree,
       releases: loaded.releases,
       allow: application.allow,
       releaseFile: loaded.document,
+      charts: sources.charts(signal),
       decrypt: sources.decrypt,
     })
     signal.throwIfAborted()

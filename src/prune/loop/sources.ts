@@ -5,6 +5,9 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sha256 } from '../../lib/sha256.ts'
+import { createHelm } from '../chart/helm.ts'
+import type { Charts } from '../chart/index.ts'
+import type { ChartRepositories } from '../chart/repositories.ts'
 import { credentialFor, type CredentialLine } from '../git/credentials.ts'
 import { defaultLimits, openRepository, type FetchResult, type Repository } from '../git/repository.ts'
 import type { GitCall, GitLimits } from '../git/run.ts'
@@ -25,6 +28,7 @@ export interface SourcesOptions {
   environment: GitCall['environment']
   monotonic(): number
   limits?: GitLimits
+  chartRepositories: ChartRepositories
   openRepository?: typeof openRepository | undefined
 }
 
@@ -35,6 +39,8 @@ export interface Sources {
   /** Limits concurrent renders, since each file read starts a git process. */
   rendering: Slots
   decrypt: Decrypt
+  /** For one rendering. */
+  charts(signal: AbortSignal): Charts
   /** Deletes the caches that were unused at two consecutive calls. */
   reclaim(urls: ReadonlySet<string>): Promise<void>
   stop(): void
@@ -46,6 +52,7 @@ export const createSources = (options: SourcesOptions): Sources => {
   const repositories = new Map<string, Repository>()
   const asked = new Map<string, { begunMs: number; result: Promise<FetchResult> }>()
   const slots = createSlots(fetchesAtOnce)
+  const helm = createHelm({ folder: options.cache, searchPath: options.environment['PATH'] })
   const own = new AbortController()
   let unused = new Set<string>()
 
@@ -83,6 +90,7 @@ export const createSources = (options: SourcesOptions): Sources => {
     repository,
     rendering: createSlots(rendersAtOnce),
     decrypt: sopsDecrypter(options.ageKeyFile, options.environment['PATH']),
+    charts: (signal) => ({ helm, fetch: options.chartRepositories(signal) }),
     async fetch(url, revision, signal, afterMs = null) {
       signal.throwIfAborted()
       const { promise, reject } = Promise.withResolvers<never>()

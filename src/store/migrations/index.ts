@@ -39,6 +39,7 @@ import { charges } from './0034-charges.ts'
 import { keeping } from './0035-keeping.ts'
 import { signs } from './0036-signs.ts'
 import { ownerNames } from './0037-owner-names.ts'
+import { charts } from './0038-charts.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -79,4 +80,5 @@ export const migrations: readonly Migration[] = [
   keeping,
   signs,
   ownerNames,
+  charts,
 ]

@@ -104,7 +104,16 @@ export interface OwnedReleasesTable {
   releases: string
 }
 
+export interface ChartDigestsTable {
+  repository: string
+  name: string
+  version: string
+  /** The archive's SHA-256, in hex. */
+  digest: string
+}
+
 export interface PruneTables {
+  chart_digests: ChartDigestsTable
   owned_releases: OwnedReleasesTable
   controller_keys: ControllerKeysTable
   controller_leases: ControllerLeasesTable

@@ -67,9 +67,8 @@ describe('the app set file', () => {
       mentions('4:45:', 'pruneVolumes', 'prune: true'),
       mentions('6:3:', 'self', 'not supported'),
       mentions('7:17:', 'secret name'),
-      mentions('8:3:', 'applications[1].source.releaseFile', 'missing'),
       mentions('8:41:', '"-x"', 'revision'),
-      mentions('8:45:', 'chart', 'not supported'),
+      mentions('8:45:', 'chart', 'path or a ref'),
     ])
   })
 

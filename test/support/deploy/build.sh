@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds stand-ins for public images from this machine's Debian mirror and programs, as archives for `docker load`.
-# $1/bases.tar has Node.js and SOPS, and $1/services.tar has PostgreSQL and Caddy. Needs root and mmdebstrap, and node, npm and sops in PATH.
+# $1/bases.tar has Node.js, SOPS and Helm, and $1/services.tar has PostgreSQL and Caddy. Needs root and mmdebstrap, and node, npm, sops and helm in PATH.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 target=$(realpath -m "${1:?usage: build.sh FOLDER}")
@@ -38,6 +38,8 @@ path=PATH=/usr/local/bin:/usr/sbin:/usr/bin
 bootstrap bases --variant=apt --include=passwd,libstdc++6,libatomic1
 install "$(command -v node)" bases/usr/local/bin/
 install -D "$(command -v sops)" bases/opt/sops/sops
+# The SOPS image stands in for Helm's too.
+install "$(command -v helm)" bases/opt/sops/
 cp -r "$(dirname "$(realpath "$(command -v npm)")")/.." bases/usr/local/lib/npm
 ln -s ../lib/npm/bin/npm-cli.js bases/usr/local/bin/npm
 for file in "$(npm config get cafile)" "${NODE_EXTRA_CA_CERTS:-}"; do [ ! -f "$file" ] || cat "$file"; done > bases/etc/npm-ca.pem

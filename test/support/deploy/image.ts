@@ -30,7 +30,7 @@ export const buildImage = async () => {
   try {
     await docker('load', '--input', join(standIns, 'bases.tar'))
     const registry = await output('npm', 'config', 'get', 'registry')
-    const args = ['BASE=stand-in-node:1', 'SOPS_IMAGE=stand-in-sops:1', `NPM_CONFIG_REGISTRY=${registry}`]
+    const args = ['BASE=stand-in-node:1', 'SOPS_IMAGE=stand-in-sops:1', 'HELM_IMAGE=stand-in-sops:1', `NPM_CONFIG_REGISTRY=${registry}`]
     await docker('build', '--network=host', '--tag', leaseholdImage, ...args.map((arg) => `--build-arg=${arg}`), root)
     await docker('save', '--output', archive, leaseholdImage)
     return { archive, stop }

@@ -65,6 +65,9 @@ export interface ReleasePlan {
   unknown: { kind: ListedKind; why: string }[]
 }
 
+export const networksToCreate = ({ networks }: ReleaseObjects, { entries }: ReleasePlan): ReleaseObjects['networks'] =>
+  networks.filter(({ Name }) => entries.some((one) => one.kind === 'network' && one.name === Name && one.action === 'create'))
+
 /** What a release's records add to the Engine's listings. */
 export interface OnRecord {
   /** For each claimed volume, whether its deploy finished or only began. Null if the records could not be read. */
@@ -207,7 +210,7 @@ const entriesOf = <Want extends { Name: string; Labels: Labels }>(
     const one = there.get(want.Name.toLowerCase())
     if (!one) return entry(want.Name, 'create', null)
     const isLeft = kind !== 'service' && !isOwned(one) && isLeftover(one.Spec, want.Name, release, hasRecords)
-    const isReused = isLeft && staysProtected(kind, one.Spec, want.Labels)
+    const isReused = isLeft && staysProtected(one.Spec, want.Labels)
     const adoptable = !isOwned(one) && !isReused && (isLeft || isAdoptable(one.Spec, want.Name, release))
     if (!isOwned(one) && !isReused && !(adoptable && adopt)) {
       const why = hasReleaseUid(one) ? replacedText : takenBy(one.Spec, release)

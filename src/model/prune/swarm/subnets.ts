@@ -1,8 +1,7 @@
 /** Swarm accepts a network whose subnet is in use, but never allocates it, so every service that moves to it stops. */
-import type { ReleasePlan } from '../diff/plan.ts'
 import { valueAt, type JsonMap } from '../document.ts'
 import { overlap } from './addresses.ts'
-import type { NetworkSpec, ReleaseObjects } from './types.ts'
+import type { NetworkSpec } from './types.ts'
 
 /** Declared or live. */
 type Network = { Name: string }
@@ -13,9 +12,6 @@ export const subnetsOf = (network: object): string[] => {
   const config = at(network, 'IPAM', 'Config')
   return (Array.isArray(config) ? config : []).map((one: object) => at(one, 'Subnet')).filter((one) => typeof one === 'string')
 }
-
-export const networksToCreate = ({ networks }: ReleaseObjects, { entries }: ReleasePlan): NetworkSpec[] =>
-  networks.filter(({ Name }) => entries.some((one) => one.kind === 'network' && one.name === Name && one.action === 'create'))
 
 /** A node's own networks and those of other IPAM drivers have separate address spaces. */
 const poolsOf = (network: Network): { name: string; subnet: string }[] =>

@@ -1,11 +1,10 @@
 /** Whether an object is still wanted. Declarations in git and live service specs are matched against it by the same rule. */
-import { explicitKeepLabel } from '../../keeping/explicit-label.ts'
 import { labelsIn, nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
 import { isMap, valueAt, type Json, type JsonMap } from '../document.ts'
 import type { SwarmKind } from '../names.ts'
-import { isReserved } from '../swarm/stamp.ts'
+import { keepLabelIn } from '../swarm/keep-label.ts'
 import { mayExpandTo } from '../swarm/templates.ts'
-import type { Labels, ReleaseObjects } from '../swarm/types.ts'
+import type { ReleaseObjects } from '../swarm/types.ts'
 import type { Reference } from './verdict.ts'
 
 export interface ObjectName {
@@ -76,10 +75,6 @@ export const referencesTo = (object: ObjectName, services: readonly LiveObject[]
     ...running.map((one): Reference => ({ by: 'task', id: one.serviceId, name: one.id })),
   ]
 }
-
-/** The key of an explicit keep label; null if there is none. Ownership labels are skipped, because every object has several. */
-const keepLabelIn = (labels: Json | undefined): string | null =>
-  explicitKeepLabel(Object.fromEntries(Object.entries(isMap(labels) ? labels : {}).filter(([key]) => !isReserved(key))) as Labels)
 
 /** Why a keep label protects the object, with the way to delete it; null if it has none. A service's container labels count too. */
 export const keptByLabel = (kind: SwarmKind, spec: JsonMap): string | null => {
