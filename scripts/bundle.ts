@@ -3,15 +3,17 @@
  * files stay: the package exports them, and some run as programs of their own.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { join, relative } from 'node:path'
-import { build, type ChunkingContext } from 'rolldown'
+import { build, type ChunkingContext, type Plugin } from 'rolldown'
+import manifest from '../package.json' with { type: 'json' }
 import { providerNames } from '../src/providers/registry.ts'
 
 const root = join(import.meta.dirname, '..')
 const [dist, dir] = [join(root, 'dist'), join(root, 'dist/bundle')]
 
 /** Dependencies that commands load often. All others stay external. */
-const inlined = ['commander', 'kysely', 'typebox']
+const inlined = ['commander', 'kysely', 'typebox', 'yaml']
 
 /** Each chunk has what its modules import statically and no earlier chunk has. Other code is split automatically. */
 const chunks = {
@@ -31,31 +33,59 @@ const name = (id: string, context: ChunkingContext): string | null => {
   return chunkOf.get(id) ?? null
 }
 
+const plugins: Plugin[] = [
+  {
+    name: 'lazy-built-ins',
+    // An import of a built-in module evaluates all of its lazy exports, such as web streams and Web Crypto.
+    resolveId: (id) => (isBuiltin(id) ? { id: `\0node:${id.replace('node:', '')}.cjs`, moduleSideEffects: false } : null),
+    load: (id) => (id.startsWith('\0node:') ? `module.exports = process.getBuiltinModule('${id.slice(1, -'.cjs'.length)}')` : null),
+  },
+  {
+    name: 'unbundled-locations',
+    // Modules find files relative to their unbundled location. A user's CommonJS bundle has no `import.meta.url`.
+    transform(code, id) {
+      if (!id.startsWith(dist) || !code.includes('import.meta.')) return null
+      const urls = "process.getBuiltinModule('node:url')"
+      const url = `new URL(${JSON.stringify(relative(dir, id))}, import.meta.url ?? ${urls}.pathToFileURL(__filename))`
+      const dirname = `${urls}.fileURLToPath(new URL('.', ${url}))`
+      return code.replaceAll(/import\.meta\.(url|dirname)/g, (_, key) => (key === 'url' ? `${url}.href` : dirname))
+    },
+  },
+  {
+    name: 'optional-packages',
+    // A computed name keeps a user's bundler from looking for SDKs that are not installed.
+    renderChunk: (code) =>
+      code.replaceAll(/\b(import|require)\((["`])([^"`]+)\2\)/g, (call, verb: string, _quote, id: string) =>
+        Object.keys(manifest.peerDependencies).some((peer) => id.startsWith(peer)) ? `${verb}(["${id}"].join())` : call,
+      ),
+  },
+]
+const external = (id: string): boolean => !/^[./]/.test(id) && !isBuiltin(id) && !inlined.includes(id.split('/')[0] ?? '')
+
 await build({
   // In one bundle, a provider package shares its classes and its registry with the program.
   input: { main: join(dist, 'main.js'), box: join(dist, 'library/index.js'), provider: join(dist, 'plugin/index.js') },
   platform: 'node',
-  external: (id) => !/^(?:[./]|node:)/.test(id) && !inlined.includes(id.split('/')[0] ?? ''),
-  plugins: [
-    {
-      name: 'lazy-built-ins',
-      // An import of a built-in module evaluates all of its lazy exports, such as web streams and Web Crypto.
-      resolveId: (id) => (id.startsWith('node:') ? { id: `\0${id}.cjs`, moduleSideEffects: false } : null),
-      load: (id) => (id.startsWith('\0node:') ? `module.exports = process.getBuiltinModule('${id.slice(1, -'.cjs'.length)}')` : null),
-    },
-    {
-      name: 'unbundled-locations',
-      // Modules find files relative to their unbundled location.
-      transform(code, id) {
-        if (!id.startsWith(dist) || !code.includes('import.meta.')) return null
-        const url = `new URL(${JSON.stringify(relative(dir, id))}, import.meta.url)`
-        const dirname = `process.getBuiltinModule('node:url').fileURLToPath(new URL('.', ${url}))`
-        return code.replaceAll(/import\.meta\.(url|dirname)/g, (_, key) => (key === 'url' ? `${url}.href` : dirname))
-      },
-    },
-  ],
+  external,
+  plugins,
   preserveEntrySignatures: 'allow-extension',
   output: { dir, comments: false, codeSplitting: { groups: [{ name, debugName: 'commands' }], includeDependenciesRecursively: false } },
+})
+
+// For loaders that cannot require an ES module, such as Jest's.
+await build({
+  input: { box: join(dist, 'library/index.js'), client: join(dist, 'client/public.js') },
+  platform: 'node',
+  external,
+  plugins,
+  output: {
+    dir: join(dist, 'commonjs'),
+    format: 'cjs',
+    comments: false,
+    dynamicImportInCjs: false,
+    entryFileNames: '[name].cjs',
+    chunkFileNames: '[name]-[hash].cjs',
+  },
 })
 
 const licence = (dependency: string): string => {

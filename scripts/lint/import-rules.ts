@@ -20,7 +20,7 @@ const mayImport: Record<string, readonly string[]> = {
   box: ['lib', 'model', 'store', 'client', registry, 'providers/*/enter.ts'],
   leasing: ['lib', 'model', 'store', 'client', 'box', registry, 'prune/yaml.ts'],
   'leasing/direct': ['guard', 'engine', 'api'],
-  library: ['lib', 'model', 'client', 'box', 'leasing', 'cli', registry],
+  library: ['lib', 'model', 'client', 'box', 'leasing'],
   runners: ['lib', 'model', 'telemetry', 'client', 'box', 'leasing'],
   cli: [
     'lib',

@@ -2,9 +2,11 @@
 import { Readable, Writable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../client/errors.ts'
-import { type CommandEnd, failedStatus, type Stdio } from '../lib/remote/transport.ts'
-import { lookUpCommand } from '../lib/shell-lookup.ts'
+import { type CommandEnd, failedStatus, killedStatus, type Stdio } from '../lib/remote/transport.ts'
+import { type CommandFacts, judgeCommand } from '../model/lease/command-end.ts'
+import type { LeaseView } from '../model/wire/index.ts'
 import type { Connection } from './connection.ts'
+import { BoxError } from './errors.ts'
 import type { Started } from './link.ts'
 
 export interface CommandOptions {
@@ -25,9 +27,16 @@ export interface CommandOptions {
   onTerminate?: () => void
 }
 
+/** A failure for which the box has been checked already. */
+export class CommandError extends BoxError {}
+
 export interface CommandResult extends CommandEnd {
   /** What cut the command short. After `timeout` and `abort`, the state `ended` means that its process group is verified gone. */
   endedBy: 'timeout' | 'abort' | 'interrupt' | null
+  /** Why `status` is not the command's own. It is then never 0. */
+  failure: BoxError | null
+  /** As last read. */
+  lease: LeaseView
 }
 
 export interface Command extends Pick<Started, 'signal' | 'signalAfterGroup' | 'abandon'> {
@@ -40,21 +49,12 @@ export const graceMs = 10_000
 /** For killed processes to exit, and for their last output to arrive. */
 const settleMs = 5000
 const pollMs = 100
-const killedStatus = 137
 /** The longest delay of a timer. */
 const mostMs = 2 ** 31 - 1
-
-/** A box that dies ends its command with a signal, or with a lost connection. */
-export const statusesOfDeadBox = [129, 137, 143, failedStatus]
 
 /** A pod's volume belongs to root, and git refuses a repository in another user's folder. */
 export const gitVariables = ({ access }: Connection, hasGit: boolean): Record<string, string> =>
   hasGit && access.kind === 'exec' ? { GIT_CONFIG_COUNT: '1', GIT_CONFIG_KEY_0: 'safe.directory', GIT_CONFIG_VALUE_0: '*' } : {}
-
-const ignoring = (signals: readonly NodeJS.Signals[], words: string[]): string[] => {
-  const trap = `trap '' ${signals.map((signal) => signal.slice(3)).join(' ')}`
-  return signals.length === 0 ? words : ['/bin/sh', '-c', `${trap}\n${lookUpCommand}exec "$@"`, 'leasehold', ...words]
-}
 
 /** @throws unless the command's process group is verified gone */
 const endGroup = async (command: Started): Promise<void> => {
@@ -78,13 +78,31 @@ const terminate = async (command: Started): Promise<CommandEnd> => {
     await endGroup(command)
   } catch (error) {
     command.abandon()
-    return { state: 'unknown', status: failedStatus, problem: `failed to terminate the command: ${messageOf(error)}` }
+    return {
+      state: 'unknown',
+      status: failedStatus,
+      problem: `failed to terminate the command: ${messageOf(error)}; it may still be running`,
+    }
   }
   const timer = setTimeout(() => command.abandon(), settleMs)
   const end = await command.ended
   clearTimeout(timer)
-  // SIGKILL also ends the wrapper that reports the status.
-  return end.state === 'unknown' ? { state: 'ended', status: killedStatus, problem: null } : end
+  // SIGKILL can also end the wrapper that reports the status.
+  return end.state === 'unknown' || end.evidence === 'lost'
+    ? { ...end, state: 'ended', evidence: 'signalled', status: killedStatus, problem: null }
+    : end
+}
+
+const judge = async (connection: Connection, end: CommandEnd, caller: CommandFacts['caller']): Promise<Omit<CommandResult, 'endedBy'>> => {
+  const facts = { ...end, caller }
+  const check = judgeCommand(facts, null) === 'check-box' ? await connection.checkBox(end) : null
+  const verdict = judgeCommand(facts, check?.condition ?? 'unknown')
+  const lease = check?.lease ?? connection.lease
+  if (verdict === 'own-status' || verdict === 'check-box') return { ...end, failure: null, lease }
+  const consequence = end.state === 'not-started' ? 'the command was not run' : 'the command was terminated'
+  const unknown = "the connection was lost, so the command's result is unknown; it was not retried"
+  const problem = check?.why ? `${check.why}; ${consequence}` : (end.problem ?? unknown)
+  return { ...end, status: end.status || failedStatus, problem, failure: new CommandError(verdict, problem), lease }
 }
 
 /** A command is never repeated. @throws BoxError login_failed, or the reason of an aborted `signal` */
@@ -92,20 +110,32 @@ export const startCommand = (connection: Connection, options: CommandOptions): C
   const { words, variables = {}, subfolder = '', stdio, ignoredSignals = [], timeoutMs, signal } = options
   signal?.throwIfAborted()
   const ownGroup = timeoutMs !== undefined || stdio !== 'inherit'
-  const command = connection.start({ words: ignoring(ignoredSignals, words), variables, subfolder, stdio, ownGroup })
+  const command = connection.start({ words, ignoredSignals, variables, subfolder, stdio, ownGroup })
   const cut = Promise.withResolvers<'timeout' | 'abort'>()
   const abort = (): void => cut.resolve('abort')
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => cut.resolve('timeout'), Math.min(timeoutMs, mostMs))
   signal?.addEventListener('abort', abort)
+  let caller: CommandFacts['caller'] = 'waited'
   const wait = async (): Promise<CommandResult> => {
     const first = await Promise.race([command.ended, cut.promise])
     clearTimeout(timer)
     signal?.removeEventListener('abort', abort)
-    if (typeof first !== 'string') return { ...first, endedBy: null }
+    if (typeof first !== 'string') return { ...(await judge(connection, first, caller)), endedBy: null }
     options.onTerminate?.()
-    return { ...(await terminate(command)), endedBy: first }
+    return { ...(await judge(connection, await terminate(command), 'terminated')), endedBy: first }
   }
-  return { ...command, result: wait() }
+  return {
+    ...command,
+    result: wait(),
+    signal(name) {
+      caller = 'signalled'
+      return command.signal(name)
+    },
+    abandon() {
+      caller = 'left'
+      command.abandon()
+    },
+  }
 }
 
 /** Runs a short command to its end, and collects its output. */

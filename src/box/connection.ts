@@ -1,5 +1,7 @@
 /** The connection to a lease's box that commands, transfers and tunnels share. */
+import type { CommandEnd } from '../lib/remote/transport.ts'
 import type { Access, LeaseView } from '../model/wire/index.ts'
+import { type BoxCheck, checkBox } from './check.ts'
 import type { BoxContext } from './context.ts'
 import { hasCode } from './errors.ts'
 import type { Link } from './link.ts'
@@ -7,7 +9,7 @@ import { type ConnectOptions, dropSharedConnection, logIn } from './login.ts'
 import { runScript, type Shell } from './script.ts'
 
 export interface Connection extends Pick<Link, 'shell' | 'start' | 'prepareCommand' | 'dialer' | 'close'> {
-  lease: LeaseView
+  readonly lease: LeaseView
   readonly access: Access
   /**
    * Runs a step that is safe to repeat. If the connection is left from an earlier command and does not answer, it is replaced and the step
@@ -18,20 +20,25 @@ export interface Connection extends Pick<Link, 'shell' | 'start' | 'prepareComma
   check(signal: AbortSignal): Promise<void>
   /** Reads the box's address and token again, logs in if necessary, and checks the connection. */
   reconnect(signal: AbortSignal): Promise<void>
+  /** Asks the box, its provider and the lease whether the box is alive. Never rejects. */
+  checkBox(end?: CommandEnd): Promise<BoxCheck>
 }
 
 /** How long an earlier connection may take to answer before a new one replaces it. */
 const reusedMs = 5000
 
-/** Like `connect`, but saves the check: the caller's first step goes through `retrying`. */
-export const connectUnchecked = async (context: BoxContext, lease: LeaseView, options: ConnectOptions): Promise<Connection> => {
+/** Like `connect`, but saves the check: the caller's first step goes through `retrying`. @param latest the lease as last renewed */
+export const connectUnchecked = async (context: BoxContext, latest: () => LeaseView, options: ConnectOptions): Promise<Connection> => {
+  const lease = latest()
   let link = await logIn(context, lease, options)
   const logInAgain = async (signal: AbortSignal): Promise<void> => {
     link.close()
-    link = await logIn(context, lease, { ...options, signal })
+    link = await logIn(context, lease, { ...options, signal, isNew: false })
   }
   const connection: Connection = {
-    lease,
+    get lease() {
+      return latest()
+    },
     get access() {
       return link.access
     },
@@ -40,6 +47,7 @@ export const connectUnchecked = async (context: BoxContext, lease: LeaseView, op
     prepareCommand: () => link.prepareCommand(),
     dialer: (signal) => link.dialer(signal),
     close: () => link.close(),
+    checkBox: (end) => checkBox(context, link, connection.lease, end),
     async retrying(signal, step) {
       while (link.isUntested) {
         try {
@@ -68,7 +76,7 @@ export const connectUnchecked = async (context: BoxContext, lease: LeaseView, op
 
 /** It keeps no process alive. @throws BoxError box_dead, login_failed, setup_failed */
 export const connect = async (context: BoxContext, lease: LeaseView, options: ConnectOptions): Promise<Connection> => {
-  const connection = await connectUnchecked(context, lease, options)
+  const connection = await connectUnchecked(context, () => lease, options)
   await connection.check(options.signal)
   return connection
 }

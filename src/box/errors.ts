@@ -52,3 +52,7 @@ export const hasCode = (error: unknown, ...codes: BoxErrorCode[]): error is BoxE
   error instanceof BoxError && codes.includes(error.code)
 
 export const invalidInput = (message: string): BoxError => new BoxError('invalid_input', message)
+
+/** The message is for the command line, and `why` for a caller without flags. @param problem a sentence without its subject */
+export const invalidSync = (problem: string, advice = { flags: '', options: '' }): BoxError =>
+  new BoxError('invalid_input', `--sync ${problem}${advice.flags}`, { why: `sync ${problem}${advice.options}` })

@@ -47,7 +47,7 @@ mkdir -p "$_lh_record" && printf '%s\\n' "$_lh_wanted" > "$_lh_record/done"`
 
 /**
  * Runs at the repository's root. Parallel callers wait for one install.
- * @throws BoxError install_failed with the end of the output, connection_lost, kill_failed, or the reason of `signal`
+ * @throws BoxError install_failed with the end of the output, a command's failure, or the reason of `signal`
  */
 export const installIfChanged = async (
   { folder, reporter }: BoxContext,
@@ -76,10 +76,9 @@ export const installIfChanged = async (
     signal,
   })
   connection.prepareCommand()
-  const { state, status, problem, endedBy, outputLost } = await reporter.during('install', result)
-  if (endedBy !== null && state === 'unknown') throw new BoxError('kill_failed', `the install ${name} was interrupted: ${problem}`)
-  signal.throwIfAborted()
-  if (state === 'unknown' || outputLost) throw new BoxError('connection_lost', `the result of the install ${name} is unknown: ${problem}`)
+  const { status, problem, failure } = await reporter.during('install', result)
+  if (failure?.code !== 'kill_failed') signal.throwIfAborted()
+  if (failure) throw new BoxError(failure.code, `the result of the install ${name} is unknown: ${problem}`)
   if (status === 0) return
   const outcome = hasStarted ? `failed with status ${status}` : 'was not started'
   const why = `the install ${name} ${outcome}${problem === null ? '' : ` (${problem})`}`

@@ -1,15 +1,25 @@
 /** One login to a box, with the same operations for every transport. */
-import type { ChildProcess } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { posix, resolve } from 'node:path'
 import { messageOf } from '../client/errors.ts'
-import type { CommandSpec, Commands, Dialer, LoginProblem, Open, StartedCommand } from '../lib/remote/transport.ts'
+import { shellWords } from '../lib/remote/marks.ts'
+import {
+  type CommandSpec,
+  type Commands,
+  type Dialer,
+  ignoreSignals,
+  type LoginProblem,
+  type Open,
+  type StartedCommand,
+} from '../lib/remote/transport.ts'
+import { lookUpCommand } from '../lib/shell-lookup.ts'
 import type { Access } from '../model/wire/index.ts'
 import { channelOf, followChild, signalSession } from './local-command.ts'
 import type { Shell } from './script.ts'
-import { type EnterOptions, isProcessBox, type Transport } from './transport.ts'
+import { type EnterOptions, isProcessBox, type LocalCommand, type Transport } from './transport.ts'
 
 export interface StartOptions extends Omit<CommandSpec, 'folder'> {
-  /** Below the working folder. In a process box it may be absolute. */
+  /** Below the working folder, or absolute. */
   subfolder: string
   /** In a process box, the command otherwise stays in the caller's process group, under its terminal's job control. */
   ownGroup: boolean
@@ -38,7 +48,8 @@ export interface Link {
 export const createLink = (transport: Transport, access: Access, options: EnterOptions, failure: (why: string) => Error): Link => {
   let connected: Promise<Open> | undefined
   let commands: Commands | undefined
-  const folderOf = (subfolder: string): string => posix.join('folder' in access ? access.folder : '', subfolder)
+  const folderOf = (subfolder: string): string =>
+    posix.isAbsolute(subfolder) ? subfolder : posix.join('folder' in access ? access.folder : '', subfolder)
   const isLocal = access.kind === 'docker' ? access.host.startsWith('unix:') : isProcessBox(access)
 
   const entering = <T>(work: () => T): T => {
@@ -48,27 +59,35 @@ export const createLink = (transport: Transport, access: Access, options: EnterO
       throw failure(messageOf(error))
     }
   }
-  const spawn = (words: string[], more: EnterOptions, subfolder = ''): ChildProcess =>
+  const spawn = (words: string[], more: EnterOptions, subfolder: string, purpose: 'command' | 'script'): LocalCommand =>
     entering(() => {
       const place = access.kind === 'exec' ? { ...access, folder: folderOf(subfolder) } : access
       if (!transport.spawnInBox) throw new Error('its provider cannot start commands')
-      const cwd = isProcessBox(access) && subfolder !== '' && { cwd: resolve(options.cwd ?? '', subfolder) }
-      return transport.spawnInBox(place, words, { ...options, ...cwd, ...more })
+      const cwd = isProcessBox(access) && { cwd: resolve(options.cwd ?? '', subfolder) }
+      if (cwd && !existsSync(cwd.cwd)) throw new Error(`the working folder ${cwd.cwd} no longer exists`)
+      const all = { ...options, ...cwd, ...more }
+      if (purpose === 'command' && transport.spawnWatched) return transport.spawnWatched(place, words, all)
+      return { child: transport.spawnInBox(place, words, all) }
     })
   const remoteCommands = (): Commands | undefined => {
     commands ??= entering(() => transport.commands?.(access, options))
     return commands
   }
   const open = async (words: string[], subfolder = ''): ReturnType<Open> => {
-    if (!transport.connect) return channelOf(spawn(words, { stdio: 'pipe' }, subfolder))
-    connected ??= transport.connect(access, options)
+    if (!transport.connect) return channelOf(spawn(words, { stdio: 'pipe' }, subfolder, 'script').child)
+    connected ??= transport.connect(access, options).catch((error: unknown) => {
+      connected = undefined
+      throw error
+    })
     return (await connected)(words)
   }
 
-  const startLocally = ({ words, variables, stdio, subfolder, ownGroup }: StartOptions): Started => {
+  const startLocally = ({ words, variables, stdio, subfolder, ownGroup, ignoredSignals = [] }: StartOptions): Started => {
     const detached = ownGroup && isProcessBox(access)
     const more = { ...(Object.keys(variables).length > 0 && { variables }), ...(detached && { detached }) }
-    const child = spawn(words, { stdio: stdio === 'inherit' ? 'inherit' : 'pipe', ...more }, subfolder)
+    const line = ignoredSignals.length === 0 ? words : shellWords(`${ignoreSignals(ignoredSignals)}\n${lookUpCommand}exec "$@"`, ...words)
+    const local = spawn(line, { stdio: stdio === 'inherit' ? 'inherit' : 'pipe', ...more }, subfolder, 'command')
+    const { child } = local
     const send = (signal: NodeJS.Signals | 0, sentTo: 'run' | 'group'): boolean => {
       if (detached) return signalSession(child, signal)
       if (signal === 0) return child.exitCode === null && child.signalCode === null
@@ -76,7 +95,7 @@ export const createLink = (transport: Transport, access: Access, options: EnterO
     }
     const sharesGroup = access.kind === 'namespace' && !detached
     return {
-      ...followChild(child, stdio),
+      ...followChild(local, stdio),
       signal: (signal) => Promise.resolve(send(signal, 'run')),
       ...(sharesGroup && { signalAfterGroup: (signal) => void send(signal, 'group') }),
     }
@@ -100,12 +119,10 @@ export const createLink = (transport: Transport, access: Access, options: EnterO
       open: (words) => open(words, subfolder),
       folder: transport.connect ? folderOf(subfolder) : null,
       isLocal,
+      mode: transport.connect && access.kind !== 'ssh' ? 'hold' : 'direct',
       signal,
     }),
-    start(start) {
-      const { words, variables, stdio, subfolder } = start
-      return remoteCommands()?.start({ words, variables, stdio, folder: folderOf(subfolder) }) ?? startLocally(start)
-    },
+    start: (start) => remoteCommands()?.start({ ...start, folder: folderOf(start.subfolder) }) ?? startLocally(start),
     prepareCommand() {
       try {
         remoteCommands()?.prepare?.()

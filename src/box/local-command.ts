@@ -1,12 +1,13 @@
 /** A command that a child of this process runs, as in a process box. */
-import type { ChildProcess } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { constants } from 'node:os'
 import type { Readable } from 'node:stream'
 import { messageOf } from '../client/errors.ts'
 import { processStat } from '../lib/host.ts'
-import { type Channel, type CommandEnd, type CommandState, failedStatus, type StartedCommand, type Stdio } from '../lib/remote/transport.ts'
+import { type Channel, type CommandEnd, failedStatus, type StartedCommand, type Stdio } from '../lib/remote/transport.ts'
+import type { LocalCommand } from './transport.ts'
 
 export const channelOf = (child: ChildProcess): Channel => ({
   stdin: child.stdin,
@@ -33,8 +34,17 @@ export const signalSession = ({ pid }: ChildProcess, signal: NodeJS.Signals | 0)
   return stats.some((stat) => stat?.session === pid && stat.alive)
 }
 
-/** How long the outputs may stay open after the exit, because a background process can hold them. */
-const lingerMs = 200
+/** How long the outputs may stay open after the exit, because a background job can hold them. */
+const lingerMs = 20
+
+/** Discards a background job's further output, also after this process has exited. A closed pipe would kill the job. */
+const discardRest = (output: Readable | null): void => {
+  if (output === null || output.destroyed) return
+  spawn('cat', { stdio: [output, 'ignore', 'ignore'], cwd: '/', env: { PATH: process.env['PATH'] }, detached: true })
+    .on('error', () => {})
+    .unref()
+  output.destroy()
+}
 
 const connectStreams = (child: ChildProcess, { stdin, stdout, stderr }: Stdio): (() => Promise<void>) => {
   const closed = once(child, 'close').catch(() => {})
@@ -44,9 +54,16 @@ const connectStreams = (child: ChildProcess, { stdin, stdout, stderr }: Stdio): 
   child.stdout?.pipe(stdout, { end: false })
   child.stderr?.pipe(stderr, { end: false })
   return async () => {
+    const outputs = [child.stdout, child.stderr]
+    // Reads that nothing pauses, from a timer to the end of its turn, empty what the command left in the pipes.
+    let wasPaused = false
+    for (const output of outputs)
+      output?.on('pause', () => {
+        wasPaused = true
+      })
     const timer = setInterval(() => {
-      if (!stdout.writableNeedDrain && !stderr.writableNeedDrain)
-        setImmediate(() => [child.stdout, child.stderr].map((one) => one?.destroy()))
+      wasPaused = stdout.writableNeedDrain || stderr.writableNeedDrain
+      setImmediate(() => wasPaused || outputs.forEach(discardRest))
     }, lingerMs)
     await closed
     clearInterval(timer)
@@ -54,24 +71,28 @@ const connectStreams = (child: ChildProcess, { stdin, stdout, stderr }: Stdio): 
 }
 
 /** A provider's helper process reports the command's state in a message. Any other child is the command itself. */
-export const followChild = (child: ChildProcess, stdio: Stdio | 'inherit'): Omit<StartedCommand, 'signal'> => {
+export const followChild = ({ child, evidence }: LocalCommand, stdio: Stdio | 'inherit'): Omit<StartedCommand, 'signal'> => {
   const abandoned = new AbortController()
   const drain = stdio === 'inherit' ? null : connectStreams(child, stdio)
-  let state: CommandState = child.connected ? 'unknown' : 'ended'
-  child.on('message', (reported: CommandState) => (state = reported))
+  const report: Omit<CommandEnd, 'status' | 'problem'> = { state: child.connected ? 'unknown' : 'ended' }
+  // A provider package may bring an older helper, which sends only the state.
+  child.on('message', (sent: object | string) => Object.assign(report, typeof sent === 'string' ? { state: sent } : sent))
   const wait = async (): Promise<CommandEnd> => {
     const [code, signal] = (await once(child, 'exit', { signal: abandoned.signal })) as [number | null, NodeJS.Signals | null]
+    if (evidence) report.evidence = await evidence()
     // The message can arrive after the exit.
     child.channel?.ref()
     if (child.connected) await once(child, 'disconnect')
     await drain?.()
-    return { state, status: signal === null ? (code ?? failedStatus) : 128 + constants.signals[signal], problem: null }
+    if (report.evidence === 'start-failed')
+      return { ...report, state: 'not-started', status: failedStatus, problem: 'the box could not start the command' }
+    return { ...report, status: signal === null ? (code ?? failedStatus) : 128 + constants.signals[signal], problem: null }
   }
   const ended = wait().catch((error: unknown): CommandEnd => {
     if (!abandoned.signal.aborted)
       return { state: 'not-started', status: failedStatus, problem: `failed to start the command: ${messageOf(error)}` }
     child.unref()
-    for (const stream of [child.stdin, child.stdout, child.stderr]) stream?.destroy()
+    for (const stream of child.stdio) stream?.destroy()
     return { state: 'unknown', status: failedStatus, problem: null }
   })
   return { ended, abandon: () => abandoned.abort() }

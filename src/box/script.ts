@@ -1,6 +1,8 @@
 /** Runs Leasehold's own shell scripts in a box. */
 import { PassThrough, Readable } from 'node:stream'
+import { finished } from 'node:stream/promises'
 import { hex } from '../lib/ids.ts'
+import { confirmOutput, markCommand, type Marks, readMarks, shellWords, wrapped } from '../lib/remote/marks.ts'
 import type { Channel, Open } from '../lib/remote/transport.ts'
 import { BoxError } from './errors.ts'
 
@@ -10,6 +12,8 @@ export interface Shell {
   folder: string | null
   /** The box is on this machine, so compression only costs time. */
   isLocal: boolean
+  /** As for `wrapped`; default `direct`. A `stream` has no end mark, so that none of its bytes is held back. */
+  mode?: 'direct' | 'hold' | 'stream'
   /** How long a script may take to start. */
   startMs?: number | undefined
   /** How long a script may print nothing before its connection counts as lost. */
@@ -29,29 +33,62 @@ export interface Streams {
 
 export interface Script {
   /** @throws BoxError box_unreachable, connection_lost, or script_failed with the script's stderr */
-  finish(streams?: Streams): Promise<{ output: Buffer; errors: string }>
+  finish(streams?: Streams): Promise<{ output: Buffer; errors: string; boot: string }>
   /** Ends the script if it is still running. */
   cancel(): void
 }
 
-/** Output before this line comes from the login shell's startup files. */
-const startLine = '_lh_started\n'
 const mostErrorText = 1_000_000
 const exitMs = 10_000
 
-const afterStartLine = (from: Readable, onStart: () => void): Readable => {
-  const output = new PassThrough()
-  let head = Buffer.alloc(0)
-  const seek = (chunk: Buffer): void => {
-    head = Buffer.concat([head.subarray(-startLine.length), chunk])
-    const at = head.indexOf(startLine)
-    if (at === -1) return
-    onStart()
-    output.write(head.subarray(at + startLine.length))
-    from.off('data', seek).pipe(output, { end: false })
-  }
-  from.on('data', seek).on('close', () => output.end())
-  return output
+const enterFolder = `export LC_ALL=C
+[ -z "$1" ] || cd -- "$1" 2> /dev/null || { mkdir -p -- "$1" && cd -- "$1"; } || exit 125
+shift`
+
+interface Session {
+  channel: Channel
+  marks: Marks
+  stdout: PassThrough
+  stderr: PassThrough
+  /** The script's exit status, once all its output has arrived. Null if the connection or the box ended first. */
+  status: Promise<number | null>
+}
+
+const openSession = async (
+  { open, folder, mode = 'direct' }: Shell,
+  script: string,
+  words: string[],
+  onStart: () => void,
+): Promise<Session> => {
+  const tag = hex(12)
+  const isStream = mode === 'stream'
+  const line = shellWords(`${isStream ? markCommand(tag, 'ready') : ''}\n${enterFolder}\n${script}`, folder ?? '', ...words)
+  const channel = await open(isStream ? line : wrapped({ tag, mode, session: 'stay' }, line))
+  // A script that exits early breaks this pipe. Its status and stderr say why.
+  channel.stdin?.on('error', () => {})
+  const outputs = { stdout: new PassThrough(), stderr: new PassThrough({ encoding: 'utf8' }) }
+  const resume = (): void => void channel.stdout.resume()
+  outputs.stdout.on('drain', resume).on('close', resume)
+  const complete = Promise.withResolvers<null>()
+  const marks = readMarks(channel, tag, {
+    holdMs: isStream ? 0 : undefined,
+    onData(name, data) {
+      if (outputs[name].writable && !outputs[name].write(data) && name === 'stdout') channel.stdout.pause()
+    },
+    onMark() {
+      onStart()
+      if (!marks.open.has('stdout')) resume()
+      if (marks.open.size === 0) complete.resolve(null)
+    },
+  })
+  const status = Promise.race([channel.closed, complete.promise]).then(async (code) => {
+    outputs.stdout.end()
+    await finished(outputs.stderr.end())
+    if (isStream) return code
+    const { end } = marks
+    return end !== null && marks.open.size === 0 && (end.how === 'exit' || end.status === 0) ? end.status : null
+  })
+  return { channel, marks, ...outputs, status }
 }
 
 /** The first lines of a program's stderr, as one. */
@@ -68,10 +105,6 @@ export const firstLines = (errors: string): string =>
  * @param words the script's `$@`. File names travel here or on stdin, never in the script.
  */
 export const startScript = (box: Shell, script: string, words: string[] = []): Script => {
-  const enter = `printf '${startLine.replace('\n', '\\n')}'
-export LC_ALL=C
-[ -z "$1" ] || cd -- "$1" 2> /dev/null || { mkdir -p -- "$1" && cd -- "$1"; } || exit 125
-shift`
   box.signal.throwIfAborted()
   const failed = Promise.withResolvers<never>()
   failed.promise.catch(() => {})
@@ -82,48 +115,57 @@ shift`
   const silence = box.silenceMs === undefined ? undefined : setTimeout(noAnswer, box.silenceMs)
   const abort = (): void => failed.reject(box.signal.reason)
   box.signal.addEventListener('abort', abort)
-  const opening = box.open(['/bin/sh', '-c', `${enter}\n${script}`, 'leasehold', box.folder ?? '', ...words]).then((channel) => {
-    // A script that exits early breaks this pipe. Its status and stderr say why.
-    channel.stdin?.on('error', () => {})
-    channel.stderr?.setEncoding('utf8').on('data', (text: string) => (state.errors += state.errors.length < mostErrorText ? text : ''))
-    channel.stdout.on('data', () => silence?.refresh())
-    const onStart = (): void => {
-      state.started = true
-      started.resolve()
-    }
-    return { channel, stdout: afterStartLine(channel.stdout, onStart) }
+  const onStart = (): void => {
+    state.started = true
+    started.resolve()
+  }
+  const opening = openSession(box, script, words, onStart).then((session) => {
+    session.stderr.on('data', (text: string) => {
+      if (state.errors.length < mostErrorText) state.errors += text
+    })
+    session.channel.stdout.on('data', () => silence?.refresh())
+    return session
   })
+  const cancelled = Promise.withResolvers<void>()
+  Promise.all([opening, cancelled.promise])
+    .then(([{ channel, marks }]) => {
+      channel.close()
+      if (box.mode === 'hold') confirmOutput(box.open, marks)
+    })
+    .catch(() => {})
   opening.catch((error: Error) => failed.reject(new BoxError('box_unreachable', error.message)))
   const cancel = (): void => {
     clearTimeout(late)
     clearTimeout(silence)
     box.signal.removeEventListener('abort', abort)
-    opening.then(({ channel }) => channel.close()).catch(() => {})
+    cancelled.resolve()
   }
-  const failure = (status: number | null): Error => {
-    const why = firstLines(state.errors) || (status === null ? 'the connection was lost' : `exit status ${status}`)
+  const failure = (status: number | null, { preamble }: Marks): Error => {
+    const why =
+      firstLines(state.errors || (state.started ? '' : preamble)) || (status === null ? 'the connection was lost' : `exit status ${status}`)
     if (!state.started) return new BoxError('box_unreachable', why)
     if (status === null) return new BoxError('connection_lost', why)
     const missing = `a program is missing in the box; transfers need tar, stat, find and xargs (${why})`
     return new BoxError('script_failed', status === 127 ? missing : why, { status })
   }
-  const run = async (channel: Channel, stdout: Readable, source: Readable, { read, onErrors }: Streams): ReturnType<Script['finish']> => {
+  const run = async (session: Session, source: Readable, { read, onErrors }: Streams): ReturnType<Script['finish']> => {
+    const { channel, marks, stdout, stderr } = session
     if (channel.stdin) source.once('error', failed.reject).pipe(channel.stdin)
-    if (onErrors) channel.stderr?.on('data', () => onErrors(state.errors))
+    if (onErrors) stderr.on('data', () => onErrors(state.errors))
     const chunks: Buffer[] = []
     const reading = read ? read(stdout) : stdout.forEach((chunk: Buffer) => void chunks.push(chunk))
     const unread = await reading.then(
       () => null,
       (error: Error) => error,
     )
-    channel.stdout.unpipe().resume()
+    stdout.destroy()
     // Output that cannot be read usually comes from a script that failed, whose own message is the better one.
     const patience = unread && setTimeout(() => failed.reject(unread), exitMs).unref()
-    const status = await channel.closed
+    const status = await session.status
     clearTimeout(patience ?? undefined)
-    if (status !== 0 || !state.started) throw failure(status)
+    if (status !== 0 || !state.started) throw failure(status, marks)
     if (unread) throw unread
-    return { output: Buffer.concat(chunks), errors: state.errors }
+    return { output: Buffer.concat(chunks), errors: state.errors, boot: marks.ready?.boot ?? '' }
   }
   return {
     cancel,
@@ -135,7 +177,7 @@ shift`
         return await Promise.race([
           failed.promise,
           opening.then(
-            ({ channel, stdout }) => run(channel, stdout, source, streams),
+            (session) => run(session, source, streams),
             () => failed.promise,
           ),
         ])
@@ -179,8 +221,8 @@ export const startDialogue = (box: Shell, script: string): Dialogue => {
       rest = rest.subarray(-mark.length)
     }
   }
-  const finished = running.finish({ input, read })
-  void Promise.allSettled([finished]).then(() => replies.end())
+  const ending = running.finish({ input, read })
+  void Promise.allSettled([ending]).then(() => replies.end())
   const iterator = replies[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>
   return {
     input,
@@ -188,7 +230,7 @@ export const startDialogue = (box: Shell, script: string): Dialogue => {
     async reply() {
       const { value } = await iterator.next()
       if (value) return value
-      await finished
+      await ending
       throw new BoxError('connection_lost', 'the connection was lost')
     },
   }

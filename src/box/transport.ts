@@ -1,6 +1,6 @@
 /** How one kind of box is entered: the exports of its provider's `enter.ts`. */
 import type { ChildProcess } from 'node:child_process'
-import type { Commands, Dialer, LoginProblem, Open, TransportOptions } from '../lib/remote/transport.ts'
+import type { Commands, Dialer, Evidence, LoginProblem, Open, TransportOptions } from '../lib/remote/transport.ts'
 import type { Access } from '../model/wire/index.ts'
 import { providerRegistry } from '../providers/registry.ts'
 import { BoxError } from './errors.ts'
@@ -12,6 +12,11 @@ export interface EnterOptions extends TransportOptions {
   detached?: boolean
 }
 
+export interface LocalCommand {
+  child: ChildProcess
+  evidence?: () => Promise<Evidence>
+}
+
 /** It has either `connect` and `commands`, which work inside this process, or `spawnInBox` and `signalInBox`. */
 export interface Transport {
   /** Opens the connection that later calls share. Null means that it worked, and `reused` that an earlier one is open but untested. */
@@ -21,6 +26,8 @@ export interface Transport {
   /** Without one, a script in the box carries each forwarded connection. */
   dialer?: (access: Access, options: EnterOptions, signal: AbortSignal) => Promise<Dialer | null>
   spawnInBox?: (access: Access, command: string[], options: EnterOptions) => ChildProcess
+  /** `spawnInBox` for the user's command, if the child does not report its evidence in a message. */
+  spawnWatched?: (access: Access, command: string[], options: EnterOptions) => LocalCommand
   /** `sentTo` is `group` if the caller's whole process group has received the signal. */
   signalInBox?: (access: Access, child: ChildProcess, signal: NodeJS.Signals, sentTo: 'run' | 'group') => boolean
 }

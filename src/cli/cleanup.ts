@@ -6,7 +6,7 @@ import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
 import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
-import { proofMs } from './leasing/release-after-run.ts'
+import { proofMs } from '../leasing/release.ts'
 import { findCoordinator, readAdminToken } from '../leasing/session.ts'
 import { printable } from './output/text.ts'
 

@@ -5,7 +5,7 @@ import { formatDuration } from '../lib/duration.ts'
 import { largestFleet } from '../model/fleet/index.ts'
 import type { FleetView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
-import { asTyped } from './leasing/create-lease.ts'
+import { cappedText } from './leasing/box-context.ts'
 import { usageError } from './support/errors.ts'
 import { segment } from './support/http.ts'
 import { examples, keyValue, wholeNumber, wholeSeconds, withConnection, withJson } from './support/options.ts'
@@ -48,7 +48,10 @@ const defineCreate = (command: Command, cli: Cli): void => {
       ...readSetupFile(flags, cli),
     }
     const { fleet, warnings } = (await client.call<{ fleet: FleetView; warnings?: string[] }>('POST', '/v1/fleets', { body })).body
-    for (const warning of warnings ?? []) cli.warn(asTyped(warning))
+    const { ttlSeconds: requestedSeconds = 0 } = body
+    // A capped TTL is the only warning that a fleet's create has.
+    if (requestedSeconds > fleet.ttlSeconds) cli.warn(cappedText({ field: 'ttlSeconds', requestedSeconds, capSeconds: fleet.ttlSeconds }))
+    else for (const warning of warnings ?? []) cli.warn(warning)
     cli.show(
       flags,
       fleet,

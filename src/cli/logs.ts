@@ -1,7 +1,7 @@
 /** `leasehold logs ID`: the output of the lease's detached command, read from its box. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { outputReader } from '../box/detached/follow.ts'
+import { outputReader, readExisting } from '../box/detached/follow.ts'
 import { type Detached, recordEnd } from '../box/detached/index.ts'
 import { defaultConnectMs } from '../box/login.ts'
 import { formatDuration } from '../lib/duration.ts'
@@ -42,14 +42,8 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
   const { follow, tail, connectTimeout = defaultConnectMs } = flags as { follow?: true; tail?: number; connectTimeout?: number }
   const read = outputReader(context, connection, { signal, patienceMs: follow ? connectTimeout : 0 })
   const next = async (seconds: number): Promise<Detached> => (await read(seconds)) ?? noDetachedCommand(connection.lease)
-  let part = await next(0)
-  const parts = [part.output]
-  // A command can write faster than this reads, so the existing output is limited to the box's four segments.
-  while (part.hasMore && parts.length < 5) {
-    part = await next(0)
-    parts.push(part.output)
-  }
-  const output = tail === undefined ? Buffer.concat(parts) : lastLines(Buffer.concat(parts), tail)
+  let part = (await readExisting(read)) ?? noDetachedCommand(connection.lease)
+  const output = tail === undefined ? part.output : lastLines(part.output, tail)
   const { program, job } = part
   const facts = {
     leaseID: connection.lease.id,

@@ -13,7 +13,7 @@ import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
 import { backstopWarning, blockedText, describeLease, directRetry, personText, remainingText, retryText } from './output/lease-text.ts'
 import { getLease, hasFailed, waitForRemoval } from '../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
-import { proofMs, releaseOptions } from './leasing/release-after-run.ts'
+import { proofMs, releaseOptions } from '../leasing/release.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   withSeveralLeases(command)

@@ -18,7 +18,7 @@ const deadlineMs = (idleTimeoutSeconds: number): number => Math.min(20_000, Math
 export const beat = async (
   client: Client,
   leaseID: string,
-  body: { idleTimeoutSeconds?: number; expectedProvider?: string; state?: 'running' },
+  body: { idleTimeoutSeconds?: number; expectedProvider?: string; state?: 'running' | 'ready' },
   options: CallOptions,
 ): Promise<LeaseView> =>
   (await client.call<{ lease: LeaseView }>('POST', `${leasePath(leaseID)}/heartbeat`, { ...options, body })).body.lease
@@ -40,11 +40,13 @@ export const keepBeating = (
   ended: (why: string) => void,
   failing: (error: unknown, last: LeaseView) => void,
   renewed?: (lease: LeaseView) => void,
+  isBusy = (): boolean => true,
 ): { stop: () => void } => {
   const controller = new AbortController()
   const { signal } = controller
   const direct = client.url === directAddress
-  const end = hardEnd({ createdAt: Date.parse(lease.createdAt), ttlSeconds: lease.ttlSeconds })
+  const endOf = ({ createdAt, ttlSeconds }: LeaseView): number => hardEnd({ createdAt: Date.parse(createdAt), ttlSeconds })
+  let end = endOf(lease)
   /** Without a coordinator, only a heartbeat ends a lease at its maximum lifetime, so one is sent at that moment. */
   const pauseMs = (seconds: number): number =>
     direct && Date.now() < end ? Math.min(seconds * 1000, end - Date.now() + 50) : seconds * 1000
@@ -54,8 +56,12 @@ export const keepBeating = (
     for (;;) {
       await sleep(pauseMs(last === null ? retrySeconds(idle) : beatSeconds(idle)), undefined, { signal, ref: false })
       try {
-        last = await beat(client, lease.id, direct ? { state: 'running' } : {}, { deadlineMs: deadlineMs(idle), signal })
+        last = await beat(client, lease.id, direct ? { state: isBusy() ? 'running' : 'ready' } : {}, {
+          deadlineMs: deadlineMs(idle),
+          signal,
+        })
         idle = last.idleTimeoutSeconds
+        end = endOf(last)
         renewed?.(last)
       } catch (error) {
         if (signal.aborted) return

@@ -68,7 +68,7 @@ export const openClaimKeeper = ({ client, data, folder, reporter, now: clock = D
       if (error instanceof ClaimChanged) throw refused(error.message)
       throw new BoxError(
         'claim_failed',
-        `failed to write the claim: ${messageOf(error)}. Check the data folder ${data.value} (from ${data.origin})`,
+        `failed to write the claim: ${messageOf(error)}. Check the data folder ${data.value} (from ${data.origin}), or set LEASEHOLD_DATA to a writable folder`,
       )
     })
   const write = (expected: Claim | null, next: Omit<Claim, 'revision'>): Promise<Claim> => writing(store.write(expected, next))

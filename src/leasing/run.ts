@@ -1,26 +1,25 @@
 /** One command in a lease's box: connect, sync, run, download. The lease is renewed throughout, and never released here. */
-import { messageOf } from '../client/errors.ts'
-import { hasEnded } from '../client/leases.ts'
-import type { Install } from '../model/repo/defaults.ts'
-import type { LeaseView } from '../model/wire/index.ts'
-import { type Command, type CommandOptions, type CommandResult, gitVariables, startCommand, statusesOfDeadBox } from '../box/command.ts'
-import { type Connection, connectUnchecked } from '../box/connection.ts'
+import { type Command, type CommandOptions, type CommandResult, gitVariables, startCommand } from '../box/command.ts'
+import type { Connection } from '../box/connection.ts'
 import type { BoxContext } from '../box/context.ts'
 import { replaceDetached } from '../box/detached/index.ts'
-import { BoxError, hasCode } from '../box/errors.ts'
+import { type BoxError, hasCode } from '../box/errors.ts'
 import { installIfChanged } from '../box/install.ts'
 import { explainEnd } from '../box/lease/explain-end.ts'
 import { checkAccess, isGone } from '../box/lease/get.ts'
 import { programName, recordRun } from '../box/lease/record-run.ts'
-import { keepRenewing } from './renew.ts'
-import type { ConnectOptions } from '../box/login.ts'
 import { download, hideFromGit } from '../box/transfer/download.ts'
 import { reportTransfer } from '../box/transfer/report.ts'
 import type { SyncOptions } from '../box/transfer/sync-options.ts'
 import { syncWorkTree } from '../box/transfer/sync.ts'
 import { isProcessBox } from '../box/transport.ts'
+import { messageOf } from '../client/errors.ts'
+import { hasEnded } from '../client/leases.ts'
+import type { Install } from '../model/repo/defaults.ts'
+import type { LeaseHandle } from './handle.ts'
+import type { UseOptions } from './use.ts'
 
-export interface PrepareOptions extends ConnectOptions {
+export interface PrepareOptions extends Omit<UseOptions, 'as'> {
   words: string[]
   variables?: Record<string, string>
   /** The command's name in `.leasehold.yml`, for the event feed. */
@@ -41,7 +40,6 @@ export interface DownloadOptions {
 
 export interface RunOptions extends PrepareOptions, Pick<CommandOptions, 'stdio' | 'ignoredSignals' | 'timeoutMs'> {
   download?: DownloadOptions | null
-  beforeCommand?: () => Promise<unknown>
   /** Waits for the command in place of `runInBox`, for example to pass signals on. */
   supervise?: (command: Command) => Promise<CommandResult>
 }
@@ -56,34 +54,6 @@ export interface RunResult extends CommandResult {
   /** Where the command started, below the box's working folder. */
   subfolder: string
   downloaded: Downloaded
-  /** The lease as last read. */
-  lease: LeaseView
-}
-
-/** Renews the lease, and reports at most once that it has ended. Before the command starts, that aborts `signal` instead. */
-const watchLease = (context: BoxContext, lease: LeaseView, given: AbortSignal) => {
-  if (lease.accessWarning !== null) context.reporter.warn(lease.accessWarning)
-  const ended = new AbortController()
-  let hasStarted = false
-  let reporting: Promise<void> | null = null
-  const report = (command: 'ended' | 'running', otherwise: string | null): Promise<void> => {
-    reporting ??= explainEnd(context.client, lease, command, Date.now()).then((why) => {
-      const text = why ?? otherwise
-      if (text !== null) context.reporter.warn(text)
-    })
-    return reporting
-  }
-  const { stop } = keepRenewing(context, lease, (why) => {
-    if (hasStarted) void report('running', `lease ${lease.id} ended while the command was running: ${why}`)
-    else ended.abort(new BoxError('lease_ended', `lease ${lease.id} ended before the command started: ${why}`))
-  })
-  return {
-    signal: AbortSignal.any([given, ended.signal]),
-    started: () => void (hasStarted = true),
-    report,
-    reported: () => reporting,
-    stop,
-  }
 }
 
 /** The command's session opens meanwhile. @returns the place and the variables for the command */
@@ -117,47 +87,60 @@ const downloadResults = async (
   }
 }
 
-/** @throws only before the command starts: a BoxError, or the reason of `signal` */
-export const runInBox = async (context: BoxContext, lease: LeaseView, options: RunOptions): Promise<RunResult> => {
-  const { client, reporter } = context
-  const watch = watchLease(context, lease, options.signal)
-  const { signal } = watch
-  let connection: Connection | undefined
-  try {
-    connection = await reporter.during('connect', connectUnchecked(context, lease, { ...options, signal }))
-    const { subfolder, variables } = await syncOrCheck(context, connection, { ...options, signal })
+/** Reports at most once that the lease has ended. */
+const endReporter = ({ holder, lease }: LeaseHandle) => {
+  let reporting: Promise<void> | null = null
+  const warn = (text: string | null): void => void (text !== null && holder.reporter.warn(text))
+  return {
+    report(command: 'ended' | 'running', otherwise: string | null): Promise<void> {
+      reporting ??= explainEnd(holder.client, lease, command, Date.now()).then((why) => warn(why ?? otherwise))
+      return reporting
+    },
+    reported: () => reporting,
+  }
+}
 
-    await options.beforeCommand?.()
-    signal.throwIfAborted()
-    const command = startCommand(connection, { ...options, subfolder, variables })
-    watch.started()
+/** @throws only before the command starts: a BoxError, or the reason of `signal` */
+export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promise<RunResult> => {
+  const { holder } = handle
+  const use = await handle.use({ ...options, as: 'command' })
+  const { connection, ended } = use
+  const { lease } = handle
+  const leaseEnd = endReporter(handle)
+  try {
+    const { subfolder, command } = await use.call(options.signal, async (signal) => {
+      const prepared = await syncOrCheck(holder, connection, { ...options, signal })
+      // An existing lease was marked when it was renewed.
+      if (handle.isNew) await handle.mark('running')
+      handle.checkTimeout(options.timeoutMs)
+      signal.throwIfAborted()
+      return { ...prepared, command: startCommand(connection, { ...options, ...prepared }) }
+    })
+    // The command is not terminated from here, because a hold may keep its box.
+    ended.addEventListener('abort', () => {
+      void leaseEnd.report('running', `lease ${lease.id} ended while the command was running: ${(ended.reason as BoxError).why}`)
+    })
     const startedAt = performance.now()
     const end = await (options.supervise?.(command) ?? command.result)
-    if (end.problem !== null) reporter.notice(end.problem)
-    const ended = { durationMs: Math.round(performance.now() - startedAt), exitStatus: end.state === 'unknown' ? null : end.status }
-    await recordRun(context, lease.id, { program: programName(options.words), job: options.job, ended })
+    const durationMs = Math.round(performance.now() - startedAt)
+    if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
+    else if (end.problem !== null) holder.reporter.notice(end.problem)
+    const exitStatus = end.failure ? null : end.status
+    await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
+    await leaseEnd.reported()
 
-    let latest = lease
-    // A command may catch the signal that ends its box and exit with any status, but rarely with 0.
-    if (!hasEnded(lease) && end.endedBy === null && end.status !== 0) {
-      if (statusesOfDeadBox.includes(end.status)) latest = await checkAccess(client, lease)
-      await watch.report('ended', latest.accessWarning === lease.accessWarning ? null : latest.accessWarning)
-    }
-    await watch.reported()
-
-    const result = (downloaded: Downloaded): RunResult => ({ ...end, subfolder, downloaded, lease: latest })
+    const result = (downloaded: Downloaded, latest = end.lease): RunResult => ({ ...end, subfolder, downloaded, lease: latest })
     // An interrupted run has no result to keep.
     const wasCancelled = (end.endedBy === 'interrupt' || end.endedBy === 'abort') && end.status !== 0
     if (!options.download || end.state === 'not-started' || wasCancelled) return result({ state: 'not-wanted' })
-    if (isGone(latest)) return result({ state: 'skipped', why: 'box-gone' })
+    if (isGone(end.lease)) return result({ state: 'skipped', why: 'box-gone' })
     if (end.state === 'unknown') return result({ state: 'skipped', why: 'command-running' })
-    const downloaded = await downloadResults(context, connection, options.download, { subfolder, signal: options.signal })
-    if (downloaded.state === 'failed' && !hasEnded(lease)) latest = await checkAccess(client, lease)
-    if (isGone(latest)) await watch.report('ended', null)
-    return result(downloaded)
+    const downloaded = await downloadResults(holder, connection, options.download, { subfolder, signal: options.signal })
+    const latest = downloaded.state === 'failed' && !hasEnded(lease) ? await checkAccess(holder.client, lease) : end.lease
+    if (isGone(latest)) await leaseEnd.report('ended', null)
+    return result(downloaded, latest)
   } finally {
-    connection?.close()
-    watch.stop()
+    await use.end()
   }
 }
 
@@ -166,25 +149,25 @@ export const runInBox = async (context: BoxContext, lease: LeaseView, options: R
  * @returns `unconfirmed`: why it is unknown whether the command started. @throws if it did not start
  */
 export const detachInBox = async (
-  context: BoxContext,
-  lease: LeaseView,
+  handle: LeaseHandle,
   options: PrepareOptions & { ifRunning: 'fail' | 'replace' },
 ): Promise<{ subfolder: string; unconfirmed: string | null }> => {
-  const { signal, stop } = watchLease(context, lease, options.signal)
-  let connection: Connection | undefined
-  try {
-    connection = await context.reporter.during('connect', connectUnchecked(context, lease, { ...options, signal }))
-    const { subfolder, variables } = await syncOrCheck(context, connection, { ...options, signal })
+  const { holder, isNew } = handle
+  const use = await handle.use({ ...options, as: 'command' })
+  const starting = use.call(options.signal, async (signal) => {
+    const { subfolder, variables } = await syncOrCheck(holder, use.connection, { ...options, signal })
     try {
-      await replaceDetached(context, connection, { ...options, subfolder, variables, signal })
+      await replaceDetached(holder, use.connection, { ...options, isNew, subfolder, variables, signal })
     } catch (error) {
       if (hasCode(error, 'connection_lost')) return { subfolder, unconfirmed: messageOf(error) }
       throw error
     }
-    await recordRun(context, lease.id, { program: programName(options.words), job: options.job })
+    await recordRun(holder, handle.lease.id, { program: programName(options.words), job: options.job })
     return { subfolder, unconfirmed: null }
+  })
+  try {
+    return await starting
   } finally {
-    connection?.close()
-    stop()
+    await use.end()
   }
 }

@@ -6,7 +6,7 @@ import { withLeaseTokens } from '../client/lease-token.ts'
 import type { Settings } from '../model/settings/config.ts'
 import type { Direct } from './direct/types.ts'
 import { ClientError, messageOf } from '../client/errors.ts'
-import { createClient, type Client } from '../client/index.ts'
+import { createClient, type Client, type TokenSource } from '../client/index.ts'
 import type { Surroundings } from './caller.ts'
 import { loginFile, readLogin } from './settings/login-file.ts'
 
@@ -132,12 +132,20 @@ export const findToken = (settings: Settings, coordinator: Coordinator): { token
 /** A coordinator on this machine is reached directly, so that `admin.token` never passes a proxy. */
 export const clientWith = (
   coordinator: Coordinator,
-  { token, hint }: { token: string | null; hint: string },
+  { token, hint }: { token: TokenSource | null; hint: string },
   environment: Surroundings['environment'],
 ): Client => createClient({ ...coordinator, token, tokenHint: hint, environment: isThisMachine(coordinator.url) ? {} : environment })
 
-const clientFor = (settings: Settings, coordinator: Coordinator, environment: Surroundings['environment']): Client =>
-  withLeaseTokens(clientWith(coordinator, findToken(settings, coordinator), environment))
+/** The credential of a sign-in is read for each request, so that a long command picks up a new sign-in. */
+const clientFor = (settings: Settings, coordinator: Coordinator, environment: Surroundings['environment']): Client => {
+  const { token, origin, hint } = findToken(settings, coordinator)
+  const latest = (first: string): string => {
+    const login = readLogin(settings.data.value)
+    return login !== null && sameUrl(login.url, coordinator.url) ? login.token : first
+  }
+  const isSignIn = token !== null && origin === `file ${loginFile(settings.data.value)}`
+  return withLeaseTokens(clientWith(coordinator, { token: isSignIn ? () => latest(token) : token, hint }, environment))
+}
 
 /** @throws ClientError if no coordinator is configured */
 export const connect = (settings: Settings, environment: Surroundings['environment'], connectHint?: string): Session => {

@@ -35,3 +35,12 @@ export const withDeadline = async <T>(
     ended.catch(() => {})
   }
 }
+
+/** Stops waiting when the signal aborts. The work continues. */
+export const unlessAborted = <T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> =>
+  new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal?.reason as Error)
+    if (signal?.aborted) abort()
+    signal?.addEventListener('abort', abort)
+    void work.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort))
+  })

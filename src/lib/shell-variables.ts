@@ -25,3 +25,9 @@ export const stagedVariables = (variables: Readonly<Record<string, string>>): Re
 /** Null when all can be set; else the first name that can't. Values are never shown. */
 export const unsettable = (variables: Readonly<Record<string, string>>): string | null =>
   Object.entries(variables).find(([name, value]) => !/^[A-Za-z_][A-Za-z0-9_]*$/.test(name) || value.includes('\0'))?.[0] ?? null
+
+/** Linux starts no program with a variable or an argument of 128 KiB. */
+export const mostVariableBytes = 131_000
+
+/** The variables that Leasehold sets itself. */
+export const ownVariable = /^(LEASEHOLD_(LEASE_ID|LEASE_TOKEN|REF|INSTALLATION|ATTEMPT)$|_lh_)/

@@ -24,11 +24,15 @@ export interface AttachOptions extends Abortable {
   token?: string | undefined
   /** Supplies the `LEASEHOLD_*` settings. Default: `process.env`. */
   environment?: Readonly<Record<string, string | undefined>>
+  /** Variables for every command of this `Box`. They appear in no argument list. */
+  env?: Readonly<Record<string, string>>
+  /** The working folder, such as the `cwd` of an earlier `Box`. */
+  cwd?: string
   /** Receives problems that fail no call, such as a missed heartbeat. Default: they are dropped. */
   onWarning?: (message: string) => void
 }
 
-export interface OpenOptions extends AttachOptions, Omit<LeaseRequest, 'keep' | 'sshPublicKey' | 'withholdToken'> {}
+export interface OpenOptions extends Omit<AttachOptions, 'cwd'>, Omit<LeaseRequest, 'keep' | 'sshPublicKey' | 'withholdToken'> {}
 
 export interface SpawnOptions extends Abortable {
   /** Absolute, or relative to the working folder. */
@@ -69,6 +73,15 @@ export interface BoxProcess {
   kill(options?: Abortable): Promise<Exit>
 }
 
+export interface DetachedLog {
+  /** `lost`: it no longer runs but left no status, as after a restart of the box. */
+  state: 'running' | 'ended' | 'lost'
+  /** Null unless it has ended. */
+  exitCode: number | null
+  /** Stdout and stderr together. The box keeps the last 12 to 20 MB. */
+  output: string
+}
+
 export interface SyncOptions extends Abortable {
   /** Patterns as in .gitignore, in addition to those of `.leasehold.yml`. */
   exclude?: readonly string[]
@@ -92,14 +105,26 @@ export interface BoxTunnel extends AsyncDisposable {
 export interface Box extends AsyncDisposable {
   /** The lease's id. */
   readonly id: string
+  /** The working folder, as an absolute path in the box. */
+  readonly cwd: string
+  /** When the lease reaches its TTL. Without an open `Box`, its idle timeout can end it earlier. */
+  readonly endsAt: Date
+  /** Adds time to the TTL, and returns the new `endsAt`. */
+  extend(seconds: number, options?: Abortable & { idleTimeoutSeconds?: number }): Promise<Date>
   /** Runs a program with its arguments, without a shell. A non-zero status is a result. */
   exec(command: readonly string[], options?: ExecOptions): Promise<ExecResult>
   /** Like `exec`, with streams. */
   spawn(command: readonly string[], options?: SpawnOptions): Promise<BoxProcess>
+  /** Starts the lease's one detached command, which outlives `detach()`. The lease then lives until its TTL or its release. */
+  startDetached(command: readonly string[], options?: Pick<SpawnOptions, 'env' | 'signal'> & { replace?: boolean }): Promise<void>
+  /** Null if no command was detached in this lease. */
+  logs(options?: Abortable): Promise<DetachedLog | null>
+  /** Terminates the detached command's process group, and returns whether it was running. */
+  killDetached(options?: Abortable): Promise<boolean>
   /** `maxBytes` defaults to 100 MB. A larger file is an error. */
   readFile(path: string, options?: Abortable & { maxBytes?: number }): Promise<Buffer>
-  /** Replaces the file atomically, and creates its folders. */
-  writeFile(path: string, content: string | Uint8Array, options?: Abortable): Promise<void>
+  /** Creates the file's folders, and replaces it atomically where that is possible. `inPlace` keeps its inode, for file watchers. */
+  writeFile(path: string, content: string | Uint8Array, options?: Abortable & { inPlace?: boolean }): Promise<void>
   /** Sends the git work tree that contains `folder`, and installs its dependencies. The folder's copy becomes the working folder. */
   sync(folder?: string, options?: SyncOptions): Promise<void>
   /** Copies a local file or folder into a folder of the box. */

@@ -1,40 +1,111 @@
 /** The `Box` object. */
-import type { Connection } from '../box/connection.ts'
+import { posix } from 'node:path'
 import { BoxError } from '../box/errors.ts'
+import { runScript } from '../box/script.ts'
+import { isProcessBox } from '../box/transport.ts'
 import { openTunnel } from '../box/tunnel/index.ts'
-import { markReady } from '../cli/leasing/use-box.ts'
-import type { LeaseView } from '../model/wire/index.ts'
+import { type LeaseHandle, leaveIdle } from '../leasing/handle.ts'
+import type { ReleaseOptions } from '../leasing/release.ts'
+import type { UseOptions } from '../leasing/use.ts'
+import { unlessAborted } from '../lib/deadline.ts'
 import type { Box } from './api.ts'
-import { checkKeys, checkNumber } from './checks.ts'
+import { checkKeys, checkNumber, checkSeconds } from './checks.ts'
 import { exec, spawn } from './commands.ts'
+import { detachedOf } from './detached.ts'
+import { publicError } from './errors.ts'
 import { filesOf } from './files.ts'
-import { deleteBox, type Holder } from './holder.ts'
-import { startUse, unlessAborted } from './use.ts'
+import type { Use } from './use.ts'
 
-export const boxOf = async (
-  holder: Holder,
-  lease: LeaseView,
-  onDispose: 'release' | 'detach',
-  connect: (ended: AbortSignal) => Promise<Connection>,
-): Promise<Box> => {
-  const use = await startUse(holder, lease, connect)
+export interface Opening extends Pick<Use, 'io' | 'variables'>, Pick<UseOptions, 'signal' | 'renewal'> {
+  cwd?: string
+  closeSession: () => Promise<void>
+}
+
+/** @returns whether the deletion is verified */
+export const deleteBox = async (handle: LeaseHandle, options: Pick<ReleaseOptions, 'ifInUse' | 'signal'>): Promise<boolean> => {
+  const outcome = await handle.release({ ...options, box: 'delete', wait: 'always' })
+  if (outcome.code === 'deleted' || outcome.code === 'handed_over') return outcome.code === 'deleted'
+  const { id, cleanup } = outcome.lease
+  const why = cleanup.error ?? cleanup.heldBy ?? 'the wait ended first'
+  const next = handle.collector === 'cleanup' ? 'Finish it with "leasehold cleanup"' : `Check with "leasehold status ${id}"`
+  const unverified = `released lease ${id}, but its deletion is not verified: ${why}. ${next}`
+  handle.holder.reporter.warn(outcome.code === 'in_use' ? `lease ${id} was not released: ${outcome.why}` : unverified)
+  return false
+}
+
+const cwdOf = ({ connection: { access }, context, subfolder }: Use): string =>
+  posix.resolve(isProcessBox(access) || !('folder' in access) ? context.folder : access.folder, subfolder)
+
+/** This also shows that an existing box is alive. */
+const requireFolder = async (use: Use, signal: AbortSignal): Promise<void> => {
+  const folder = use.subfolder === '' ? '/' : cwdOf(use)
+  const answer = await use.connection.retrying(signal, (shell) =>
+    runScript({ ...shell, folder: null }, '[ -d "$1" ] || echo missing', [folder]),
+  )
+  if (answer !== '') throw new BoxError('file_not_found', `cwd: ${folder} is not a folder in the box`)
+}
+
+export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box> => {
+  const inUse = await handle.use({ ...opening, as: 'session' })
+  const { lease } = handle
+  const use: Use = {
+    handle,
+    context: handle.holder,
+    connection: inUse.connection,
+    io: opening.io,
+    subfolder: opening.cwd ?? '',
+    variables: opening.variables,
+    call: (signal, code, work) =>
+      inUse.call(signal, work).catch((error: unknown) => {
+        throw error === signal?.reason ? error : publicError(error, code)
+      }),
+  }
+  try {
+    await use.call(opening.signal, 'login_failed', (signal) => (handle.isNew ? use.connection.check(signal) : requireFolder(use, signal)))
+  } catch (error) {
+    await inUse.end()
+    throw error
+  }
+
   const tunnels = new Set<() => void>()
+  let closed: 'released' | 'detached' | null = null
   let releasing: Promise<{ deleted: boolean }> | null = null
   let detaching: Promise<void> | null = null
-  const close = async <T>(how: string, last: () => Promise<T>): Promise<T> => {
-    try {
-      for (const closeTunnel of tunnels) closeTunnel()
-      await use.end(new BoxError('box_closed', `the box of lease ${lease.id} was ${how}`))
-      return await last()
-    } finally {
-      await holder.close()
-    }
+  /** After a failure the session stays open for another try. */
+  const close = async <T>(how: 'released' | 'detached', last: () => Promise<T>): Promise<T> => {
+    closed = how
+    for (const closeTunnel of tunnels) closeTunnel()
+    await inUse.end(new BoxError('box_closed', `the box of lease ${lease.id} was ${how}`))
+    const result = await last()
+    await opening.closeSession()
+    return result
+  }
+  const release = (options: Pick<ReleaseOptions, 'ifInUse' | 'signal'>): Promise<{ deleted: boolean }> => {
+    releasing ??= close('released', async () => ({ deleted: await deleteBox(handle, options) })).catch((error: unknown) => {
+      releasing = null
+      throw error
+    })
+    return releasing
   }
   const box: Box = {
     id: lease.id,
+    get cwd() {
+      return cwdOf(use)
+    },
+    get endsAt() {
+      return new Date(handle.endsAt())
+    },
+    async extend(seconds, options = {}) {
+      checkKeys(options, ['idleTimeoutSeconds', 'signal'])
+      if (options.idleTimeoutSeconds !== undefined) checkSeconds('idleTimeoutSeconds', options.idleTimeoutSeconds)
+      inUse.ended.throwIfAborted()
+      await handle.extend({ ...options, bySeconds: checkSeconds('the time to add', seconds) })
+      return box.endsAt
+    },
     exec: (command, options) => exec(use, command, options),
     spawn: (command, options) => spawn(use, command, options),
-    ...filesOf(use, holder.cli),
+    ...detachedOf(use),
+    ...filesOf(use),
     async tunnel(port, options = {}) {
       checkKeys(options, ['localPort', 'signal'])
       const wanted = {
@@ -54,17 +125,16 @@ export const boxOf = async (
     async release(options = {}) {
       checkKeys(options, ['signal'])
       if (detaching) throw new BoxError('box_closed', `the box of lease ${lease.id} was detached; attach again to release it`)
-      releasing ??= close('released', async () => ({ deleted: await deleteBox(holder, lease, options.signal) }))
-      return releasing
+      return release({ ...options, ifInUse: 'release' })
     },
     async detach(options = {}) {
       checkKeys(options, ['signal'])
-      if (releasing) return
-      detaching ??= close('detached', async () => void (await markReady(holder.cli, holder.session, lease)))
+      if (closed === 'released') return
+      detaching ??= close('detached', () => leaveIdle(handle))
       await unlessAborted(detaching, options.signal)
     },
     async [Symbol.asyncDispose]() {
-      if (!releasing && !detaching) await box[onDispose]()
+      if (closed === null) await (handle.isNew ? release({ ifInUse: 'leave' }) : box.detach())
     },
   }
   return box

@@ -1,10 +1,9 @@
 /** Checks arguments, which may come from untyped code. Values are never shown, because they may be secrets. */
 import { invalidInput } from '../box/errors.ts'
-import { mostVariableBytes, ownVariable } from '../cli/transfer/options.ts'
 import type { LeaseRequest } from '../client/create.ts'
 import { isMapping } from '../lib/mapping.ts'
 import { nearest } from '../lib/nearest.ts'
-import { unsettable } from '../lib/shell-variables.ts'
+import { mostVariableBytes, ownVariable, unsettable } from '../lib/shell-variables.ts'
 import type { MachineSpec } from '../model/provision/machine.ts'
 import type { OpenOptions, SyncOptions } from './api.ts'
 
@@ -61,6 +60,11 @@ export const checkNumber = (name: string, value: number, least: number, most = I
   throw invalidInput(`${name} must be a number ${most === Infinity ? `of at least ${least}` : `from ${least} to ${most}`}`)
 }
 
+export const checkSeconds = (name: string, value: number): number => {
+  if (Number.isSafeInteger(value) && value > 0) return value
+  throw invalidInput(`${name} must be a whole number of seconds, at least 1`)
+}
+
 const machineTypes: Record<keyof MachineSpec, string> = {
   type: 'string',
   image: 'string',
@@ -102,10 +106,14 @@ export const checkRequest = (options: OpenOptions): LeaseRequest => {
   return { ...request, machine: typed(machine, machineTypes, 'machine.') }
 }
 
-/** A string such as 'false' must not count as `trust`. */
+/** A string such as 'false' must not count as true. */
+export const checkFlags = (options: object, ...names: string[]): void => {
+  for (const name of names) typed(options, { [name]: 'boolean' })
+}
+
 export const checkSyncOptions = (options: SyncOptions): void => {
   checkKeys(options, ['exclude', 'git', 'install', 'env', 'trust', 'signal'])
-  typed(options, { git: 'boolean', install: 'boolean', trust: 'boolean' })
+  checkFlags(options, 'git', 'install', 'trust')
   for (const pattern of [options.exclude ?? []].flat()) checkPath('each pattern of exclude', pattern)
 }
 

@@ -1,20 +1,18 @@
 /** `exec` and `spawn`. */
 import { PassThrough, Readable, Writable } from 'node:stream'
-import { type CommandOptions, type CommandResult, startCommand, statusesOfDeadBox } from '../box/command.ts'
-import { BoxError } from '../box/errors.ts'
-import { getLease, isGone } from '../box/lease/get.ts'
+import { type CommandOptions, startCommand } from '../box/command.ts'
 import { keepTail } from '../box/tail.ts'
-import { exitCodes } from '../cli/support/errors.ts'
+import { unlessAborted } from '../lib/deadline.ts'
 import { droppedOutput, failedStatus, mostUnreadBytes, type Stdio } from '../lib/remote/transport.ts'
 import { lookUpCommand } from '../lib/shell-lookup.ts'
 import type { BoxProcess, ExecOptions, ExecResult, Exit, SpawnOptions } from './api.ts'
 import { checkBytes, checkKeys, checkNumber, checkPath, checkVariables, checkWords } from './checks.ts'
-import { unlessAborted, type Use } from './use.ts'
+import type { Use } from './use.ts'
 
 const spawnKeys = ['cwd', 'env', 'timeoutMs', 'signal']
 
-/** How long a result waits for the coordinator to say whether the lease has ended. */
-const askMs = 5000
+/** As with `timeout`. */
+const timedOutStatus = 124
 
 const enterScript = `cd -- "$1" || exit ${failedStatus}\nshift\n${lookUpCommand}exec "$@"`
 
@@ -26,31 +24,18 @@ const checked = (command: readonly string[], { cwd, env, timeoutMs }: SpawnOptio
   timeoutMs: timeoutMs === undefined ? undefined : checkNumber('timeoutMs', timeoutMs, 1),
 })
 
-/** @throws unless the status is the command's own */
-const exitOf = async ({ context, connection: { lease } }: Use, end: CommandResult): Promise<Exit> => {
-  const { state, status, problem, endedBy } = end
-  if (endedBy !== null && state === 'unknown') throw new BoxError('kill_failed', `${problem}; it may still be running`)
-  if (endedBy === null && statusesOfDeadBox.includes(status)) {
-    const latest = await getLease(context.client, lease.id, undefined, AbortSignal.timeout(askMs)).catch(() => lease)
-    if (isGone(latest)) throw new BoxError('lease_ended', `lease ${lease.id} has ended, so the command has no result`)
-  }
-  if (state === 'unknown' || (end.outputLost && endedBy === null))
-    throw new BoxError('connection_lost', problem ?? 'the connection was lost; the command may still be running, and was not retried')
-  if (state === 'not-started' && problem !== null) throw new BoxError('box_unreachable', problem)
-  if (problem !== null) context.reporter.warn(problem)
-  return { exitCode: endedBy === 'timeout' ? exitCodes.timedOut : status, timedOut: endedBy === 'timeout' }
-}
-
 /** @param kill terminates the command like `signal`, but leaves it a result */
 const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal, kill?: AbortSignal): Promise<Exit> => {
+  use.handle.checkTimeout(command.timeoutMs)
   const either = kill ? AbortSignal.any([signal, kill]) : signal
   const variables = { ...use.variables, ...command.variables }
   const { result } = startCommand(use.connection, { ...command, variables, subfolder: use.subfolder, stdio, signal: either })
   use.connection.prepareCommand()
-  const end = await result
-  const exit = await exitOf(use, end)
-  if (end.endedBy === 'abort') signal.throwIfAborted()
-  return exit
+  const { status, problem, failure, endedBy } = await result
+  if (failure) throw failure
+  if (problem !== null) use.context.reporter.warn(problem)
+  if (endedBy === 'abort') signal.throwIfAborted()
+  return { exitCode: endedBy === 'timeout' ? timedOutStatus : status, timedOut: endedBy === 'timeout' }
 }
 
 export const exec = async (use: Use, words: readonly string[], options: ExecOptions = {}): Promise<ExecResult> => {

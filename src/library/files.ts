@@ -1,21 +1,20 @@
 /** Single files, copies and the sync. */
-import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { isAbsolute, join, posix, resolve } from 'node:path'
+import { existsSync, statSync } from 'node:fs'
+import { isAbsolute, resolve } from 'node:path'
 import { gitVariables } from '../box/command.ts'
 import { BoxError, invalidInput } from '../box/errors.ts'
 import { installIfChanged } from '../box/install.ts'
 import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts'
 import { readBoxFile } from '../box/transfer/read-file.ts'
 import { syncWorkTree } from '../box/transfer/sync.ts'
+import { writeBoxFile } from '../box/transfer/write-file.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { findYamlFile } from '../leasing/settings/config-file.ts'
 import { readRepoFile } from '../leasing/repo/file.ts'
 import { installApproval, isApproved } from '../leasing/settings/approvals.ts'
-import type { Cli } from '../cli/support/cli.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import type { Abortable, Box, SyncOptions } from './api.ts'
-import { checkBytes, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
+import { checkBytes, checkFlags, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
 import type { Use } from './use.ts'
 
 const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<Copied>): Promise<void> => {
@@ -27,7 +26,7 @@ const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<C
   for (const warning of warnings) use.context.reporter.warn(warning)
 }
 
-const sync = async (use: Use, cli: Cli, given: string, options: SyncOptions): Promise<void> => {
+const sync = async (use: Use, given: string, options: SyncOptions): Promise<void> => {
   checkSyncOptions(options)
   const { connection } = use
   const folder = resolve(checkPath('the folder', given))
@@ -36,10 +35,10 @@ const sync = async (use: Use, cli: Cli, given: string, options: SyncOptions): Pr
   const context = { ...use.context, folder }
   const isLocal = isProcessBox(connection.access)
   await use.call(options.signal, 'sync_failed', async (signal) => {
-    const file = findYamlFile(repositoryRoot(folder), '.leasehold', cli.warn)
+    const file = findYamlFile(repositoryRoot(folder), '.leasehold', (text) => context.reporter.warn(text))
     const defaults = file === null ? {} : (await readRepoFile(file)).defaults
     const install = options.install !== false && defaults.install
-    if (file !== null && install && isLocal && !options.trust && !isApproved(cli.io, installApproval(file, install)))
+    if (file !== null && install && isLocal && !options.trust && !isApproved(use.io, installApproval(file, install)))
       throw new BoxError(
         'approval_needed',
         `${file} runs ${JSON.stringify(install.run)} on this machine, without a sandbox. Approve it by running ` +
@@ -49,13 +48,13 @@ const sync = async (use: Use, cli: Cli, given: string, options: SyncOptions): Pr
     const git = options.git ?? defaults.sync === 'git'
     const prefix = await syncWorkTree(context, connection, { git, excludes, limitBytes: defaults.syncLimit }, signal)
     use.subfolder = isLocal ? folder : prefix
-    use.variables = gitVariables(connection, git)
+    use.variables = { ...gitVariables(connection, git), ...use.variables }
     if (install) await installIfChanged(context, connection, install, { variables: { ...use.variables, ...variables }, signal })
   })
 }
 
-export const filesOf = (use: Use, cli: Cli): Pick<Box, 'readFile' | 'writeFile' | 'sync' | 'upload' | 'download'> => ({
-  sync: (folder = '.', options = {}) => sync(use, cli, folder, options),
+export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' | 'upload' | 'download'> => ({
+  sync: (folder = '.', options = {}) => sync(use, folder, options),
   async readFile(path, options = {}) {
     checkKeys(options, ['maxBytes', 'signal'])
     checkPath('the path', path)
@@ -67,16 +66,11 @@ export const filesOf = (use: Use, cli: Cli): Pick<Box, 'readFile' | 'writeFile' 
   async writeFile(path, content, options = {}) {
     if (/(^|\/)\.{0,2}$|^~$/.test(checkPath('the path', path))) throw invalidInput(`${path} is a folder; name a file in it`)
     const bytes = checkBytes('the content', content)
-    await copy(use, options, async (how) => {
-      const stage = mkdtempSync(join(tmpdir(), 'leasehold-'))
-      try {
-        const source = join(stage, posix.basename(path))
-        writeFileSync(source, bytes)
-        return await copyIn(how, source, posix.dirname(path))
-      } finally {
-        rmSync(stage, { recursive: true, force: true })
-      }
-    })
+    checkKeys(options, ['inPlace', 'signal'])
+    checkFlags(options, 'inPlace')
+    await use.call(options.signal, 'transfer_failed', (signal) =>
+      writeBoxFile(use.connection.shell(signal, use.subfolder), path, bytes, options.inPlace ? 'in-place' : 'replace'),
+    )
   },
   async upload(source, folder = '.', options = {}) {
     // Not normalized, because a final `/.` stands for a folder's contents.

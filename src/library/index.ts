@@ -1,20 +1,20 @@
-/** The export `leasehold/box`: `src/box` behind the settings and the direct mode of the command line. */
-import { connect } from '../box/connection.ts'
+/** The export `leasehold/box`: a lease handle and its box, with checked arguments and documented errors. */
+import { homedir } from 'node:os'
+import { silentReporter } from '../box/context.ts'
 import { BoxError, invalidInput } from '../box/errors.ts'
-import { getLease } from '../box/lease/get.ts'
-import { createLease } from '../cli/leasing/create-lease.ts'
-import { beat } from '../client/heartbeat.ts'
-import { patiently } from '../client/index.ts'
+import { acquireLease, attachLease, usability } from '../leasing/handle.ts'
+import { createHolder, type Holder } from '../leasing/holder.ts'
+import { noticeText } from '../leasing/notices.ts'
+import { openSharedSession } from '../leasing/shared-session.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type * as api from './api.ts'
-import { boxOf } from './box.ts'
-import { checkKeys, checkRequest, requestTypes } from './checks.ts'
+import { boxOf, deleteBox, type Opening } from './box.ts'
+import { checkKeys, checkPath, checkRequest, checkVariables, requestTypes } from './checks.ts'
 import { publicError } from './errors.ts'
-import { deleteBox, type Holder, openHolder } from './holder.ts'
 
 export * from './api.ts'
 
-const attachKeys = ['provider', 'url', 'token', 'environment', 'onWarning', 'signal'] satisfies (keyof api.AttachOptions)[]
+const sharedKeys = ['provider', 'url', 'token', 'env', 'environment', 'onWarning', 'signal'] satisfies (keyof api.AttachOptions)[]
 
 const refuseUnnamedProcess = (lease: LeaseView, { provider }: api.AttachOptions): void => {
   if (lease.provider !== 'process' || provider === 'process') return
@@ -24,54 +24,63 @@ const refuseUnnamedProcess = (lease: LeaseView, { provider }: api.AttachOptions)
   )
 }
 
-const withHolder = async (
-  options: api.AttachOptions,
-  open: (holder: Holder, signal: AbortSignal) => Promise<api.Box>,
-): Promise<api.Box> => {
-  const { signal = new AbortController().signal } = options
+const withHolder = async (options: api.AttachOptions, open: (holder: Holder, opening: Opening) => Promise<api.Box>): Promise<api.Box> => {
+  const { url, token, environment = process.env, onWarning, signal = new AbortController().signal } = options
+  const variables = checkVariables(options.env)
   signal.throwIfAborted()
-  let holder: Holder | undefined
+  const warn = (text: string): void => onWarning?.(text)
+  const io = {
+    environment: { ...environment, ...(url && { LEASEHOLD_URL: url }), ...(token && { LEASEHOLD_TOKEN: token }) },
+    folder: process.cwd(),
+    home: environment['HOME'] || homedir(),
+  }
+  const { session, close } = await openSharedSession(io, warn).catch((error: Error) => {
+    throw Object.assign(invalidInput(error.message), { cause: error })
+  })
   try {
-    holder = await openHolder(options)
-    return await open(holder, signal)
+    const holder = createHolder(session, {
+      // A process box inherits this environment.
+      environment: { ...environment, LEASEHOLD_TOKEN: undefined, LEASEHOLD_LEASE_TOKEN: undefined },
+      folder: io.folder,
+      now: Date.now,
+      reporter: { ...silentReporter, notice: warn, warn },
+      notify: (notice) => warn(noticeText(notice)),
+    })
+    return await open(holder, { io, variables, signal, closeSession: close })
   } catch (error) {
-    await holder?.close()
+    await close()
     signal.throwIfAborted()
-    throw publicError(error, holder ? 'create_failed' : 'invalid_input')
+    throw publicError(error, 'create_failed')
   }
 }
 
 export const openBox: typeof api.openBox = async (options = {}) => {
-  checkKeys(options, [...Object.keys(requestTypes), ...attachKeys])
+  checkKeys(options, [...Object.keys(requestTypes), ...sharedKeys])
   const given = checkRequest(options)
-  return await withHolder(options, async (holder, signal) => {
-    const { cli, session, keeper, context } = holder
-    const project = session.settings.project.value
-    const request = { ...(project && { project }), ...given, withholdToken: true }
-    const { lease } = await createLease({ quiet: true }, { cli, ...session, keeper, request, fixedID: null, signal })
+  return await withHolder(options, async (holder, opening) => {
+    const project = holder.settings.project.value
+    const handle = await acquireLease(holder, { ...(project && { project }), ...given, withholdToken: true }, opening)
     try {
-      refuseUnnamedProcess(lease, options)
-      return await boxOf(holder, lease, 'release', (ended) =>
-        connect(context, lease, { signal: AbortSignal.any([signal, ended]), isNew: true }),
-      )
+      refuseUnnamedProcess(handle.lease, options)
+      return await boxOf(handle, opening)
     } catch (error) {
-      await deleteBox(holder, lease).catch((failure: Error) => cli.warn(`failed to release lease ${lease.id}: ${failure.message}`))
+      const warn = ({ message }: Error): void => holder.reporter.warn(`failed to release lease ${handle.lease.id}: ${message}`)
+      await deleteBox(handle, { ifInUse: 'release' }).catch(warn)
       throw error
     }
   })
 }
 
 export const attachBox: typeof api.attachBox = async (id, options = {}) => {
-  checkKeys(options, attachKeys)
+  checkKeys(options, [...sharedKeys, 'cwd'])
   if (typeof id !== 'string' || id === '') throw invalidInput('attachBox needs the id or slug of a lease')
-  return await withHolder(options, async (holder, signal) => {
-    const { client, claims } = holder.context
-    const found = await getLease(client, id, claims, signal)
-    if (found.state === 'provisioning') throw new BoxError('box_unreachable', `lease ${found.id} is not ready yet; retry when it is active`)
-    if (found.state !== 'active') throw new BoxError('lease_ended', `lease ${found.id} is ${found.state}; open a new box`)
-    refuseUnnamedProcess(found, options)
-    const expected = options.provider === undefined ? {} : { expectedProvider: options.provider }
-    const lease = await beat(client, found.id, expected, { ...patiently, signal })
-    return boxOf(holder, lease, 'detach', (ended) => connect(holder.context, lease, { signal: AbortSignal.any([signal, ended]) }))
+  const cwd = options.cwd === undefined ? '' : checkPath('cwd', options.cwd)
+  return await withHolder(options, async (holder, opening) => {
+    const handle = await attachLease(holder, id, opening.signal)
+    const [{ lease }, found] = [handle, usability(handle)]
+    if (found === 'not_ready') throw new BoxError('box_unreachable', `lease ${lease.id} is not ready yet; retry when it is active`)
+    if (found !== 'active') throw new BoxError('lease_ended', `lease ${lease.id} is ${lease.state}; open a new box`)
+    refuseUnnamedProcess(lease, options)
+    return boxOf(handle, { ...opening, cwd, renewal: options.provider === undefined ? {} : { expectedProvider: options.provider } })
   })
 }

@@ -10,6 +10,8 @@ export interface ProviderOptions {
   /** Where local boxes keep their files. */
   boxesFolder: string
   installation: InstallationId
+  /** The caller's `LEASEHOLD_*` settings, which take precedence over those of the process for a new backend. */
+  environment?: (() => Readonly<Record<string, string | undefined>>) | undefined
 }
 
 export interface ProviderDescriptor extends ProviderDefaults {
@@ -34,10 +36,10 @@ export interface ProviderPackage extends ProviderDescriptor {
 const descriptors: ProviderDescriptor[] = [
   {
     name: 'process',
-    load: async ({ boxesFolder, installation }) =>
-      (await import('./process/index.ts')).createProcessProvider({ dataFolder: boxesFolder, installation }),
+    load: async ({ boxesFolder, installation, environment }) =>
+      (await import('./process/index.ts')).createProcessProvider({ dataFolder: boxesFolder, installation, environment }),
   },
-  { name: 'docker', load: async ({ installation }) => (await import('./docker/index.ts')).createDockerProvider({ installation }) },
+  { name: 'docker', load: async (options) => (await import('./docker/index.ts')).createDockerProvider(options) },
   { name: 'simulated', load: async ({ dataFolder }) => (await import('./simulated/index.ts')).createSimulatedProvider({ dataFolder }) },
   {
     name: 'aws',

@@ -26,7 +26,7 @@ import { syncPath } from '../lib/sync-path.ts'
 import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
-import { hasLiveRun, lockRun } from './run-locks.ts'
+import { hasLiveRun, lockRun, type RunKind } from './run-locks.ts'
 
 const maximumClaimBytes = 1024 * 1024
 const maximumProblems = 100
@@ -57,8 +57,8 @@ export interface LockedClaim {
   /** The public half of the lease's SSH key pair, which is created on the first call. */
   sshPublicKey(): string
   /** Counts this process as running a command in the box, until it calls the result or dies. */
-  lockRun(): Promise<() => void>
-  hasLiveRun(): Promise<boolean>
+  lockRun(kind?: RunKind): Promise<() => void>
+  hasLiveRun(kind?: RunKind): Promise<boolean>
 }
 
 export interface ClaimStore {
@@ -132,8 +132,8 @@ export const openClaims = (data: string): ClaimStore => {
             write,
             remove,
             sshPublicKey: () => ensureKeyPair(privateFiles(leaseID).sshKey),
-            lockRun: () => lockRun(locks, leaseID),
-            hasLiveRun: () => hasLiveRun(locks, leaseID),
+            lockRun: (kind) => lockRun(locks, leaseID, kind),
+            hasLiveRun: (kind) => hasLiveRun(locks, leaseID, kind),
           })
         } finally {
           if (read(leaseID).kind === 'none') {

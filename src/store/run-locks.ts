@@ -7,23 +7,26 @@ import { join } from 'node:path'
 import { hex } from '../lib/ids.ts'
 import { tryFileLock } from './claim-lock.ts'
 
+/** `run`: a command is running. `session`: a program has the box open, and may be idle. */
+export type RunKind = 'run' | 'session'
+
 const discard = (file: string, release: () => void): void => {
   release()
   rmSync(file, { force: true })
 }
 
 /** @returns what to call, once, when the command has ended */
-export const lockRun = async (folder: string, leaseID: string): Promise<() => void> => {
-  const file = join(folder, `${leaseID}.${hex(8)}.run`)
+export const lockRun = async (folder: string, leaseID: string, kind: RunKind = 'run'): Promise<() => void> => {
+  const file = join(folder, `${leaseID}.${hex(8)}.${kind}`)
   const release = await tryFileLock(file)
   if (release === null) throw new Error(`${file} could not be locked`)
   return () => discard(file, release)
 }
 
 /** Also removes the files of runs that died. */
-export const hasLiveRun = async (folder: string, leaseID: string): Promise<boolean> => {
+export const hasLiveRun = async (folder: string, leaseID: string, kind: RunKind = 'run'): Promise<boolean> => {
   let live = false
-  for (const name of readdirSync(folder).filter((one) => one.startsWith(`${leaseID}.`) && one.endsWith('.run'))) {
+  for (const name of readdirSync(folder).filter((one) => one.startsWith(`${leaseID}.`) && one.endsWith(`.${kind}`))) {
     const file = join(folder, name)
     const release = await tryFileLock(file)
     if (release === null) live ||= existsSync(file)

@@ -1,5 +1,6 @@
 /** Cut links, full disks and dead lock holders, with the real scripts and a folder of this machine as the box. */
 import { execFileSync, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough, Transform } from 'node:stream'
@@ -40,7 +41,8 @@ const cutAfter = (limit) => {
     const channel = await box.open(words)
     const stdin = cutter()
     stdin.pipe(channel.stdin.on('error', () => {}))
-    return { ...channel, stdin, stdout: channel.stdout.pipe(cutter()) }
+    const stdout = channel.stdout.pipe(cutter())
+    return { ...channel, stdin, stdout, closed: once(stdout, 'end').then(() => channel.closed) }
   }
   return { ...box, open }
 }

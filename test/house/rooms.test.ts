@@ -47,6 +47,7 @@ const samples = [
   ['box', '../client/x.ts', '../leasing/x.ts'],
   ['leasing', '../box/x.ts', '../engine/x.ts'],
   ['leasing/direct', '../../engine/x.ts', '../../cli/x.ts'],
+  ['library', '../leasing/x.ts', '../cli/x.ts'],
   ['cli', 'commander', 'fastify'],
   ['cli', '../leasing/x.ts', '../api/x.ts'],
   ['cli/serve', '../../api/x.ts', '../../main.ts'],

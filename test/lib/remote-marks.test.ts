@@ -5,7 +5,7 @@ import { markReader } from '../../src/lib/remote/marks.ts'
 it('separates marks from data wherever the stream is cut', () => {
   const data = fc.array(fc.constantFrom('\xf8', '\xf8ta', 'x', '0', '\n')).map((parts) => parts.join(''))
   const property = fc.property(data, data, fc.integer({ min: 1, max: 20 }), (before, after, size) => {
-    const stream = Buffer.from(`${before}\xf8tag00000255${after}`, 'latin1')
+    const stream = Buffer.from(`${before}\xf8tag255;${after}`, 'latin1')
     let seen = ''
     const read = markReader(
       'tag',

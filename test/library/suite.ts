@@ -159,14 +159,12 @@ export const worksFromCode = (mode, prepare, { hasConnection = true, deleted = t
   it('deletes the box of a killed caller when it expires, and not before', async () => {
     const caller = startCaller(
       `const { stdout, exited } = await box.spawn(['sh', '-c', 'echo $$; exec sleep 600'])
-      stdout.once('data', (pid) => console.log(box.id, Number(pid)))
+      stdout.once('data', () => console.log(box.id))
       await exited`,
       mode === 'direct' ? 12 : 600,
     )
     await caller.printed('\n')
-    const [id, pid] = caller.said.out.trim().split(' ')
-    // The machine behind sshd is simulated, so its deletion ends no process.
-    if (world.options.provider === 'sshd') onTestFinished(() => void process.kill(Number(pid), 'SIGKILL'))
+    const id = caller.said.out.trim()
     const reason = async (...more) => (await world.json('cleanup', ...more)).decisions.find(({ leaseID }) => leaseID === id).reason
     if (mode === 'direct') await until(async () => (await reason('--dry-run')) === 'in_use', 'a heartbeat marks the box as running')
     caller.child.kill('SIGKILL')

@@ -9,10 +9,10 @@ import { boxAt } from '../cli/boxes/box.ts'
 import { startSshBox } from '../cli/boxes/sshd.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
 
-/** @param prepare returns the `provider`, and optionally its `settings`, `env`, `cut` and `close` */
+/** @param prepare returns the `provider`, and optionally its `settings`, `env`, `close`, and faults such as `cut` */
 export const openWorld = async (mode, prepare) => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-library-')))
-  const { provider, settings = {}, env = {}, cut, close } = await prepare(root)
+  const { provider, settings = {}, env = {}, close, ...faults } = await prepare(root)
   const environment = { PATH: process.env.PATH, HOME: root, XDG_STATE_HOME: root, LEASEHOLD_DATA: root, ...env }
   const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
   const user = boxAt(root, '', environment)
@@ -25,8 +25,8 @@ export const openWorld = async (mode, prepare) => {
   if (provider !== 'process') await json('backend', 'add', 'boxes', '--provider', provider, '--default', ...set)
   return {
     ...user,
+    ...faults,
     json,
-    cut,
     options: { provider, environment },
     async close() {
       await coordinator?.stop()
@@ -39,12 +39,12 @@ export const openWorld = async (mode, prepare) => {
 export const onProcess = () => ({ provider: 'process' })
 
 export const onSshd = (shape?) => async (root) => {
-  const { access, cut, close } = await startSshBox(root, '', shape)
+  const { access, cut, stall, close } = await startSshBox(root, '', shape)
   writeFileSync(join(root, 'address.json'), JSON.stringify(access))
-  return { provider: 'sshd', env: { LEASEHOLD_PROVIDER_PACKAGES: join(import.meta.dirname, 'sshd-provider.ts') }, cut, close }
+  return { provider: 'sshd', env: { LEASEHOLD_PROVIDER_PACKAGES: join(import.meta.dirname, 'sshd-provider.ts') }, cut, stall, close }
 }
 
-/** Passes connections on, until `cut` drops the open ones. */
+/** Passes connections on, until `cut` drops the open ones or `stall` makes them silent. */
 export const startRelay = async (address, target) => {
   const sockets = new Set()
   const server = createServer({ allowHalfOpen: true }, (client) => {
@@ -54,7 +54,8 @@ export const startRelay = async (address, target) => {
   })
   await once(server.listen(address), 'listening')
   const cut = () => sockets.forEach((socket) => socket.destroy())
-  return { address: server.address(), cut, close: () => (cut(), void server.close()) }
+  const stall = () => sockets.forEach((socket) => socket.unpipe())
+  return { address: server.address(), cut, stall, close: () => (cut(), void server.close()) }
 }
 
 /** BusyBox alone, as in Alpine. */
@@ -69,5 +70,11 @@ export const onDocker = (engine) => async (root) => {
   makeBusybox(root, host, image)
   const relay = await startRelay({ path }, { path: host.replace('unix://', '') })
   const close = () => (relay.close(), execFileSync('docker', ['--host', host, 'rmi', '--force', image]))
-  return { provider: 'docker', settings: { host: `unix://${path}`, image, pull: 'never', runtime: 'runc' }, cut: relay.cut, close }
+  return {
+    provider: 'docker',
+    settings: { host: `unix://${path}`, image, pull: 'never', runtime: 'runc' },
+    cut: relay.cut,
+    stall: relay.stall,
+    close,
+  }
 }

@@ -165,6 +165,20 @@ describe.each(Object.keys(sources))('the package installed from %s', (source) =>
     expect([loaded.includes('bundle/box'), loaded.includes('bundle/engine')]).toEqual([true, false])
   })
 
+  it.runIf(tier === 'release')('installs beside the next vitest, and runs under Jest and in esbuild bundles', async () => {
+    const folder = project('others')
+    mkdirSync(folder)
+    await sh(project(), 'npm install --no-audit vitest@5 jest@30 esbuild@0.28')
+    const use = "openBox({ provider: 'process' }).then((box) => box.exec(['echo', 'hi']).finally(() => box.release()))"
+    writeFileSync(join(folder, 'app.mjs'), `import { openBox } from 'leasehold/box'\n${use}.then(({ stdout }) => console.log(stdout))`)
+    const test = `test('runs', async () => expect((await require('leasehold/box').${use}).stdout).toBe('hi\\n'), 90000)`
+    writeFileSync(join(folder, 'box.test.js'), test)
+    const script = `"$NODE" ../node_modules/.bin/jest box.test.js
+      npx esbuild app.mjs --bundle --platform=node --outfile=${here}/app.cjs && "$NODE" ${here}/app.cjs
+      npx esbuild app.mjs --bundle --platform=node --format=esm --outfile=${here}/app.mjs && "$NODE" ${here}/app.mjs`
+    expect(await sh(folder, script, { NODE: process.execPath })).toBe('hi\n\nhi\n\n')
+  })
+
   if (tier === 'release')
     withDocker("the box library's guide", () => {
       it('has examples that run', { timeout: 300_000 * patience }, async () => {

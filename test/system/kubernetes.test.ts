@@ -4,6 +4,7 @@ import { installsChart } from '../deploy/chart.ts'
 import { runsCommands, worksInPodFromCode } from '../providers/kubernetes/commands.ts'
 import { meetsCompanyRules } from '../providers/kubernetes/company.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
+import { endsTruthfullyInPod } from '../providers/kubernetes/endings.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
 import { explainsTrouble } from '../providers/kubernetes/trouble.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
@@ -27,6 +28,7 @@ kubernetesSuite('on a real cluster', () => {
   describe.runIf(tier === 'release')('commands', () => {
     runsCommands(() => cluster)
     worksInPodFromCode(() => cluster)
+    endsTruthfullyInPod(() => cluster)
   })
   describe.runIf(tier === 'release')('pods that wait or die', () => {
     explainsTrouble(() => cluster)

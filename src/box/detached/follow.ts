@@ -52,3 +52,14 @@ export const outputReader = (
     return part
   }
 }
+
+/** All output so far, in one part. A command can write faster than this reads, so it stops after the box's four segments. */
+export const readExisting = async (read: ReturnType<typeof outputReader>): Promise<Detached | null> => {
+  const outputs: Buffer[] = []
+  for (;;) {
+    const part = await read(0)
+    if (part === null) return null
+    outputs.push(part.output)
+    if (!part.hasMore || outputs.length > 4) return { ...part, output: Buffer.concat(outputs) }
+  }
+}

@@ -44,16 +44,15 @@ export const startDetached = async (connection: Connection, command: DetachedCom
   const settings = [`${hex(6)} ${programName(words)} ${job}`, connection.access.kind === 'session' ? 'stay' : 'setsid']
   const line = ['/bin/sh', '-c', startScript, 'leasehold', ...placesOf(connection), ...settings, ...words]
   const { variables = {}, subfolder = '', input = '' } = command
-  const { state, status, stderr, problem } = await runCommand(connection, { words: line, variables, subfolder, input, signal })
+  const { state, status, stderr, problem, failure } = await runCommand(connection, { words: line, variables, subfolder, input, signal })
   signal.throwIfAborted()
   if (status === 0) return
+  if (hasCode(failure, 'lease_ended', 'box_dead')) throw failure
   const why = firstLines(`${stderr}${problem ?? ''}`) || `exit status ${status}`
   throwIfNoProgram(status, why)
+  const busy = `lease ${id} is still running a detached command, and can have only one`
   if (status === busyStatus)
-    throw new BoxError(
-      'detached_running',
-      `lease ${id} is still running a detached command, and can have only one. Add --replace, or stop it with "leasehold kill ${slug}"`,
-    )
+    throw new BoxError('detached_running', `${busy}. Add --replace, or stop it with "leasehold kill ${slug}"`, { why: busy })
   if (status === unwritableStatus || state === 'not-started') throw new BoxError('start_failed', `the command was not started: ${why}`)
   throw new BoxError('connection_lost', `the start of the command was not confirmed: ${why}`)
 }

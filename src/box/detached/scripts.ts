@@ -1,60 +1,14 @@
 /**
- * The scripts that run and read a detached command. Its folder holds `about`, `pid`, `began`, the output in numbered segments `out.N`, and at the
+ * The scripts that run and read a detached command. Its folder holds `about`, `pid`, `init`, `began`, the output in numbered segments `out.N`, and at the
  * end `status`. Variables have private names wherever the command would inherit them.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import { shellScript } from '../../lib/shell-script.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { turnFunctions } from '../turns.ts'
 
-/** `$1` and `$2` are the two places for the folder. A process id counts only within the boot that recorded it. */
-const locate = `_lh_job=$1
-[ -d "$1" ] || { [ ! -d "$2" ] && [ -w "\${1%/*}" ]; } || _lh_job=$2
-shift 2
-_lh_boot=
-{ read -r _lh_boot < /proc/sys/kernel/random/boot_id; } 2> /dev/null
-_lh_alive() {
-  { read -r _lh_pid _lh_then < "$_lh_job/pid" && [ "$_lh_then" = "$_lh_boot" ] && kill -0 "$_lh_pid"; } 2> /dev/null
-}`
-
-/**
- * `dd` writes each read at once, unlike `head`. A segment has 4 to 5 MB, and four are kept. Output that cannot be written, as on a full
- * disk, is dropped, so that the command neither blocks nor gets SIGPIPE. A rename notes that, because it needs no space.
- */
-const rotate = `trap '' HUP INT QUIT TERM
-cd "$_lh_job" || exit
-segment=0 size=0
-while :; do
-  if ! true >> "out.$segment"; then
-    [ "$(dd bs=32000 count=1 | wc -c)" -gt 0 ] || break
-  elif dd bs=32000 count=31 >> "out.$segment"; then
-    before=$size size=$(($(wc -c < "out.$segment")))
-    [ "$size" != "$before" ] || break
-    [ "$size" -ge 4000000 ] || continue
-    segment=$((segment + 1)) size=0
-    rm -f "out.$((segment - 4))"
-    continue
-  elif [ $? != 1 ]; then
-    break
-  fi
-  [ ! -e whole ] || mv whole dropped
-done
-cat`
-
-/** It outlives the signals that a command sends to its own process group. The status overwrites a reserved block, so it fits on a full disk. */
-const supervisor = `_lh_job=$1
-echo "$$ $2" 1<> "$_lh_job/pid" || exit
-shift 2
-trap : HUP INT QUIT TERM
-echo started
-exec > /dev/null
-{
-  trap : HUP INT QUIT TERM
-  _lh_began=$(date +%s)
-  (exec "$@") 2>&1
-  echo "$? $(($(date +%s) - _lh_began))" 1<> "$_lh_job/status.new" && mv "$_lh_job/status.new" "$_lh_job/status"
-} | (
-${rotate}
-)`
+const locate = shellScript('./locate.sh', import.meta.url)
+const supervisor = shellScript('./supervise.sh', import.meta.url)
 
 export const busyStatus = 75
 export const unwritableStatus = 73
@@ -72,9 +26,9 @@ ${turnFunctions}
 _lh_take_turn "$_lh_job-start" || exit ${unwritableStatus}
 [ -s "$_lh_job/status" ] || ! _lh_alive || exit ${busyStatus}
 rm -rf "$_lh_job" && mkdir -m 700 "$_lh_job" && (
-  cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && date +%s > began && echo "$_lh_about" | cat > about
+  cd "$_lh_job" && touch out.0 whole && echo | cat > status.new && echo | cat > pid && echo | cat > init && date +%s > began && echo "$_lh_about" | cat > about
 ) || { rm -rf "$_lh_job"; exit ${unwritableStatus}; }
-set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$_lh_boot" "$@"
+set -- /bin/sh -c ${quote(supervisor)} leasehold "$_lh_job" "$@"
 ! env --default-signal=INT,QUIT true 2> /dev/null || set -- env --default-signal=INT,QUIT "$@"
 [ "$_lh_session" = stay ] || ! command -v setsid > /dev/null || set -- setsid "$@"
 [ "$(

@@ -17,12 +17,23 @@ export const explainEnd = async (
 ): Promise<string | null> => {
   try {
     const lease = await getLease(client, id, undefined, AbortSignal.timeout(budgetMs))
-    const how = await howItEnded(client, lease, command === 'ended', nowMs)
-    return how === null ? null : `lease ${id} (${lease.slug}) ${how}; ${fate(lease, command)}`
+    const end = await describeEnd(client, lease, command, nowMs)
+    return end === null ? null : `${end}; ${fate(lease, command)}`
   } catch {
     // The release that follows reports an unreachable coordinator.
     return null
   }
+}
+
+/** Such as `lease lh_… (slug) reached its TTL`. Null if the lease has not ended. */
+export const describeEnd = async (
+  client: Client,
+  lease: LeaseView,
+  command: 'ended' | 'running',
+  nowMs: number,
+): Promise<string | null> => {
+  const how = await howItEnded(client, lease, command === 'ended', nowMs)
+  return how === null ? null : `lease ${lease.id} (${lease.slug}) ${how}`
 }
 
 const fate = ({ cleanup }: LeaseView, command: 'ended' | 'running'): string => {

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { invalidInput } from '../errors.ts'
+import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
 
 /** The GitHub Action sets this to the job's workspace. In a job container that belongs to another user, which git would refuse. */
@@ -22,10 +22,10 @@ const failure = (folder: string, stderr: string): Error => {
     .replaceAll(/^fatal: /gm, '')
     .trim()
     .replaceAll(/\s*\n\s*/g, ' ')
-  return invalidInput(
+  return invalidSync(
     /not a git repository/.test(why)
-      ? `--sync needs a git work tree, and ${folder} is not in one. Change to a repository, or run "git init"`
-      : `--sync needs a git work tree, and git failed in ${folder}: ${why}`,
+      ? `needs a git work tree, and ${folder} is not in one. Change to a repository, or run "git init"`
+      : `needs a git work tree, and git failed in ${folder}: ${why}`,
   )
 }
 
@@ -39,7 +39,7 @@ export const gitIn =
       const safely = ['-c', 'core.fsmonitor=false', ...trusting(folder, environment[workspaceVariable])]
       execFile('git', [...safely, ...words], options, (error, stdout, stderr) => {
         if (error === null) resolve(stdout)
-        else reject(error.code === 'ENOENT' ? invalidInput('--sync needs git, which was not found; install it') : failure(folder, stderr))
+        else reject(error.code === 'ENOENT' ? invalidSync('needs git, which was not found; install it') : failure(folder, stderr))
       })
         .stdin?.on('error', () => {})
         .end(input)

@@ -3,7 +3,7 @@ import { existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
 import { join, relative } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parentOf } from '../../model/repo/sync.ts'
-import { invalidInput } from '../errors.ts'
+import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
 import { gitIn } from './git.ts'
 
@@ -69,7 +69,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, patter
       const stat = isFolder(parent) ? statOf(path) : undefined
       if (stat?.isFile() || stat?.isSymbolicLink()) tree.files.set(path, localFile(stat, nowMs))
       else if (stat === undefined && path.includes('\uFFFD'))
-        throw invalidInput(`--sync cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
+        throw invalidSync(`cannot send ${path}: its name is not UTF-8. Rename or ignore it`)
       else if (stat?.isDirectory() && existsSync(join(tree.root, path, '.git'))) nested.add(path)
       else if (line.startsWith('S')) tree.absent.sparse.push(path)
       else notFiles.add(path)
@@ -95,9 +95,10 @@ export const checkSize = ({ files }: WorkTree, limitBytes: number): void => {
   for (const { size } of files.values()) total += size
   if (total <= limitBytes) return
   const largest = [...files].toSorted(([, a], [, b]) => b.size - a.size).slice(0, 3)
-  throw invalidInput(
-    `--sync would send ${byteSize(total)}, which is above the limit of ${byteSize(limitBytes)}. The largest files are ` +
-      `${largest.map(([path, { size }]) => `${path} (${byteSize(size)})`).join(', ')}. Add files to .gitignore or --exclude, or raise --sync-limit`,
+  throw invalidSync(
+    `would send ${byteSize(total)}, which is above the limit of ${byteSize(limitBytes)}. The largest files are ` +
+      `${largest.map(([path, { size }]) => `${path} (${byteSize(size)})`).join(', ')}. Add files to .gitignore or `,
+    { flags: '--exclude, or raise --sync-limit', options: 'exclude, or raise syncLimit in .leasehold.yml' },
   )
 }
 

@@ -106,7 +106,12 @@ export const forward = async (shell: Shell, relay: Relay, port: number, socket: 
     }
   }
   try {
-    await runScript({ ...shell, folder: null }, relays[relay], [String(port)], { input, read, onStart: sendInput, onErrors })
+    await runScript({ ...shell, folder: null, mode: 'stream' }, relays[relay], [String(port)], {
+      input,
+      read,
+      onStart: sendInput,
+      onErrors,
+    })
   } catch (error) {
     throw hasCode(error, 'script_failed') && error.status === refusedStatus ? nothingListens() : error
   }

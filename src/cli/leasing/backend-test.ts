@@ -6,17 +6,17 @@ import type { MachineSpec } from '../../model/provision/machine.ts'
 import type { AccessAnswer, BackendResources, BackendView, LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { providerRegistry } from '../../providers/registry.ts'
 import { runInBox } from '../../leasing/run.ts'
-import { boxContext } from './box-context.ts'
-import { keepClaims } from './claim-keeper.ts'
+import { holderOf } from './box-context.ts'
+import type { LeaseHandle } from '../../leasing/handle.ts'
 import { act, type Cli, type Flags } from '../support/cli.ts'
 import { confirmCost } from '../support/confirm.ts'
-import { createLease } from './create-lease.ts'
+import { acquireWithProgress } from './create-lease.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 import { segment } from '../support/http.ts'
 import { catchInterrupts } from '../support/interrupts.ts'
 import { leasePath, waitForRemoval } from '../../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from '../support/options.ts'
-import { proofMs } from './release-after-run.ts'
+import { proofMs } from '../../leasing/release.ts'
 import { machineRequest, withMachineOptions } from './request.ts'
 import type { Session } from '../../leasing/session.ts'
 import { underInterrupts } from './supervise.ts'
@@ -85,7 +85,7 @@ const lacksType = async ({ client }: Session, id: string): Promise<boolean> => {
 const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: BackendView, smallest: MachineSpec): Promise<Step[]> => {
   const { client } = session
   const { machine: chosen = {} } = machineRequest(flags)
-  const keeper = keepClaims(cli, session)
+  const holder = holderOf(cli, session, flags)
   const interrupts = catchInterrupts()
   const steps: Step[] = []
   const run = async (step: Step['step'], work: () => Promise<string | { skipped: string }>): Promise<boolean> => {
@@ -99,11 +99,12 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
     return outcome.result !== 'failed'
   }
   try {
-    const made: LeaseView[] = []
+    const made: LeaseHandle[] = []
     const create = async (machine: MachineSpec, fixedID: string | null): Promise<string> => {
       const request = { backend: backend.name, project: backend.project, ttlSeconds, ...(Object.keys(machine).length > 0 && { machine }) }
-      const { lease } = await createLease(flags, { cli, ...session, keeper, request, fixedID, signal: interrupts.abortOnNext() })
-      made.push(lease)
+      const handle = await acquireWithProgress(cli, flags, holder, request, { fixedID, signal: interrupts.abortOnNext() })
+      made.push(handle)
+      const { lease } = handle
       return `lease ${lease.id} on ${lease.cloudID} in ${lease.location}`
     }
     const firstID = `lh_${hex(6)}`
@@ -115,17 +116,16 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
         return `${await create(chosen, null)}, with one of the backend's types because ${smallest.type} is not available`
       }),
     )
-    const [lease] = made
-    if (!lease) return steps
+    const [handle] = made
+    if (!handle) return steps
+    const { lease } = handle
     await run('enter', async () => {
       const { access } = await client.get<AccessAnswer>(`${leasePath(lease.id)}/access`)
       if (access.kind === 'none') return { skipped: access.why }
-      const context = boxContext(cli, session, flags)
-      const { status } = await runInBox(context, lease, {
-        ...underInterrupts(interrupts, context.reporter),
+      const { status } = await runInBox(handle, {
+        ...underInterrupts(interrupts, holder.reporter),
         words: ['sh', '-c', 'exit 42'],
         stdio: cli.io.stdio ?? 'inherit',
-        isNew: true,
         connectTimeoutMs: flags['connectTimeout'] as number | undefined,
       })
       if (status !== 42) throw new Error(`a command that exits with 42 returned ${status}`)
@@ -139,7 +139,7 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
       const { lease: latest, final } = await cli.waiting(flags, 'Deleting the box', removal)
       const why = latest.cleanup.error ?? latest.cleanup.heldBy ?? `its state is ${latest.cleanup.state}`
       if (!final) throw new Error(`the deletion is not verified: ${why}. See "leasehold explain ${lease.id}"`)
-      await keeper.settle(latest)
+      await holder.keeper.settle(latest)
       return 'the deletion is verified'
     })
     if (deleted) await run('verify', () => listedUntil(session, lease, interrupts.abortOnNext(), (ids) => ids.length === 0))

@@ -1,7 +1,10 @@
-/** What `src/box` gets from a command line. */
-import type { BoxContext, Reporter, Step } from '../../box/context.ts'
+/** What `src/leasing` gets from a command line. */
+import type { Reporter, Step } from '../../box/context.ts'
 import { workspaceVariable } from '../../box/transfer/git.ts'
-import { openClaims } from '../../store/claims.ts'
+import { createHolder, type Holder } from '../../leasing/holder.ts'
+import { type Notice, noticeText } from '../../leasing/notices.ts'
+import type { Capped } from '../../model/wire/index.ts'
+import { named } from '../output/lease-text.ts'
 import { printable } from '../output/text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Session } from '../../leasing/session.ts'
@@ -13,7 +16,7 @@ const stepNames: Record<Step, string> = {
   download: 'Downloading',
 }
 
-export const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
+const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
   info: (text) => (flags['quiet'] ? undefined : cli.say(text)),
   notice: (text) => cli.say(text),
   warn(text, about) {
@@ -25,11 +28,29 @@ export const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
   during: (step, work) => cli.waiting(flags, stepNames[step], work),
 })
 
-export const boxContext = (cli: Cli, { client, settings }: Session, flags: Flags, folder = cli.io.folder): BoxContext => ({
-  client,
-  claims: openClaims(settings.data.value),
-  environment: cli.io.environment,
-  folder,
-  reporter: reporterOf(cli, flags),
-  ...(cli.io.door && { transport: cli.io.door }),
-})
+/** `30h` rather than `1d 6h`, so compared values have the same unit. */
+const inOneUnit = (seconds: number): string => {
+  if (seconds % 3600 === 0) return `${seconds / 3600}h`
+  return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`
+}
+
+const withFlags = (notice: Notice, flags: Flags): string => {
+  if (notice.code === 'timeout_exceeds_ttl')
+    return `${noticeText(notice)}; add time with "leasehold extend ${named(flags, notice.lease)} --by DURATION"`
+  return notice.code === 'capped' ? cappedText(notice) : noticeText(notice)
+}
+
+export const cappedText = (notice: Omit<Capped, 'warning'>): string => {
+  const [flag, most] = [notice.field === 'ttlSeconds' ? '--ttl' : '--idle', inOneUnit(notice.capSeconds)]
+  return `${flag} ${inOneUnit(notice.requestedSeconds)} is above the cap of ${most} and was set to ${most}`
+}
+
+export const holderOf = (cli: Cli, session: Session, flags: Flags, folder = cli.io.folder): Holder =>
+  createHolder(session, {
+    environment: cli.io.environment,
+    folder,
+    now: cli.io.now,
+    reporter: reporterOf(cli, flags),
+    notify: (notice) => cli.warn(withFlags(notice, flags)),
+    ...(cli.io.door && { transport: cli.io.door }),
+  })

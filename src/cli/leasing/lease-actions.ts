@@ -9,7 +9,8 @@ import { defaultLimit, leaseStates } from '../../model/wire/index.ts'
 import { keepClaims, settleAll } from './claim-keeper.ts'
 import type { Defaulted } from '../repo/defaults.ts'
 import { act, type Cli, type Flags } from '../support/cli.ts'
-import { createLease } from './create-lease.ts'
+import { holderOf } from './box-context.ts'
+import { acquireWithProgress } from './create-lease.ts'
 import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
@@ -37,19 +38,14 @@ export const defineCreate = (
     if (fixedID !== null && !isLeaseId(fixedID)) throw usageError(`--id: ${JSON.stringify(fixedID)} is not lh_ and 12 hex digits`)
     const session = await cli.session(flags)
     await approve?.(session)
-    const keeper = keepClaims(cli, session)
     const interrupts = catchInterrupts()
     try {
       const request = leaseRequest(flags, session.settings)
-      const { lease, leaseToken } = await createLease(flags, {
-        cli,
-        ...session,
-        keeper,
-        request,
-        fixedID,
-        signal: interrupts.abortOnNext(),
-      })
-      cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () => describe(cli, lease, session.direct && 'direct'))
+      const options = { fixedID, signal: interrupts.abortOnNext() }
+      const { lease, leaseToken, collector } = await acquireWithProgress(cli, flags, holderOf(cli, session, flags), request, options)
+      cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () =>
+        describe(cli, lease, collector === 'cleanup' ? 'direct' : undefined),
+      )
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
       if (!flags.json) cli.say(`${use}release it with "leasehold stop ${named(flags, lease)}"`)

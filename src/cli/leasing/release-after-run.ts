@@ -1,36 +1,10 @@
-import { releaseLease } from '../../client/leases.ts'
-import { closeShared } from '../../lib/remote/shared-ssh.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
-import { isCloud } from '../../providers/registry.ts'
-import type { ClaimKeeper } from './claim-keeper.ts'
+/** Releases the lease of a `run`, and says what became of its box. */
+import type { LeaseHandle } from '../../leasing/handle.ts'
+import type { ReleaseOptions, ReleaseOutcome } from '../../leasing/release.ts'
+import { blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
 import type { Cli } from '../support/cli.ts'
 import { messageOf } from '../support/errors.ts'
-import { patiently, type CallOptions } from '../support/http.ts'
 import { inAMoment, onceMore, type Interrupts } from '../support/interrupts.ts'
-import { blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
-import { waitForRemoval } from '../../box/lease/get.ts'
-import type { Session } from '../../leasing/session.ts'
-
-/** How long `run`, `stop` and `cleanup` wait for a deletion to be verified. */
-export const proofMs = (provider: string): number => (isCloud(provider) ? 600_000 : 30_000)
-/** How long `run` waits for a cloud to accept the delete. */
-const acceptMs = 30_000
-
-/** A local box is deleted within milliseconds, so the coordinator answers the release when that is done. Older ones ignore the header. */
-export const releaseOptions = ({ provider }: LeaseView, wait: boolean): CallOptions =>
-  wait && !isCloud(provider) ? { ...patiently, headers: { prefer: 'wait=1' } } : patiently
-
-export interface ReleaseAfterRun {
-  cli: Cli
-  session: Session
-  keeper: ClaimKeeper
-  lease: LeaseView
-  interrupts: Interrupts
-  wait: boolean
-  quiet: boolean
-  /** Deletes the box even if the lease has `keep` or came from a fleet. */
-  deletes?: boolean
-}
 
 /**
  * Only a run's second signal ends the wait for verification. A terminal's first Ctrl-C also ends the command, and may reach this process
@@ -46,83 +20,57 @@ const secondSignal = (interrupts: Interrupts, say: (text: string) => void): Abor
   return controller.signal
 }
 
-/**
- * Releases the lease and waits until the deletion is verified. On a cloud with a coordinator it waits only until the delete is accepted.
- * Never throws, so that the command's status is kept.
- */
-export const releaseAfterRun = async ({
-  cli,
-  session,
-  keeper,
-  lease,
-  interrupts,
-  wait,
-  quiet,
-  deletes,
-}: ReleaseAfterRun): Promise<void> => {
-  let over = false
-  const signal = secondSignal(interrupts, (text) => {
-    if (!quiet && !over) cli.say(text)
-  })
+const warningOf = (outcome: ReleaseOutcome, { collector }: LeaseHandle): string | null => {
+  const { lease } = outcome
+  const { id, cleanup } = lease
+  const needsCleanup = collector === 'cleanup'
+  switch (outcome.code) {
+    case 'deleted':
+    case 'handed_over':
+      return null
+    case 'retained':
+      return `kept the box of ${id} because it is marked keep; delete it with "leasehold stop ${id}"`
+    case 'in_use':
+      return `lease ${id} was not released: ${outcome.why}`
+    case 'not_awaited':
+      return needsCleanup ? `released lease ${id}, but its deletion is not verified. ${directRetry(lease)}` : null
+    case 'blocked':
+      return blockedText(lease, needsCleanup)
+    case 'needs_review':
+      return `released lease ${id}, but its deletion failed: ${cleanup.error}.${remainingText(lease)} ${personText(lease)}`
+    case 'closed':
+      return `released lease ${id}, but its deletion will not be retried${cleanup.error === null ? '' : `: ${cleanup.error}`}. See "leasehold admin removals show ${cleanup.removalID ?? ''}"`
+    case 'unverified': {
+      const next = needsCleanup ? directRetry(lease) : `Deletion continues in the background; check with "leasehold status ${id}"`
+      return `released lease ${id}, but its deletion is not verified: ${outcome.why}.${remainingText(lease)} ${next}`
+    }
+  }
+}
+
+/** Never throws, so that the command's status is kept. */
+export const releaseAfterRun = async (
+  { cli, handle, interrupts }: { cli: Cli; handle: LeaseHandle; interrupts: Interrupts },
+  { box, wait, quiet }: Pick<ReleaseOptions, 'box' | 'wait'> & { quiet: boolean },
+): Promise<void> => {
+  const { id, expiresAt } = handle.lease
+  let isOver = false
+  const info = (text: string): void => {
+    if (!quiet && !isOver) cli.say(text)
+  }
+  const signal = secondSignal(interrupts, info)
   try {
-    closeShared(keeper.store.privateFiles(lease.id).folder, 'exit')
-    const { lease: released, warnings = [] } = await releaseLease(
-      session.client,
-      lease.id,
-      deletes ? { delete: true } : {},
-      releaseOptions(lease, wait),
-    )
-    for (const warning of warnings) cli.warn(warning)
-    if (session.direct && released.releaseDeletesServer === false)
-      return cli.warn(`kept the box of ${lease.id} because it is marked keep; delete it with "leasehold stop ${lease.id}"`)
-    if (!wait) {
-      const final = await keeper.settle(released)
-      if (session.direct && !final) cli.warn(`released lease ${lease.id}, but its deletion is not verified. ${directRetry(lease)}`)
-      if (!session.direct && !quiet) cli.say(`released lease ${lease.id}; deletion continues in the background`)
-      return
-    }
-    const handsOver = !session.direct && isCloud(released.provider)
-    const accepted = ({ cleanup }: LeaseView): boolean => handsOver && cleanup.state === 'verifying'
-    const limitMs = handsOver ? acceptMs : proofMs(released.provider)
-    const removal = waitForRemoval(session.client, released, limitMs, signal, accepted, {
-      before: lease,
-      onError: (one) => cli.warn(retryText(one)),
-    })
-    const { lease: latest, final, held, over } = await cli.waiting({ quiet }, `Deleting the box of ${lease.id}`, removal)
-    if (final) {
-      await keeper.settle(latest)
-      return
-    }
-    if (accepted(latest)) {
-      await keeper.forget(latest)
-      if (!quiet) cli.say(`released lease ${lease.id}; its machine is shutting down, and the coordinator will verify the deletion`)
-      return
-    }
-    if (held) {
-      cli.warn(blockedText(latest, session.direct !== undefined))
-      return
-    }
-    if (over && (latest.cleanup.needsPerson || latest.cleanup.state === 'gave-up'))
-      return cli.warn(
-        `released lease ${lease.id}, but its deletion failed: ${latest.cleanup.error}.${remainingText(latest)} ${personText(latest)}`,
-      )
-    if (over) {
-      cli.warn(
-        `released lease ${lease.id}, but its deletion will not be retried${latest.cleanup.error === null ? '' : `: ${latest.cleanup.error}`}. See "leasehold admin removals show ${latest.cleanup.removalID ?? ''}"`,
-      )
-      return
-    }
-    const next = session.direct ? directRetry(lease) : `Deletion continues in the background; check with "leasehold status ${lease.id}"`
-    const why = latest.cleanup.error ?? (signal.aborted ? 'the wait was interrupted' : `timed out after ${limitMs / 1000} s`)
-    cli.warn(`released lease ${lease.id}, but its deletion is not verified: ${why}.${remainingText(latest)} ${next}`)
+    const ifInUse = box === 'delete' ? 'release' : 'leave'
+    const releasing = handle.release({ box, wait, ifInUse, signal, onRetry: (lease) => cli.warn(retryText(lease)) })
+    const outcome = await cli.waiting({ quiet }, `Deleting the box of ${id}`, releasing)
+    const warning = warningOf(outcome, handle)
+    if (warning !== null) cli.warn(warning)
+    else if (outcome.code === 'not_awaited') info(`released lease ${id}; deletion continues in the background`)
+    else if (outcome.code === 'handed_over')
+      info(`released lease ${id}; its machine is shutting down, and the coordinator will verify the deletion`)
   } catch (error) {
-    // The box stays, and this may have been its last command. If the touch fails too, the warning below covers it.
-    await session.direct?.touch(lease.id, { state: 'ready' }).catch(() => {})
-    if (session.direct) return cli.warn(`failed to release lease ${lease.id}: ${messageOf(error)}`)
-    cli.warn(
-      `failed to release lease ${lease.id}: ${messageOf(error)}. It expires at ${lease.expiresAt} at the latest; release it sooner with "leasehold stop ${lease.id}"`,
-    )
+    const next = `. It expires at ${expiresAt} at the latest; release it sooner with "leasehold stop ${id}"`
+    cli.warn(`failed to release lease ${id}: ${messageOf(error)}${handle.collector === 'coordinator' ? next : ''}`)
   } finally {
-    over = true
+    isOver = true
   }
 }

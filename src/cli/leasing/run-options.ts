@@ -1,9 +1,10 @@
 /** Checks the command line of `run` once, before a lease is created. */
+import { mostVariableBytes } from '../../lib/shell-variables.ts'
 import type { Defaulted } from '../repo/defaults.ts'
 import type { Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
 import type { Io } from '../support/io.ts'
-import { mostVariableBytes, readTransfer, type Transfer } from '../transfer/options.ts'
+import { readTransfer, type Transfer } from '../transfer/options.ts'
 import { idleSeconds } from './request.ts'
 
 interface RunFlags {

@@ -55,7 +55,7 @@ const passSignals = async (command: Command, interrupts: Interrupts, reporter: R
   witness = null
   await last?.wasSignalled()
   if (interrupt.first === null) return result
-  return { ...result, endedBy: 'interrupt', ...(interrupt.isAbandoned && { status: signalStatus(interrupt.first) }) }
+  return { ...result, endedBy: 'interrupt', ...(interrupt.isAbandoned && { status: signalStatus(interrupt.first), problem: null }) }
 }
 
 /** While the command runs, it gets the interrupts. Before and after, they abort the step that is under way. */

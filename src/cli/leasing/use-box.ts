@@ -1,39 +1,26 @@
 /** Works in the box of an existing lease. */
-import { connect, type Connection } from '../../box/connection.ts'
+import type { Connection } from '../../box/connection.ts'
 import type { BoxContext } from '../../box/context.ts'
-import { getLease } from '../../box/lease/get.ts'
-import { keepRenewing } from '../../leasing/renew.ts'
-import { beat } from '../../client/heartbeat.ts'
+import { hasCode } from '../../box/errors.ts'
+import { attachLease, type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
+import type { Holder } from '../../leasing/holder.ts'
+import type { BoxUse } from '../../leasing/use.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
-import { hasEnded } from '../output/lease-text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
-import type { RenewedLease } from '../../leasing/direct/types.ts'
-import { CliError, exitCodes, messageOf } from '../support/errors.ts'
-import { patiently } from '../support/http.ts'
+import { CliError, exitCodes } from '../support/errors.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
-import type { Session } from '../../leasing/session.ts'
-import { boxContext } from './box-context.ts'
-import { keepClaims, type ClaimKeeper } from './claim-keeper.ts'
+import { holderOf } from './box-context.ts'
 
 /** `inspect` also accepts a retained box. @throws CliError unless the lease's box can be entered */
-export const findLease = async ({ client }: Session, keeper: ClaimKeeper, id: string, purpose: 'run' | 'inspect'): Promise<LeaseView> => {
-  const lease = await getLease(client, id, keeper.store)
-  const isRetained = lease.releaseDeletesServer === false && lease.cleanup.state === 'none'
-  if (isRetained && purpose === 'inspect') return lease
-  if (hasEnded(lease)) {
-    await keeper.settle(lease)
-    throw new CliError(
-      `lease ${lease.id} (${lease.slug}) has ended (state ${lease.state})${lease.failureError === null ? '' : `: ${lease.failureError}`}${isRetained ? `; "leasehold ssh ${lease.id}" enters its retained box` : ''}`,
-    )
-  }
-  if (lease.state === 'provisioning')
-    throw new CliError(`lease ${lease.id} is not ready yet; wait with "leasehold status ${lease.id} --wait"`)
-  return lease
-}
-
-/** A direct box that stays is idle from now on. Never throws, so that the command's status is kept. */
-export const markReady = async (cli: Pick<Cli, 'warn'>, { direct }: Session, lease: LeaseView): Promise<RenewedLease | void> => {
-  if (!hasEnded(lease)) return direct?.touch(lease.id, { state: 'ready' }).catch((error: unknown) => cli.warn(messageOf(error)))
+export const findLease = async (holder: Holder, identifier: string, purpose: 'run' | 'inspect'): Promise<LeaseHandle> => {
+  const handle = await attachLease(holder, identifier)
+  const { id, slug, state, failureError } = handle.lease
+  const found = usability(handle)
+  if (found === 'active' || (found === 'retained' && purpose === 'inspect')) return handle
+  if (found === 'not_ready') throw new CliError(`lease ${id} is not ready yet; wait with "leasehold status ${id} --wait"`)
+  await holder.keeper.settle(handle.lease)
+  const next = found === 'retained' ? `; "leasehold ssh ${id}" enters its retained box` : ''
+  throw new CliError(`lease ${id} (${slug}) has ended (state ${state})${failureError === null ? '' : `: ${failureError}`}${next}`)
 }
 
 export const noDetachedCommand = ({ id, slug }: LeaseView): never => {
@@ -56,30 +43,28 @@ export const useBox = async (
   mode: 'renew' | 'read',
   work: (box: UsedBox) => Promise<void>,
 ): Promise<void> => {
-  const session = await cli.session(flags)
-  const context = boxContext(cli, session, flags)
-  const lease = await findLease(session, keepClaims(cli, session), id, 'inspect')
-  const renews = mode === 'renew' && !hasEnded(lease)
-  if (renews) await beat(session.client, lease.id, {}, patiently)
-  const unlock = renews ? await session.direct?.lockRun(lease.id) : undefined
-  const [interrupts, ended] = [catchInterrupts(), new AbortController()]
-  const signal = AbortSignal.any([interrupts.abortOnNext(), ended.signal])
-  const onEnd = (why: string): void => ended.abort(new CliError(`lease ${lease.id} (${lease.slug}) has ended: ${why}`))
-  const beats = renews ? keepRenewing(context, lease, onEnd) : null
+  const holder = holderOf(cli, await cli.session(flags), flags)
+  const handle = await findLease(holder, id, 'inspect')
+  const interrupts = catchInterrupts()
+  const interrupted = interrupts.abortOnNext()
+  const connectTimeoutMs = flags['connectTimeout'] as number | undefined
+  let use: BoxUse | undefined
   try {
-    const connecting = connect(context, lease, {
-      signal,
-      connectTimeoutMs: flags['connectTimeout'] as number | undefined,
-      failedSetup: 'warn',
-    })
-    await work({ context, connection: await context.reporter.during('connect', connecting), signal })
+    use = await handle.use({ as: mode === 'renew' ? 'command' : 'reader', signal: interrupted, connectTimeoutMs, failedSetup: 'warn' })
+    const { connection } = use
+    await use.call(interrupted, (signal) => connection.check(signal))
+    await use
+      .call(interrupted, (signal) => work({ context: holder, connection, signal }))
+      .catch((error: unknown) => {
+        // Only a failed login exits with 125.
+        throw hasCode(error, 'box_dead') ? new CliError(error.message) : error
+      })
   } catch (error) {
-    if (!(signal.reason instanceof Interrupted)) throw signal.aborted ? signal.reason : error
-    cli.exitCode = signalStatus(signal.reason.signal)
+    if (!(interrupted.reason instanceof Interrupted)) throw error
+    cli.exitCode = signalStatus(interrupted.reason.signal)
   } finally {
-    beats?.stop()
-    unlock?.()
+    await use?.end()
     interrupts.close()
-    if (renews && !ended.signal.aborted) await markReady(cli, session, lease)
+    if (mode === 'renew' && use?.ended.aborted === false) await leaveIdle(handle)
   }
 }

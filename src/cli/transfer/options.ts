@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path'
 import { relativePath } from '../../box/transfer/paths.ts'
 import type { SyncOptions } from '../../box/transfer/sync-options.ts'
 import { byteSize } from '../../box/transfer/work-tree.ts'
-import { stagedVariables, unsettable } from '../../lib/shell-variables.ts'
+import { mostVariableBytes, ownVariable, stagedVariables, unsettable } from '../../lib/shell-variables.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 import type { Io } from '../support/io.ts'
 
@@ -16,11 +16,8 @@ export interface Transfer {
   downloadTo: string | null
 }
 
-/** Linux starts no program with a variable of 128 KiB. The total leaves room for a second copy in the 1 MiB of macOS. */
-export const mostVariableBytes = 131_000
+/** Leaves room for a second copy in the 1 MiB of macOS. */
 const mostTotalBytes = 450_000
-
-export const ownVariable = /^(LEASEHOLD_(LEASE_ID|LEASE_TOKEN|REF|INSTALLATION|ATTEMPT)$|_lh_)/
 
 /** Values are never shown, because they may be secrets. */
 const variableOf = (entry: string, environment: Io['environment']): [string, string] => {

@@ -61,6 +61,8 @@ export interface DirectRelease {
   delete?: boolean
   /** Also if another repository has claimed it. */
   reclaim?: boolean
+  /** If another caller is using the box. Default: `release` with `delete`, and otherwise `leave`. */
+  ifInUse?: 'leave' | 'release'
 }
 
 const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<boolean> => {
@@ -90,10 +92,13 @@ export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: Di
     if (isGone(record) && file.read().kind === 'none') return viewDirect(runtime, leaseID)
     const claim = await claimedHere(runtime, file, requireClaim(file, record), input.reclaim === true ? 'reclaim' : 'use')
     const remove = input.delete ?? !(await isKept(runtime, record))
-    if ((await file.hasLiveRun()) && remove && input.delete === undefined && record.instance.state === 'busy')
+    const { ifInUse = input.delete ? 'release' : 'leave' } = input
+    const isInUse = [await file.hasLiveRun('run'), await file.hasLiveRun('session')].includes(true)
+    if (isInUse && remove && ifInUse === 'leave' && record.instance.state === 'busy')
       throw new LeaseholdError(
         'claim_refused',
         `another run is still using ${leaseID}. The box expires once it is idle; "leasehold stop ${leaseID}" deletes it now`,
+        { inUse: true },
       )
     if (remove) await reorder(runtime, record)
     else if (!isReady(claim))

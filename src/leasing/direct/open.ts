@@ -1,4 +1,4 @@
-/** Wires the direct door: its own database and installation in `<data>/direct`, apart from any coordinator's. Loaded only by commands that work without one. */
+/** Opens direct mode, which has its own database and installation in `<data>/direct`. It is loaded only when there is no coordinator. */
 import { mkdirSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
@@ -57,7 +57,12 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
   let isCreating = false
   const engine = await createEngine({
     store,
-    providers: await loadProviders({ dataFolder: data, boxesFolder: folder, installation: (await installationOf(store)).installation_id }),
+    providers: await loadProviders({
+      dataFolder: data,
+      boxesFolder: folder,
+      environment: () => caller.io.environment,
+      installation: (await installationOf(store)).installation_id,
+    }),
     log: {
       ...silentLog,
       error(fields: { event?: string; failureCode?: string }, message) {
@@ -89,7 +94,9 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
     try {
       return await work
     } catch (error) {
-      throw error instanceof LeaseholdError ? new ApiError(error.status, { error: error.code, message: error.message }) : error
+      throw error instanceof LeaseholdError
+        ? new ApiError(error.status, { ...error.details, error: error.code, message: error.message })
+        : error
     } finally {
       inFlight.delete(work)
     }
@@ -104,7 +111,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
         return answer(createDirect(runtime, input, signal, newID)).finally(() => (isCreating = false))
       },
       touch: (leaseID, input) => answer(heartbeatDirect(runtime, leaseID, input)),
-      lockRun: (leaseID) => answer(withClaim(runtime, leaseID, (file) => file.lockRun())),
+      lockRun: (leaseID, kind) => answer(withClaim(runtime, leaseID, (file) => file.lockRun(kind))),
       cleanup: (input) => answer(cleanupDirect(runtime, input)),
       doctor: (provider) => answer(doctorDirect(runtime, provider)),
       evidence: (leaseID, provider) => answer(adoptionEvidence(runtime, leaseID, provider)),

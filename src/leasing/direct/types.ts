@@ -8,6 +8,7 @@ import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
 import type { CleanupReport } from '../../model/direct/cleanup.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
+import type { RunKind } from '../../store/run-locks.ts'
 import type { Client } from '../../client/index.ts'
 
 export type { RenewedLease }
@@ -17,8 +18,8 @@ export interface Direct {
   /** @param newID the lease's id unless `input` has a fixed one */
   create(input: CreateInput, signal: AbortSignal, newID: string): Promise<DirectCreated>
   touch(leaseID: string, input: DirectHeartbeat): Promise<RenewedLease>
-  /** Counts this command as running in the box until the result is called. */
-  lockRun(leaseID: string): Promise<() => void>
+  /** Counts this caller as using the box until the result is called. */
+  lockRun(leaseID: string, kind: RunKind): Promise<() => void>
   cleanup(input: CleanupInput): Promise<CleanupReport>
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>

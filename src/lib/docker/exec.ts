@@ -2,6 +2,7 @@
 import type { Duplex } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
+import { watchSilence } from '../remote/silence.ts'
 import { addressText } from './address.ts'
 import { type EngineClient, segment } from './client.ts'
 import { EngineUnreachable } from './errors.ts'
@@ -46,7 +47,27 @@ export const startExec = async (client: EngineClient, container: string, spec: E
     body: { Detach: false, Tty: spec.tty === true },
     signal,
   })
+  dropIfSilent(client, body.Id, stream)
   return { id: body.Id, stream }
+}
+
+/** The stream has no ping. A quiet one counts as alive while the Engine answers that its program runs. */
+const dropIfSilent = (client: EngineClient, exec: string, stream: Duplex): void => {
+  const closed = new AbortController()
+  const ask = async (): Promise<void> => {
+    if ((await stateOf(client, exec, closed.signal)).Running) watch.heard()
+  }
+  const watch = watchSilence({
+    isPaused: () => stream.isPaused(),
+    probe: () => void ask().catch(() => {}),
+    onSilent: () => stream.destroy(new EngineUnreachable(addressText(client.address), 'it stopped answering')),
+  })
+  // Unlike `on`, this does not start the flow of data.
+  stream.prependListener('data', watch.heard)
+  stream.on('close', () => {
+    watch.stop()
+    closed.abort()
+  })
 }
 
 const settleMs = 10_000
@@ -65,7 +86,7 @@ const stateOf = async (client: EngineClient, exec: string, signal: AbortSignal):
  * Resolves once the program is running or has ended. Send EOF only after that: under load, Engine 20.10 loses an earlier one and the
  * program waits forever.
  */
-export const execBegun = async (client: EngineClient, exec: string, signal: AbortSignal): Promise<void> => {
+const execBegun = async (client: EngineClient, exec: string, signal: AbortSignal): Promise<void> => {
   for (;;) {
     const { Pid: pid, Running: running, ExitCode: code } = await stateOf(client, exec, signal)
     if (pid !== 0 || (!running && code !== null)) return
@@ -88,7 +109,7 @@ export const readOutput = (
   )
 }
 
-export const outputLost = "the connection was lost, so the command's output may be incomplete"
+const outputLost = "the connection was lost, so the command's output may be incomplete"
 
 /**
  * Call this as soon as the stream has ended. The Engine records a command's exit before it closes the stream, so a command that is still
@@ -127,10 +148,9 @@ export const runExec = async (
 ): Promise<Ran> => {
   const { id, stream } = await startExec(client, container, { ...spec, tty: false, stdin: spec.input !== undefined }, signal)
   const said = { stdout: '', stderr: '' }
-  const take = frameReader((name, data) => {
+  const reading = readOutput(stream, {}, (name, data) => {
     if (said[name].length < mostText) said[name] += data.toString()
   })
-  let isBetweenFrames = true
   const stop = (): void => void stream.destroy(signal.reason as Error)
   signal.addEventListener('abort', stop, { once: true })
   try {
@@ -141,12 +161,12 @@ export const runExec = async (
         (error: unknown) => stream.destroy(error instanceof Error ? error : new Error(String(error))),
       )
     }
-    for await (const chunk of stream as AsyncIterable<Buffer>) isBetweenFrames = take(chunk)
+    await finished(stream, { writable: false })
   } finally {
     signal.removeEventListener('abort', stop)
     stream.destroy()
   }
-  const { status, isComplete } = await execResult(client, id, isBetweenFrames, signal)
+  const { status, isComplete } = await execResult(client, id, await reading, signal)
   if (status === 0 && !isComplete) throw new EngineUnreachable(addressText(client.address), outputLost)
   return { status, ...said }
 }

@@ -13,6 +13,8 @@ export const sshArguments = ({ user, host, port, socket }: EngineAddress & { kin
   'BatchMode=yes',
   '-o',
   `ConnectTimeout=${connectSeconds}`,
+  '-oServerAliveInterval=15',
+  '-oServerAliveCountMax=6',
   '-T',
   ...(user === null ? [] : ['-l', user]),
   ...(port === null ? [] : ['-p', String(port)]),

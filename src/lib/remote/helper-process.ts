@@ -39,7 +39,7 @@ const takeVariables = (): Record<string, string> => {
 
 const lastSignalMs = 10_000
 
-/** The helper's own program. It exits with the command's status, and reports in a message whether the command has ended. */
+/** The helper's own program. It exits with the command's status, and reports in a message how the command ended. */
 export const runHelper = async (
   start: (spec: Omit<CommandSpec, 'folder'>, options: TransportOptions) => StartedCommand,
 ): Promise<never> => {
@@ -50,8 +50,8 @@ export const runHelper = async (
   for (const signal of passedSignals) process.on(signal, () => {})
   // Once its parent has exited, this process must not keep its terminal or pipes.
   process.once('disconnect', () => void Promise.race([passing, sleep(lastSignalMs)]).then(() => process.exit(failedStatus)))
-  const { state, status, problem } = await command.ended
+  const { status, problem, ...report } = await command.ended
   if (problem !== null) await new Promise((resolve) => process.stderr.on('error', () => {}).write(`leasehold: ${problem}\n`, resolve))
-  if (process.connected) await new Promise((resolve) => process.send?.(state, resolve))
+  if (process.connected) await new Promise((resolve) => process.send?.(report, resolve))
   process.exit(status)
 }

@@ -1,41 +1,58 @@
 /** Runs commands under the wrapper of `marks.ts`, over any connection that carries their streams. */
 import { hex } from '../ids.ts'
-import { commandText, markReader, variablesName, wrapperScript } from './marks.ts'
-import { type Output, type Relay, relayCommand } from './relay.ts'
-import { type Channel, type Commands, holderVariables, type TransportOptions } from './transport.ts'
+import { shellScript } from '../shell-script.ts'
+import { quote } from '../shell-variables.ts'
+import { collect, confirmOutput, type Marks, readMarks, shellWords, variablesName, wrapped, type Wrapping } from './marks.ts'
+import { type Relay, relayCommand, type SendSignal } from './relay.ts'
+import {
+  type Channel,
+  type CommandEnd,
+  type Commands,
+  failedStatus,
+  holderVariables,
+  ignoreSignals,
+  killedStatus,
+  type Open,
+  type TransportOptions,
+} from './transport.ts'
 
 export interface Endpoint {
   /** For errors, such as "SSH session with HOST" and "over SSH on HOST". */
   name: string
   where: string
+  mode: Exclude<Wrapping['mode'], 'direct'>
   /** `open` passes `env` to the command. */
   sendsEnvironment?: true
+  /** Shell text that sets the box's own variables. */
+  boxVariables?: string
   open(words: string[], tty: boolean, env?: Record<string, string>): Promise<Channel>
+  /** Sends signals, if `open` would lack the permission. */
+  openAsRoot?: Open
+  /** Why a command got SIGKILL, if the provider knows. */
+  explainKill?(): Promise<string | null>
 }
 
-/** Runs a short command to its end, or until `signal` aborts. */
-export const collect = async (
-  channel: Channel,
-  input: string,
-  signal?: AbortSignal,
-): Promise<{ status: number | null; output: string; errors: string }> => {
-  const said = { output: '', errors: '' }
-  const close = (): void => channel.close()
-  channel.stdin?.on('error', () => {}).end(input)
-  channel.stdout.setEncoding('utf8').on('data', (text: string) => (said.output += text))
-  channel.stderr?.setEncoding('utf8').on('data', (text: string) => (said.errors += text))
-  signal?.addEventListener('abort', close)
-  if (signal?.aborted) close()
-  const status = await channel.closed
-  signal?.removeEventListener('abort', close)
-  return { status, ...said }
+const startScript = shellScript('./start-command.sh', import.meta.url)
+
+/** One line of shell text, which the start script evaluates. It never travels as an argument, which a service may log. */
+const commandText = ({ words, variables, folder, ignoredSignals = [] }: Relay, { boxVariables = ':' }: Endpoint): string => {
+  const word = (text: string): string => quote(text).replaceAll('\n', `'"$_lh_newline"'`)
+  const exports = Object.entries(variables).map(([name, value]) => `export ${name}=${word(value)}`)
+  const steps = [boxVariables, ...exports, ignoreSignals(ignoredSignals)]
+  return `_lh_folder=${word(folder)}; _lh_prepare() { ${steps.join('; ')}; }; set -- ${words.map(word).join(' ')}`
 }
 
-/** @returns the script's stdout. @throws with its stderr unless it exits with 0 */
-const runScript = async (endpoint: Endpoint, script: string, input: string, signal: AbortSignal): Promise<string> => {
-  const { status, output, errors } = await collect(await endpoint.open(['/bin/sh', '-c', script], false), input, signal)
-  if (status !== 0) throw new Error(`cannot enter the box: ${errors.trim() || 'the connection was lost'}`)
-  return output
+const plainOpen =
+  (endpoint: Endpoint): Open =>
+  (words) =>
+    endpoint.open(words, false)
+
+/** @returns what the script printed after `_lh_answer=`. @throws with its stderr if that did not arrive */
+const ask = async (open: Open, script: string, input: string, signal: AbortSignal): Promise<string> => {
+  const { output, errors } = await collect(await open(shellWords(script)), input, signal)
+  const answer = /_lh_answer=(\S+)\n/.exec(output)?.[1]
+  if (answer === undefined) throw new Error(`cannot enter the box: ${errors.trim() || 'the connection was lost'}`)
+  return answer
 }
 
 interface Session {
@@ -44,19 +61,23 @@ interface Session {
   isClosed: boolean
 }
 
-/** @param first shell text that may set `_lh_command`, which the wrapper otherwise reads from stdin */
+/** @param first shell text that may set `_lh_command`, which the start script otherwise reads from stdin */
 const openSession = async (endpoint: Endpoint, first = '', tty = false, env?: Record<string, string>): Promise<Session> => {
   const tag = hex(12)
-  const channel = await endpoint.open(['/bin/sh', '-c', `${first}${wrapperScript}`, 'leasehold', tag], tty, env)
+  const wrapping: Wrapping = tty ? { tag, mode: 'direct', session: 'stay' } : { tag, mode: endpoint.mode, session: 'setsid' }
+  const channel = await endpoint.open(wrapped(wrapping, shellWords(first + startScript, tag)), tty, env)
   const session = { tag, channel, isClosed: false }
   channel.stdin?.on('error', () => {})
-  void channel.closed.then(() => void (session.isClosed = true))
+  void channel.closed.then(() => {
+    session.isClosed = true
+  })
   return session
 }
 
 const storeScript = (name: string): string => `umask 077
+echo
 for folder in /dev/shm /tmp; do
-  [ -w "$folder" ] && cat > "$folder/${name}" && printf %s "$folder" && exit
+  [ -w "$folder" ] && cat > "$folder/${name}" && echo "_lh_answer=$folder" && exit
   rm -f "$folder/${name}"
 done
 echo 'cannot write to /dev/shm or /tmp' >&2
@@ -67,68 +88,76 @@ const inlineBytes = 30_000
 
 /** A terminal would echo the command's text, so that goes in the environment, or in a file that the wrapper deletes. */
 const openTerminal = async (endpoint: Endpoint, text: string, signal: AbortSignal): Promise<Session> => {
-  if (endpoint.sendsEnvironment && Buffer.byteLength(text) <= inlineBytes)
-    return openSession(endpoint, `_lh_command=$${variablesName}\n`, true, { [variablesName]: text })
-  const name = `.leasehold-${hex(12)}`
-  const file = `${(await runScript(endpoint, storeScript(name), text, signal)).endsWith('/tmp') ? '/tmp' : '/dev/shm'}/${name}`
   // The first resize may arrive after the command has started.
   const size = `stty rows ${process.stdout.rows} cols ${process.stdout.columns} 2> /dev/null\n`
+  if (endpoint.sendsEnvironment && Buffer.byteLength(text) <= inlineBytes)
+    return openSession(endpoint, `${size}_lh_command=$${variablesName}\n`, true, { [variablesName]: text })
+  const name = `.leasehold-${hex(12)}`
+  const file = `${(await ask(plainOpen(endpoint), storeScript(name), text, signal)) === '/tmp' ? '/tmp' : '/dev/shm'}/${name}`
   return openSession(endpoint, `${size}_lh_command=$(cat ${file}); rm -f ${file}\n`, true)
 }
 
 /** How long output that looks like the start of a mark is held back. */
 const holdMs = 2000
 
-/** Uses one session, so a command that may have started is never repeated. @returns the command's exit status */
-const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Session): Promise<number> => {
-  const seen: { started: boolean; status: number | null } = { started: false, status: null }
-  const open = new Set<Output>(['stdout', 'stderr'])
+/** There is one `kill` and no fallback, because BusyBox can deliver a signal and still report a failure. */
+const signalsTo =
+  (endpoint: Endpoint, group: number): SendSignal =>
+  async (name, signal) => {
+    const script = `kill -${name === 0 ? 0 : name.slice(3)} -${group} 2> /dev/null; echo "_lh_answer=$?"`
+    return (await ask(endpoint.openAsRoot ?? plainOpen(endpoint), script, '', signal)) === '0'
+  }
+
+const markedEnd = ({ started }: Marks, { status, how }: NonNullable<Marks['end']>, folder: string): CommandEnd => {
+  if (started || status > 128) return { state: 'ended', evidence: how, status, problem: null }
+  if (status === 126 || status === 127) return { state: 'not-started', evidence: 'no-program', status, problem: null }
+  return { state: 'not-started', evidence: 'start-failed', status: failedStatus, problem: `could not start the command in ${folder}` }
+}
+
+/** @param code the wrapper's exit status, as the connection reports it */
+const unmarkedEnd = ({ ready, group, preamble }: Marks, code: number | null, endpoint: Endpoint): CommandEnd => {
+  const lost = `lost the ${endpoint.name} before the command reported its exit status; it may still be running, and was not retried`
+  if (code === null) return { state: 'unknown', evidence: 'lost', status: failedStatus, problem: lost }
+  if (ready === null && code !== 0 && code < 128) {
+    const problem = [`could not start the command ${endpoint.where}`, preamble.trim()].filter(Boolean).join(': ')
+    return { state: 'not-started', evidence: 'unreachable', status: failedStatus, problem }
+  }
+  // SIGKILL to a command's process group also ends a wrapper in that group.
+  if (code === killedStatus && group === ready?.pid) return { state: 'ended', evidence: 'signalled', status: code, problem: null }
+  const problem = `the ${endpoint.name} ended before the command reported its exit status, so its output may be incomplete`
+  return { state: 'ended', evidence: 'lost', status: code || failedStatus, problem }
+}
+
+/** Uses one session, so a command that may have started is never repeated. */
+const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Session): Promise<CommandEnd> => {
   const complete = Promise.withResolvers<null>()
-  const finished = (output: Output): void => {
-    open.delete(output)
-    if (open.size === 0 && seen.status !== null && !relay.tty) complete.resolve(null)
+  const onMark = (): void => {
+    if (marks.group !== null) relay.passSignals(signalsTo(endpoint, marks.group))
+    if (marks.open.size === 0 && !relay.tty) complete.resolve(null)
   }
-  const onMark = (output: Output, value: number): void => {
-    if (output === 'stderr' || seen.started) {
-      seen.status = value
-      return finished(output)
-    }
-    seen.started = true
-    relay.passSignals(async (name, signal) => {
-      const script = `! kill -${name === 0 ? 0 : name.slice(3)} -${value} 2> /dev/null || printf _lh_found`
-      return (await runScript(endpoint, script, '', signal)).endsWith('_lh_found')
-    })
-    if (channel.keepsOutputOpen) relay.signalBrokenPipe()
-  }
-  for (const output of open) {
-    const from = channel[output]
-    if (!from) continue
-    // Output before the first mark comes from the login shell's startup files.
-    const onData = (data: Buffer): void => (output === 'stderr' || seen.started ? relay.write(output, data, from) : undefined)
-    const read = markReader(tag, onData, (value) => onMark(output, value))
-    const timer = setTimeout(() => from.isPaused() || read(null), holdMs)
-    relay.done.addEventListener('abort', () => clearTimeout(timer))
-    from.on('end', () => read(null))
-    from.on('data', (chunk: Buffer) => {
-      read(chunk)
-      timer.refresh()
-    })
-  }
+  const marks = readMarks(channel, tag, {
+    onMark,
+    holdMs,
+    onData: (output, data) => relay.write(output, data, channel[output] ?? channel.stdout),
+  })
+  let hasReaderLeft = false
+  if (channel.keepsOutputOpen) relay.signalBrokenPipe()
   // The connection then closes the command's stdout in the box.
   relay.onReaderLeft((output) => {
     if (output !== 'stdout' || channel.keepsOutputOpen) return
+    hasReaderLeft = true
     channel.stdout.destroy()
-    finished(output)
+    marks.open.delete(output)
+    onMark()
   })
   const code = await Promise.race([channel.closed, complete.promise])
-  if (seen.status !== null) return seen.status
-  // The marks are lost once the reader of stdout has left.
-  if (seen.started && code !== null) return code
-  // A lost connection may have taken the start mark with it.
-  if (code === null)
-    throw new Error(`lost the ${endpoint.name} before the command reported its exit status; it may still be running, and was not retried`)
-  relay.mayBeRunning(false)
-  throw new Error(`could not start the command ${endpoint.where}`)
+  if (endpoint.mode === 'hold' && !relay.tty) confirmOutput(plainOpen(endpoint), marks)
+  // Closing stdout can take the mark on stderr with it. The connection's status then needs a check of the box.
+  if (hasReaderLeft && code !== null) marks.end ??= { status: code, how: 'signalled' }
+  const isWhole = marks.open.size === 0 || relay.tty || hasReaderLeft
+  const end = marks.end && isWhole ? markedEnd(marks, marks.end, relay.folder) : unmarkedEnd(marks, code, endpoint)
+  const cause = end.status === killedStatus ? await endpoint.explainKill?.() : null
+  return { ...end, problem: cause ?? end.problem, boot: marks.ready?.boot }
 }
 
 export const markedCommands = (endpoint: Endpoint, options: TransportOptions): Commands => {
@@ -139,8 +168,8 @@ export const markedCommands = (endpoint: Endpoint, options: TransportOptions): C
     return taken
   }
   const close = (): void => void take().then((session) => session?.channel.close())
-  const run = async (relay: Relay): Promise<number> => {
-    const text = commandText({ ...relay, variables: holderVariables({ ...options, variables: relay.variables }) })
+  const run = async (relay: Relay): Promise<CommandEnd> => {
+    const text = commandText({ ...relay, variables: holderVariables({ ...options, variables: relay.variables }) }, endpoint)
     if (relay.tty) close()
     const spare = await take()
     const session = relay.tty
@@ -152,7 +181,7 @@ export const markedCommands = (endpoint: Endpoint, options: TransportOptions): C
     relay.done.addEventListener('abort', () => channel.close())
     if (relay.done.aborted) channel.close()
     relay.done.throwIfAborted()
-    relay.mayBeRunning(true)
+    relay.mayBeRunning()
     const { stdin } = channel
     if (!relay.tty) stdin?.write(`${text}\n`)
     if (stdin) relay.sendInput(stdin, () => stdin.end())
@@ -160,7 +189,9 @@ export const markedCommands = (endpoint: Endpoint, options: TransportOptions): C
   }
   return {
     start: (spec) => relayCommand(spec, run),
-    prepare: () => void (prepared ??= openSession(endpoint).catch(() => null)),
+    prepare() {
+      prepared ??= openSession(endpoint).catch(() => null)
+    },
     close,
   }
 }

@@ -1,84 +1,146 @@
 /**
- * ssh exits with 255 for a lost connection, for a command that exited with 255 and for one that a signal ended. It also stays open while
- * a background process holds the output. So a wrapper on the machine reports the command's start and end inside the output, in marks.
+ * What ssh, an Engine or a cluster reports about a program does not show that it started, that it ended by itself, or that its output
+ * arrived. So `wrapper.sh` reports that from the box, in marks inside the program's output.
  */
-import { lookUpCommand } from '../shell-lookup.ts'
-import { readProfile } from '../shell-profile.ts'
-import { quote } from '../shell-variables.ts'
-import type { CommandSpec } from './transport.ts'
+import { shellScript } from '../shell-script.ts'
+import type { Channel, Open, Output } from './transport.ts'
 
 /** Carries a command that has a terminal. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
 export const variablesName = 'LC_LEASEHOLD'
 
 /** No text contains this byte, so the end of a chunk rarely has to be held back as the possible start of a mark. */
 const lead = 0xf8
+const mostMarkBytes = 200
 
-/** A shell command that prints a mark. The shell expands `tag` and `value`. */
-export const markCommand = (tag: string, value: string): string => `printf '\\${lead.toString(8)}%s%08d' "${tag}" "${value}"`
+/** A shell command that prints a mark. The shell expands `tag` and `text`. */
+export const markCommand = (tag: string, text: string): string => `printf '\\${lead.toString(8)}%s%s;' "${tag}" "${text}"`
 
-/** One line of shell text, which the wrapper evaluates. It never travels as an argument, which a service may log. */
-export const commandText = ({ words, variables, folder }: Omit<CommandSpec, 'stdio'>): string => {
-  const word = (text: string): string => quote(text).replaceAll('\n', `'"$_lh_newline"'`)
-  const exports = Object.entries(variables).map(([name, value]) => `export ${name}=${word(value)}; `)
-  return `_lh_folder=${word(folder)}; _lh_variables() { ${exports.join('')}:; }; set -- ${words.map(word).join(' ')}`
-}
-
-/**
- * `$1`: a random tag. Runs the `commandText` in `_lh_command`, or else on the first line of stdin, so a session can be opened before its
- * command is known. It marks its pid on stdout, and the exit status on both outputs. It must be a process group leader, and outlives the
- * signals that are sent to that group. Its own stderr is closed to notices such as "Killed".
- */
-export const wrapperScript = `
-_lh_tag=$1 _lh_newline='
-'
-unset ${variablesName}
-_lh_mark() { ${markCommand('$_lh_tag', '$1')}; }
-trap : INT QUIT TERM HUP USR1 USR2 PIPE
-exec 3>&2 2> /dev/null
-(
-  exec 2>&3 3>&-
-  _lh_mark $$
-  [ -n "\${_lh_command+set}" ] || IFS= read -r _lh_command || exit 125
-  if [ -z "$_lh_command" ]; then
-    echo 'leasehold: the variable ${variablesName} did not arrive; check AcceptEnv in sshd_config' >&2
-    exit 125
-  fi
-  eval "$_lh_command"
-  cd -- "$_lh_folder" 2> /dev/null || { mkdir -p -- "$_lh_folder" && cd -- "$_lh_folder"; } || exit 125
-${readProfile}
-  _lh_variables
-${lookUpCommand}
-  exec "$@"
-)
-_lh_status=$?
-[ -t 3 ] || _lh_mark "$_lh_status" >&3
-_lh_mark "$_lh_status"
-exit "$_lh_status"
-`
-
-const digits = 8
-
-/** Splits a stream into data and the numbers in its marks. Call the result with each chunk, and with null to flush what it held back. */
+/** Splits a stream into data and the texts of its marks. Call the result with each chunk, and with null to flush what it held back. */
 export const markReader = (
   tag: string,
   onData: (data: Buffer) => void,
-  onMark: (value: number) => void,
+  onMark: (text: string) => void,
 ): ((chunk: Buffer | null) => void) => {
   const prefix = Buffer.concat([Buffer.of(lead), Buffer.from(tag)])
-  const length = prefix.length + digits
   let held: Buffer = Buffer.alloc(0)
   return (chunk) => {
     let rest = chunk ?? held
     if (chunk !== null && held.length > 0) rest = Buffer.concat([held, chunk])
-    for (let at = rest.indexOf(prefix); at !== -1 && at + length <= rest.length; at = rest.indexOf(prefix)) {
+    for (let at = rest.indexOf(prefix); at !== -1; at = rest.indexOf(prefix)) {
+      const end = rest.indexOf(';', at)
+      if (end === -1) break
       onData(rest.subarray(0, at))
-      onMark(Number(rest.toString('latin1', at + prefix.length, at + length)))
-      rest = rest.subarray(at + length)
+      onMark(rest.toString('latin1', at + prefix.length, end))
+      rest = rest.subarray(end + 1)
     }
     const last = rest.lastIndexOf(lead)
     const tail = rest.subarray(last, last + prefix.length)
-    const cut = chunk !== null && last !== -1 && tail.equals(prefix.subarray(0, tail.length)) ? last : rest.length
+    const mayBeMark = last !== -1 && rest.length - last < mostMarkBytes && tail.equals(prefix.subarray(0, tail.length))
+    const cut = chunk !== null && mayBeMark ? last : rest.length
     held = rest.subarray(cut)
     onData(rest.subarray(0, cut))
   }
+}
+
+const wrapperScript = shellScript('./wrapper.sh', import.meta.url)
+
+export interface Wrapping {
+  tag: string
+  /**
+   * `direct`: the program writes to the connection. `copy`: it writes to pipes that stay open for its background jobs. `hold`: after a
+   * large output the wrapper also waits for `confirmOutput`, because Docker and Kubernetes drop what is undelivered when it exits.
+   */
+  mode: 'direct' | 'copy' | 'hold'
+  /** `setsid` gives the program a process group of its own, if the box has that program. */
+  session: 'setsid' | 'stay'
+}
+
+export const shellWords = (script: string, ...words: string[]): string[] => ['/bin/sh', '-c', script, 'leasehold', ...words]
+
+export const wrapped = ({ tag, mode, session }: Wrapping, words: string[]): string[] =>
+  shellWords(wrapperScript, tag, mode, session, ...words)
+
+/** What has arrived so far. */
+export interface Marks {
+  /** `boot` changes when the box restarts. */
+  ready: { pid: number; boot: string } | null
+  /** The process group of the user's command. */
+  group: number | null
+  started: boolean
+  end: { status: number; how: 'exit' | 'signalled' | 'box-ending' } | null
+  /** The outputs whose end mark is missing. */
+  open: Set<Output>
+  bytes: number
+  /** The end of stdout before the first mark: a login shell's greeting, or why the wrapper did not start. */
+  preamble: string
+}
+
+export interface MarkHandlers {
+  onData(output: Output, data: Buffer): void
+  onMark(): void
+  /** How long output that looks like the start of a mark is held back. Default: until more arrives. */
+  holdMs?: number | undefined
+}
+
+export const readMarks = (channel: Channel, tag: string, handlers: MarkHandlers): Marks => {
+  const marks: Marks = { ready: null, group: null, started: false, end: null, open: new Set(), bytes: 0, preamble: '' }
+  for (const output of ['stdout', 'stderr'] as const) {
+    const from = channel[output]
+    if (!from) continue
+    marks.open.add(output)
+    const onData = (data: Buffer): void => {
+      marks.bytes += data.length
+      if (output === 'stdout' && marks.ready === null) marks.preamble = (marks.preamble + data.toString()).slice(-500)
+      else if (marks.open.has(output) && data.length > 0) handlers.onData(output, data)
+    }
+    const read = markReader(tag, onData, (text) => {
+      const [name, first, second = ''] = text.split(' ')
+      if (name === 'ready') marks.ready = { pid: Number(first), boot: second }
+      if (name === 'group') marks.group = Number(first ?? marks.ready?.pid)
+      if (name === 'started') marks.started = true
+      if (name === 'ended') {
+        marks.end = { status: Number(first), how: second === 'signalled' || second === 'box-ending' ? second : 'exit' }
+        marks.open.delete(output)
+      }
+      handlers.onMark()
+    })
+    const { holdMs } = handlers
+    const timer = holdMs ? setTimeout(() => from.isPaused() || read(null), holdMs).unref() : null
+    from.on('end', () => read(null))
+    from.on('data', (chunk: Buffer) => {
+      read(chunk)
+      timer?.refresh()
+      if (holdMs === 0 && marks.ready !== null) read(null)
+    })
+  }
+  return marks
+}
+
+/** Runs a short command to its end, or until `signal` aborts. */
+export const collect = async (
+  channel: Channel,
+  input: string,
+  signal?: AbortSignal,
+): Promise<{ status: number | null; output: string; errors: string }> => {
+  const [output, errors]: [string[], string[]] = [[], []]
+  const close = (): void => channel.close()
+  channel.stdin?.on('error', () => {}).end(input)
+  channel.stdout.setEncoding('utf8').on('data', (text: string) => output.push(text))
+  channel.stderr?.setEncoding('utf8').on('data', (text: string) => errors.push(text))
+  signal?.addEventListener('abort', close)
+  if (signal?.aborted) close()
+  const status = await channel.closed
+  signal?.removeEventListener('abort', close)
+  return { status, output: output.join(''), errors: errors.join('') }
+}
+
+/** Below the size at which the wrapper waits. */
+const confirmedBytes = 200_000
+
+/** Lets a wrapper in mode `hold` exit. If this fails, the wrapper exits after an hour. Other processes ignore the signal. */
+export const confirmOutput = (open: Open, { ready, bytes }: Marks): void => {
+  if (ready === null || bytes < confirmedBytes) return
+  open(shellWords(`kill -URG ${ready.pid}`))
+    .then((channel) => collect(channel, '', AbortSignal.timeout(20_000)))
+    .catch(() => {})
 }

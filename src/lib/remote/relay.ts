@@ -10,12 +10,13 @@ import {
   type CommandState,
   droppedOutput,
   failedStatus,
+  killedStatus,
   mostUnreadBytes,
+  type Output,
+  type Channel,
   type StartedCommand,
   type Stdio,
 } from './transport.ts'
-
-export type Output = 'stdout' | 'stderr'
 
 /** @returns whether the command's process group has a process */
 export type SendSignal = (name: NodeJS.Signals | 0, signal: AbortSignal) => Promise<boolean>
@@ -25,8 +26,8 @@ export interface Relay extends Omit<CommandSpec, 'stdio'> {
   tty: boolean
   /** Aborts when the command has ended or is abandoned. */
   done: AbortSignal
-  /** Says whether the command may be running, in case the run throws. At first it is not. */
-  mayBeRunning(may: boolean): void
+  /** Call this before the command is sent, in case the run throws. */
+  mayBeRunning(): void
   /** Call this once the command runs. Signals that came earlier are passed first. */
   passSignals(send: SendSignal): void
   /** Copies the input to `to`, and then calls `onEnd`. */
@@ -37,13 +38,17 @@ export interface Relay extends Omit<CommandSpec, 'stdio'> {
   onReaderLeft(listener: (output: Output) => void): void
   /** For a service that keeps reading a command's output after its client has left, so that the command never sees a broken pipe. */
   signalBrokenPipe(): void
-  report(problem: string, kind?: 'output-lost'): void
 }
 
-/** Node's raw mode still translates line ends, which the terminal in the box has already done. */
-export const rawTerminal = (): void => {
+/** Connects this process's terminal to that of a channel, which keeps its size until it closes. */
+export const useTerminal = (channel: Channel & { resize?(columns: number, rows: number): void }): void => {
   process.stdin.setRawMode(true)
+  // Node's raw mode still translates line ends, which the terminal in the box has already done.
   spawnSync('stty', ['-opost'], { stdio: ['inherit', 'ignore', 'ignore'] })
+  const resize = (): void => channel.resize?.(process.stdout.columns, process.stdout.rows)
+  process.stdout.on('resize', resize)
+  void channel.closed.then(() => process.stdout.off('resize', resize))
+  resize()
 }
 
 /** Node writes to a terminal synchronously, so a paused terminal would stop the heartbeats. */
@@ -53,15 +58,10 @@ const ownStdio = (): Stdio => ({ stdin: process.stdin, stdout: ownOutput(1, 'std
 
 const outputs = ['stdout', 'stderr'] as const
 
-/** The whole output of a command that `lookUpCommand` refused. */
-const refusal = /^leasehold: .*: not (found|executable)\r?\n$/
-const refusalBytes = 1000
-
 const writerTo = (stdio: Stdio) => {
   const failures = new Map<Output, NodeJS.ErrnoException>()
   const paused = new Set<Readable>()
   const listeners: ((output: Output) => void)[] = []
-  let head = ''
   let isUnblocked = false
   let isDropping = false
   const resume = (): void => {
@@ -82,9 +82,7 @@ const writerTo = (stdio: Stdio) => {
   })
   return {
     listeners,
-    wasRefused: (): boolean => refusal.test(head),
     write(output: Output, data: Buffer, from: Readable): void {
-      if (head.length < refusalBytes) head += data.toString('latin1', 0, refusalBytes)
       if (failures.has(output)) return dropped(output)
       isDropping ||= isUnblocked && stdio[output].writableLength > mostUnreadBytes
       if (isDropping || data.length === 0) return
@@ -112,17 +110,15 @@ const signalMs = 20_000
 const brokenPipeMs = 2000
 const brokenPipeStatus = 141
 
-/** Lost output is never status 0. @param run returns the command's exit status, or throws why there is none */
-export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay: Relay) => Promise<number>): StartedCommand => {
+/** Lost output is never status 0. */
+export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay: Relay) => Promise<CommandEnd>): StartedCommand => {
   const stdio = given === 'inherit' ? ownStdio() : given
   const tty = given === 'inherit' && isatty(0) && isatty(1)
   const writer = writerTo(stdio)
   const [done, abandoned] = [new AbortController(), new AbortController()]
   const sender = Promise.withResolvers<SendSignal | null>()
   let state: CommandState = 'not-started'
-  let problem: string | null = null
   let wasKilled = false
-  let outputLost = false
 
   let passing: Promise<unknown> = Promise.resolve()
   const signal: StartedCommand['signal'] = (name) => {
@@ -141,14 +137,12 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     ...spec,
     tty,
     done: done.signal,
-    mayBeRunning: (may) => void (state = may ? 'unknown' : 'not-started'),
+    mayBeRunning() {
+      state = 'unknown'
+    },
     passSignals: sender.resolve,
     write: (output, data, from) => writer.write(output, data, from),
     onReaderLeft: (listener) => void writer.listeners.push(listener),
-    report(text, kind) {
-      problem = text
-      outputLost ||= kind === 'output-lost'
-    },
     sendInput(to, onEnd) {
       const { stdin } = stdio
       if (stdin === null || stdin.readableEnded) return onEnd()
@@ -161,7 +155,9 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
       relay.onReaderLeft(() => {
         if (brokenAt === null) {
           brokenAt = Infinity
-          void Promise.allSettled([signal('SIGPIPE')]).then(() => void (brokenAt = performance.now()))
+          void Promise.allSettled([signal('SIGPIPE')]).then(() => {
+            brokenAt = performance.now()
+          })
         } else if (!wasKilled && performance.now() - brokenAt > brokenPipeMs) {
           wasKilled = true
           signal('SIGKILL').catch(() => {})
@@ -171,21 +167,11 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
   }
 
   const finish = async (): Promise<CommandEnd> => {
-    let status = failedStatus
-    try {
-      status = await run(relay)
-      state = (status === 126 || status === 127) && writer.wasRefused() ? 'not-started' : 'ended'
-    } catch (error) {
-      problem = error instanceof Error ? error.message : String(error)
-    }
+    const end = await run(relay).catch((error: Error): CommandEnd => ({ state, status: failedStatus, problem: error.message }))
+    state = end.state
     const unwritten = await writer.flush()
-    if (wasKilled) return { state: 'ended', status: brokenPipeStatus, problem: unwritten }
-    return {
-      state,
-      status: unwritten !== null && status === 0 ? 1 : status,
-      problem: problem ?? unwritten,
-      ...(outputLost && { outputLost }),
-    }
+    if (wasKilled && end.status === killedStatus) return { ...end, status: brokenPipeStatus, problem: unwritten }
+    return { ...end, status: unwritten !== null && end.status === 0 ? 1 : end.status, problem: end.problem ?? unwritten }
   }
   const left = new Promise<CommandEnd>((resolve) => {
     abandoned.signal.addEventListener('abort', () => resolve({ state: 'unknown', status: failedStatus, problem: null }))

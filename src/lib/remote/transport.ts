@@ -26,6 +26,8 @@ export interface LoginProblem {
   tokenRefused?: boolean
 }
 
+export type Output = 'stdout' | 'stderr'
+
 /** The streams of one program in a box. */
 export interface Channel {
   stdin: Writable | null
@@ -57,19 +59,40 @@ export interface CommandSpec {
   folder: string
   /** `inherit`: the streams of this process, and its terminal if it has one. */
   stdio: Stdio | 'inherit'
+  /** The command starts with these ignored, as under `nohup`. */
+  ignoredSignals?: readonly NodeJS.Signals[]
 }
 
 /** `unknown`: the command may still be running. */
 export type CommandState = 'ended' | 'not-started' | 'unknown'
 
+/** What the box itself reported about a command. */
+export type Evidence =
+  /** It started and exited, and all its output arrived. */
+  | 'exit'
+  /** The same, but the process that watched it was signalled too, as happens when a box ends. */
+  | 'signalled'
+  /** It exited while the box was shutting down. */
+  | 'box-ending'
+  /** Its program is missing or not executable. */
+  | 'no-program'
+  /** The box answered, but could not start it. */
+  | 'start-failed'
+  /** It was not sent to the box. */
+  | 'unreachable'
+  /** The report of its end did not arrive. */
+  | 'lost'
+
 export interface CommandEnd {
   state: CommandState
+  /** Default: what `state` suggests. */
+  evidence?: Evidence
+  /** Changes when the box restarts. */
+  boot?: string | undefined
   /** The command's exit status; 128 + n after a signal; `failedStatus` if there is none. */
   status: number
   /** What went wrong outside the command, such as a lost connection. */
   problem: string | null
-  /** The connection was lost before the command ended, so its output is incomplete. */
-  outputLost?: true
 }
 
 /** How much unread output of a terminated command is kept. */
@@ -113,6 +136,11 @@ export interface Dialer {
 }
 
 export const failedStatus = 125
+export const killedStatus = 137
+
+/** A shell command that ignores these signals. */
+export const ignoreSignals = (signals: readonly NodeJS.Signals[]): string =>
+  signals.length === 0 ? ':' : `trap '' ${signals.map((signal) => signal.slice(3)).join(' ')}`
 
 /** The signals that are passed on to a command. */
 export const passedSignals = ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const

@@ -5,7 +5,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { runHelper, signalHelper, spawnHelper } from '../../lib/remote/helper-process.ts'
 import { markedCommands } from '../../lib/remote/marked.ts'
-import { rawTerminal } from '../../lib/remote/relay.ts'
+import { useTerminal } from '../../lib/remote/relay.ts'
 import {
   type Channel,
   type Commands,
@@ -44,15 +44,10 @@ const execCommands = (connect: Connect, access: ExecAccess, options: TransportOp
   const open = async (words: string[], tty: boolean): Promise<Channel> => {
     connected ??= await connect(access, options)
     const channel = await connected(words, tty)
-    if (!tty) return channel
-    const resize = (): void => channel.resize?.(process.stdout.columns, process.stdout.rows)
-    rawTerminal()
-    process.stdout.on('resize', resize)
-    void channel.closed.then(() => process.stdout.off('resize', resize))
-    resize()
+    if (tty) useTerminal(channel)
     return channel
   }
-  return markedCommands({ name: `connection to ${access.provider}`, where: `through ${access.provider}`, open }, options)
+  return markedCommands({ name: `connection to ${access.provider}`, where: `through ${access.provider}`, mode: 'hold', open }, options)
 }
 
 /**

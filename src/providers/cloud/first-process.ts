@@ -1,6 +1,7 @@
 /**
  * The shell script of a container's first process. Once `wait` returns, it sends TERM to every other process, waits up to `$2` seconds
  * and exits, which kills the rest. `wait` must return when TERM has set `$ending`. No process in the container can kill pid 1.
+ * URG, which programs ignore, first tells the wrappers of commands that the box is ending.
  */
 export const firstProcess = (wait: string): string => `
 ending=
@@ -11,7 +12,8 @@ look() {
   read -r up _ < /proc/uptime
   now=\${up%.*}
 }
-${wait}kill -TERM -1
+${wait}kill -URG -1
+kill -TERM -1
 kill -CONT -1
 look
 end=$((now + $2))

@@ -1,4 +1,5 @@
 import { ConfigError } from '../contract.ts'
+import { versionProblem } from './sdk-version.ts'
 
 /** By default V8 lets the heap grow to four times its live size. With an SDK's code and parsed pages, that costs a large sweep about 80 MB. */
 const limitHeapGrowth = <T>(sdk: T): T => {
@@ -12,12 +13,19 @@ const limitHeapGrowth = <T>(sdk: T): T => {
  */
 export const lazySdk = <T>(cloud: string, packages: readonly string[], load: () => Promise<T>): (() => Promise<T>) => {
   let loaded: Promise<T> | undefined
-  return () =>
-    (loaded ??= load().then(limitHeapGrowth, (error: unknown) => {
+  const loadChecked = async (): Promise<T> => {
+    const problem = packages.map((spec) => versionProblem(spec)).find((one) => one !== null)
+    if (problem !== undefined) throw new ConfigError(`${problem} (with --global if Leasehold is installed globally)`)
+    return limitHeapGrowth(await load())
+  }
+  return () => {
+    loaded ??= loadChecked().catch((error: NodeJS.ErrnoException) => {
       loaded = undefined
-      if ((error as { code?: string }).code !== 'ERR_MODULE_NOT_FOUND') throw error
+      if (error.code !== 'ERR_MODULE_NOT_FOUND' && error.code !== 'MODULE_NOT_FOUND') throw error
       throw new ConfigError(
         `the ${cloud} SDK is not installed. Run "npm install --global ${packages.join(' ')}" (without --global if Leasehold is installed in a project), and restart the coordinator if one is running`,
       )
-    }))
+    })
+    return loaded
+  }
 }

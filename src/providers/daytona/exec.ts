@@ -52,7 +52,7 @@ ${markCommand(tag, '$status')} >&2`)
   /** The start mark, then the exit status. */
   const marks: number[] = []
   const onData = (data: Buffer): void => void (data.length > 0 && !stderr.write(data) && side.stdout.pause())
-  const read = markReader(tag, onData, (value) => void marks.push(value))
+  const read = markReader(tag, onData, (value) => void marks.push(Number(value)))
   stderr.on('drain', () => side.stdout.resume())
   side.stdout.on('data', read).on('close', () => (read(null), stderr.end()))
   for (const one of [main, side]) one.stderr?.resume()

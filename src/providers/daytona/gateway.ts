@@ -1,7 +1,7 @@
 /** Daytona's SSH gateway, through the system's OpenSSH client. The token is the user name. */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { collect } from '../../lib/remote/marked.ts'
+import { collect } from '../../lib/remote/marks.ts'
 import { closeShared, isShared, socketName, type SshCall, sshLogin, sshSession } from '../../lib/remote/shared-ssh.ts'
 import type { Channel, LoginProblem, TransportOptions } from '../../lib/remote/transport.ts'
 import type { ExecAccess } from '../cloud/exec.ts'
@@ -21,7 +21,7 @@ PubkeyAuthentication no
 LogLevel ERROR
 ConnectTimeout 15
 ServerAliveInterval 15
-ServerAliveCountMax 8
+ServerAliveCountMax 7
 `
 
 const gatewayCall = ({ target, token }: ExecAccess, { env, privateFolder: folder }: TransportOptions): SshCall => {

@@ -100,7 +100,7 @@ export const addressOf = ({ host, tlsCa, tlsCert, tlsKey }: Pick<DockerConfig, '
 }
 
 /** Throws `ConfigError`, naming the key. Missing and null give the default. */
-export const parseDockerConfig = (config: unknown): DockerConfig => {
+export const parseDockerConfig = (config: unknown, environment = process.env): DockerConfig => {
   if (config !== undefined && config !== null && (typeof config !== 'object' || Array.isArray(config)))
     throw new ConfigError('the configuration of a docker backend must be a mapping')
   const given = (config ?? {}) as Given
@@ -108,7 +108,7 @@ export const parseDockerConfig = (config: unknown): DockerConfig => {
   if (surplus !== undefined)
     throw new ConfigError(`unknown key '${surplus}'; valid keys for a docker backend: ${[...keys, ...engineConfigKeys].join(', ')}`)
   const parsed: DockerConfig = {
-    host: textOr(given, 'host', defaultHost(process.env)),
+    host: textOr(given, 'host', defaultHost(environment)),
     tlsCa: textOr(given, 'tlsCa', null),
     tlsCert: textOr(given, 'tlsCert', null),
     tlsKey: textOr(given, 'tlsKey', null),

@@ -55,16 +55,7 @@ export const containerBody = ({ request, config, user, image, network }: Contain
       Mounts: [
         { Type: 'volume', Source: partName(request), Target: config.folder, VolumeOptions: { NoCopy: true } },
         // The Engine makes this one with the container, and with these labels.
-        ...(direct
-          ? [
-              {
-                Type: 'volume',
-                Source: guardVolumeOf(partName(request)),
-                Target: guardFolder,
-                VolumeOptions: { NoCopy: true, Labels: labels },
-              },
-            ]
-          : []),
+        { Type: 'volume', Source: guardVolumeOf(partName(request)), Target: guardFolder, VolumeOptions: { NoCopy: true, Labels: labels } },
       ],
       Tmpfs: config.root === 'readonly' ? { ...memory, '/tmp': loose, '/run': loose, '/var/tmp': loose } : memory,
       ReadonlyRootfs: config.root === 'readonly',

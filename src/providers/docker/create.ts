@@ -171,7 +171,7 @@ const takeBack = async ({ api, request, made }: Making, scope: ScopeId, why: Ref
   try {
     if (made.container !== null) await api.delete(`/containers/${made.container}`, step(), { force: true, v: true })
     for (const network of made.networks) await api.delete(`/networks/${network}`, step())
-    if (made.volume !== null && request.direct) await api.delete(`/volumes/${guardVolumeOf(made.volume)}`, step())
+    if (made.volume !== null) await api.delete(`/volumes/${guardVolumeOf(made.volume)}`, step())
     if (made.volume !== null) await api.delete(`/volumes/${made.volume}`, step())
     box = await ownBox({ api, request })
     if (box === undefined) return { kind: 'rejected', code: why instanceof Refusal ? why.code : 'engine_error', message }

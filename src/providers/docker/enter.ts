@@ -1,17 +1,58 @@
 /** Runs a command in a container. The CLI connects to the Engine itself, so no byte of a command passes through the coordinator. */
-import { type Commands, holderVariables, type Open, type TransportOptions } from '../../lib/remote/transport.ts'
+import { once } from 'node:events'
+import { filters } from '../../lib/docker/client.ts'
+import { type Endpoint, markedCommands } from '../../lib/remote/marked.ts'
+import { useTerminal } from '../../lib/remote/relay.ts'
+import type { Commands, Open, TransportOptions } from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
-import { openChannel } from './channel.ts'
-import { startInContainer } from './command.ts'
+import { clientOf, type ContainerAccess, openChannel } from './channel.ts'
+import { privateFolder } from './words.ts'
 
-const containerOf = (access: Access): Access & { kind: 'docker' } => {
+const containerOf = (access: Access): ContainerAccess => {
   if (access.kind !== 'docker') throw new TypeError('the box is not a container')
   return access
 }
 
+/** The Engine's event can come a moment after the command's end. */
+const explainKill = async (access: ContainerAccess): Promise<string | null> => {
+  const client = clientOf(access)
+  const query = { since: Math.floor(Date.now() / 1000) - 10, filters: filters({ container: [access.container], event: ['oom', 'die'] }) }
+  const signal = AbortSignal.timeout(2000)
+  try {
+    const events = await client.stream({ method: 'GET', path: '/events', query, signal })
+    const [first] = (await once(events, 'data')) as [Buffer]
+    events.destroy()
+    return first.includes('"Action":"oom"')
+      ? "the command was killed because its box ran out of memory; raise the backend's memoryMb"
+      : null
+  } catch {
+    return null
+  } finally {
+    client.close()
+  }
+}
+
 export const connect = (access: Access): Promise<Open> => Promise.resolve((words) => openChannel(containerOf(access), words))
 
-export const commands = (access: Access, options: TransportOptions): Commands => ({
-  start: (spec) =>
-    startInContainer(containerOf(access), { ...spec, variables: holderVariables({ ...options, variables: spec.variables }) }),
-})
+export const commands = (access: Access, options: TransportOptions): Commands => {
+  const container = containerOf(access)
+  const endpoint: Endpoint = {
+    name: 'connection to the Docker Engine',
+    where: 'in the container',
+    mode: 'hold',
+    sendsEnvironment: true,
+    // The file is in memory, so a restarted container has lost it.
+    boxVariables: `[ ! -f ${privateFolder}/env ] || command . ${privateFolder}/env`,
+    async open(words, tty, env = {}) {
+      const channel = await openChannel(container, words, { tty, env }).catch((error: Error) => {
+        throw new Error(`cannot enter the box: ${error.message}`)
+      })
+      if (tty) useTerminal(channel)
+      return channel
+    },
+    openAsRoot: (words) => openChannel(container, words, { user: '0:0' }),
+    explainKill: () => explainKill(container),
+  }
+  const marked = markedCommands(endpoint, options)
+  return { start: (spec) => marked.start(spec) }
+}

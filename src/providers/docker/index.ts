@@ -33,6 +33,7 @@ import { engineLocation, ownerKind, providerName } from './words.ts'
 export interface DockerProviderOptions {
   /** If set, requests of another installation are refused. */
   installation?: InstallationId
+  environment?: (() => NodeJS.ProcessEnv) | undefined
 }
 
 const access = ({ nativeId, facts }: ResourceIdentity, config: DockerConfig): Access => {
@@ -70,7 +71,7 @@ const endText = (state: Container['State'] | undefined): string => {
   return state.ExitCode === 137 ? 'its container was killed' : `its container exited with status ${state.ExitCode}`
 }
 
-export const createDockerProvider = ({ installation }: DockerProviderOptions = {}): Provider => {
+export const createDockerProvider = ({ installation, environment }: DockerProviderOptions = {}): Provider => {
   const apiAt = createApis()
   const open = (given: Record<string, unknown>): { api: Api; config: DockerConfig } => {
     const config = parseDockerConfig(given)
@@ -102,7 +103,7 @@ export const createDockerProvider = ({ installation }: DockerProviderOptions = {
         return { kind: 'unknown', error: errorText(error) }
       }
     },
-    parseConfig: (given) => ({ ...parseDockerConfig(given) }),
+    parseConfig: (given) => ({ ...parseDockerConfig(given, { ...process.env, ...environment?.() }) }),
     machineChoices(given) {
       const { image, allowedImages = [] } = parseDockerConfig(given)
       return { images: [image, ...allowedImages] }

@@ -156,7 +156,7 @@ export const resourceOf = (box: Box, scope: ScopeId) => {
   return identityOf(scope, box.nativeId, box.network, {
     token: box.token,
     volume: box.volumeName,
-    guardVolume: labels[note.guard] === undefined ? null : guardVolumeOf(box.volumeName),
+    guardVolume: labels[note.guard] === undefined && box.guardVolume === null ? null : guardVolumeOf(box.volumeName),
     container: box.container?.Id ?? null,
     folder: labels[note.folder] ?? null,
     user: labels[note.user] ?? null,

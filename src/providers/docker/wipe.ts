@@ -14,7 +14,7 @@ import { furnish } from './furnish.ts'
 import type { Box } from './look.ts'
 import { emptyScript, memoryScript } from './scripts.ts'
 import { tarEntries } from './tar.ts'
-import { note, privateFolder } from './words.ts'
+import { guardFolder, note, privateFolder } from './words.ts'
 
 const mostShown = 20
 const lost = 'the caller may no longer own the box'
@@ -30,7 +30,7 @@ const runningOf = async (api: Api, box: Box, signal: AbortSignal): Promise<Conta
  * The mount point of the box's volume. An image that declares volumes fills them with files that cannot be distinguished from a holder's.
  */
 const volumeFolder = (box: Box, { Mounts: mounts }: Container): string => {
-  const volumes = (mounts ?? []).filter((mount) => mount.Type !== 'tmpfs')
+  const volumes = (mounts ?? []).filter((mount) => mount.Type !== 'tmpfs' && mount.Name !== box.guardVolume?.Name)
   const own = volumes.find((mount) => mount.Name === box.volumeName)
   if (own === undefined || volumes.length > 1) throw new Error('its image declares additional volumes, or the box volume is missing')
   return own.Destination
@@ -56,7 +56,7 @@ export const clearBox = async (api: Api, box: Box, graceSeconds: number, { signa
   if (!stands()) return { kind: 'failed', why: lost }
   const labels = before.Config.Labels ?? {}
   try {
-    await inBox(api, before.Id, emptyScript, [folder], signal)
+    await inBox(api, before.Id, emptyScript, [folder, guardFolder], signal)
     await furnish(api, before.Id, { env: '', folder, user: labels[note.user] ?? '' }, signal)
   } catch (error) {
     return { kind: 'failed', why: `its volumes could not be emptied: ${errorText(error)}` }
@@ -118,7 +118,9 @@ export const leftoversOf = async (api: Api, box: Box, signal: AbortSignal): Prom
   const tampered = left.length > 0
   if (!tampered)
     left.push(
-      ...(await inBox(api, now.Id, memoryScript, [privateFolder, '/dev/shm', ...memoryFolders(now)], signal)).split('\n').filter(Boolean),
+      ...(await inBox(api, now.Id, memoryScript, [privateFolder, guardFolder, '/dev/shm', ...memoryFolders(now)], signal))
+        .split('\n')
+        .filter(Boolean),
     )
   const after = await runningOf(api, box, signal)
   if (typeof after === 'string' || after.State.Pid !== now.State.Pid)

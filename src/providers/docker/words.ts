@@ -31,7 +31,7 @@ export const note = {
 /** An in-memory folder for data that a commit or export of the container must not contain. */
 export const privateFolder = '/.leasehold'
 
-/** Where a direct box has the volume with its guard's files. */
+/** Where a box has the volume with the files of its guard or backstop. */
 export const guardFolder = '/.leasehold-guard'
 
 /** Maps the Engine's container states, plus `remains` for a box without a container. */

@@ -29,6 +29,7 @@ export interface KubeConfig {
   currentContext: string | undefined
   loadFromFile(file: string): void
   loadFromCluster(): void
+  getCurrentCluster(): unknown
   applyToHTTPSOptions(options: RequestOptions): Promise<void>
 }
 

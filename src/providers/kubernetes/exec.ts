@@ -2,6 +2,8 @@
 import type { EventEmitter } from 'node:events'
 import { Readable, Writable } from 'node:stream'
 import { redact } from '../../lib/redact.ts'
+import { collect, shellWords } from '../../lib/remote/marks.ts'
+import { watchSilence } from '../../lib/remote/silence.ts'
 import type { Exec } from '../cloud/exec.ts'
 import { clientPackage, type Credentials, type KubeConfig } from './credentials.ts'
 import { roleAdvice } from './errors.ts'
@@ -13,17 +15,23 @@ const stream = { stdin: 0, stdout: 1, stderr: 2, status: 3, resize: 4, close: 25
 /** Earlier versions cannot close stdin. */
 const protocol = 'v5.channel.k8s.io'
 
-/** Load balancers drop idle connections. */
-const pingMs = 15_000
+const connectMs = 60_000
+/** Below this, a slow reader does not pause the connection. */
+const bufferedBytes = 2 ** 20
+/** More input than a pipe holds can block the server, which then answers no ping. */
+const pipeBytes = 60_000
 
 interface Socket extends EventEmitter {
   protocol: string
+  isPaused: boolean
   send(data: Buffer, done?: (error?: Error | null) => void): void
   ping(): void
   pause(): void
   resume(): void
   terminate(): void
 }
+
+type HandlerConfig = Pick<KubeConfig, 'getCurrentCluster' | 'applyToHTTPSOptions'>
 
 interface Handler {
   connect(path: string, onText: null, onData: (from: number, data: Buffer) => boolean): Promise<Socket>
@@ -45,13 +53,18 @@ const samePod = `[ "$${uidVariable}" = "$0" ] || { echo 'another pod now has thi
 
 export const execIn = async ({ kube, namespace }: Credentials, pod: string, uid: string): Promise<Exec> => {
   const { WebSocketHandler } = (await import(`${clientPackage}/dist/web-socket-handler.js`)) as {
-    WebSocketHandler: new (kube: KubeConfig) => Handler
+    WebSocketHandler: new (kube: HandlerConfig) => Handler
   }
-  return async (words, tty) => {
+  const withTimeout: HandlerConfig = {
+    getCurrentCluster: () => kube.getCurrentCluster(),
+    applyToHTTPSOptions: (options) => kube.applyToHTTPSOptions(Object.assign(options, { handshakeTimeout: connectMs })),
+  }
+  const exec: Exec = async (words, tty) => {
     const query = new URLSearchParams({ container, stdin: 'true', stdout: 'true', stderr: String(!tty), tty: String(tty) })
     for (const word of ['/bin/sh', '-c', samePod, uid, ...words]) query.append('command', word)
     let socket: Socket | null = null
-    const output = (): Readable => new Readable({ read: () => socket?.resume() }).on('close', () => socket?.resume())
+    const output = (): Readable =>
+      new Readable({ highWaterMark: bufferedBytes, read: () => socket?.resume() }).on('close', () => socket?.resume())
     const [stdout, stderr] = [output(), output()]
     let status: number | null = null
     const receive = (from: number, data: Buffer): boolean => {
@@ -65,23 +78,40 @@ export const execIn = async ({ kube, namespace }: Credentials, pod: string, uid:
       return true
     }
     const path = `/api/v1/namespaces/${namespace}/pods/${pod}/exec?${query.toString()}`
-    const opened = await new WebSocketHandler(kube).connect(path, null, receive).catch(({ message = '' }: { message?: string }) => {
+    const opened = await new WebSocketHandler(withTimeout).connect(path, null, receive).catch(({ message = '' }: { message?: string }) => {
       const denied = `permission "get pods/exec" or "create pods/exec" is missing in namespace ${namespace}. ${roleAdvice}`
       throw new Error(`cannot run a command in pod ${pod}: ${message.endsWith(': 403') ? denied : redact(message)}`)
     })
     socket = opened
     if (opened.protocol !== protocol) throw new Error(`the cluster does not support ${protocol} for exec. Use Kubernetes 1.30 or later`)
     const send = (to: number, data: Buffer, done?: () => void): void => opened.send(Buffer.concat([Buffer.of(to), data]), () => done?.())
-    const pinging = setInterval(() => opened.ping(), pingMs).unref()
+    let sentBytes = 0
+    const askAside = async (): Promise<void> => {
+      const { status: answer } = await collect(await exec(shellWords(':'), false), '', AbortSignal.timeout(connectMs))
+      if (answer === 0) silence.heard()
+    }
+    const silence = watchSilence({
+      isPaused: () => opened.isPaused,
+      // Pings also keep load balancers from dropping an idle connection.
+      probe() {
+        opened.ping()
+        if (sentBytes > pipeBytes) askAside().catch(() => {})
+      },
+      onSilent: () => opened.terminate(),
+    })
+    opened.on('message', silence.heard).on('pong', silence.heard)
     const outputs = tty ? [stdout] : [stdout, stderr]
     const ended = outputs.map((one) => new Promise((resolve) => one.on('close', resolve)))
     opened.on('close', () => {
-      clearInterval(pinging)
+      silence.stop()
       for (const one of outputs) one.push(null)
     })
     return {
       stdin: new Writable({
-        write: (data: Buffer, _encoding, done) => send(stream.stdin, data, done),
+        write(data: Buffer, _encoding, done) {
+          sentBytes += data.length
+          send(stream.stdin, data, done)
+        },
         // With a terminal, closing the input would end the session.
         final: (done) => (tty ? done() : send(stream.close, Buffer.of(stream.stdin), done)),
       }),
@@ -93,4 +123,5 @@ export const execIn = async ({ kube, namespace }: Credentials, pod: string, uid:
       resize: (Width, Height) => send(stream.resize, Buffer.from(JSON.stringify({ Width, Height }))),
     }
   }
+  return exec
 }

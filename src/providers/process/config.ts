@@ -13,7 +13,7 @@ const modes: readonly ProcessConfig['mode'][] = ['auto', 'namespace', 'session']
 const maximumGraceSeconds = 20
 
 /** Throws `ConfigError`, naming the key. Missing and null give the default. */
-export const parseProcessConfig = (config: unknown): ProcessConfig => {
+export const parseProcessConfig = (config: unknown, environment = process.env): ProcessConfig => {
   if (config !== undefined && config !== null && (typeof config !== 'object' || Array.isArray(config))) {
     throw new ConfigError('the configuration of a process backend must be a mapping')
   }
@@ -21,7 +21,7 @@ export const parseProcessConfig = (config: unknown): ProcessConfig => {
   const surplus = Object.keys(unknown).find((key) => !engineConfigKeys.includes(key))
   if (surplus !== undefined)
     throw new ConfigError(`unknown key '${surplus}'; valid keys for a process backend: mode, graceSeconds, ${engineConfigKeys.join(', ')}`)
-  const mode = modes.find((known) => known === (givenMode ?? process.env['LEASEHOLD_PROCESS_MODE'] ?? 'auto'))
+  const mode = modes.find((known) => known === (givenMode ?? environment['LEASEHOLD_PROCESS_MODE'] ?? 'auto'))
   if (mode === undefined) throw new ConfigError(`mode must be one of ${modes.join(', ')}`)
   const graceSeconds = givenGrace ?? 5
   if (typeof graceSeconds !== 'number' || !(graceSeconds >= 0 && graceSeconds <= maximumGraceSeconds)) {

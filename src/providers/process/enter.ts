@@ -1,9 +1,12 @@
 /** Runs a command in a process box. The CLI enters it by itself, so no byte of a command passes through the coordinator. */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
-import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { passedSignals } from '../../lib/remote/transport.ts'
+import type { Readable } from 'node:stream'
+import type { Evidence } from '../../lib/remote/transport.ts'
 import { bootId, pidNamespaceInode, procIsOwn } from '../../lib/host.ts'
+import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import { shellScript } from '../../lib/shell-script.ts'
 import { stagedVariables } from '../../lib/shell-variables.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { ownProcOptions } from './capability.ts'
@@ -22,6 +25,8 @@ export interface EnterOptions {
   lease?: string
   /** Starts a new session, so that the command and its children have a process group to themselves. */
   detached?: boolean
+  /** Opens descriptor 6 as a pipe for reports about the command. */
+  reports?: true
 }
 
 /** The box is not there any more, is another one, or is on another machine. */
@@ -41,9 +46,10 @@ const outside = ({ env = process.env, variables, lease }: EnterOptions): Record<
 
 type Descriptors = Exclude<StdioOptions, string>
 
-const threeOf = (stdio: StdioOptions = 'inherit'): Descriptors => {
+const descriptorsOf = ({ stdio = 'inherit', reports }: EnterOptions, namespaces: number[] = []): Descriptors => {
   const list: Descriptors = typeof stdio === 'string' ? [stdio, stdio, stdio] : stdio
-  return [list[0] ?? 'inherit', list[1] ?? 'inherit', list[2] ?? 'inherit']
+  const more: Descriptors = reports ? [namespaces[0] ?? 'ignore', namespaces[1] ?? 'ignore', 'ignore', 'pipe'] : namespaces
+  return [list[0] ?? 'inherit', list[1] ?? 'inherit', list[2] ?? 'inherit', ...more]
 }
 
 /** The start time that the box recorded of its first process; null when the folder is gone. */
@@ -90,7 +96,7 @@ const nsenter = (access: Access & { kind: 'namespace' }, words: string[], option
     return spawn('nsenter', [...user, '--pid=/proc/self/fd/3', ...words], {
       cwd: options.cwd ?? join(access.folder, 'home'),
       env: outside(options),
-      stdio: [...threeOf(options.stdio), ...door],
+      stdio: descriptorsOf(options, door),
       detached: options.detached === true,
     })
   } finally {
@@ -102,25 +108,7 @@ const nsenter = (access: Access & { kind: 'namespace' }, words: string[], option
 export const spawnInNamespace = (access: Access & { kind: 'namespace' }, command: string[], options: EnterOptions): ChildProcess =>
   nsenter(access, ['--', ...command], options)
 
-const ownProc = `unshare ${ownProcOptions.join(' ')}`
-
-/**
- * Stays outside the namespace as the command's parent, and survives signals to the process group, so that the command's status is never
- * lost. Its own stderr is closed to notices such as "Killed". `$1` and `$2` are the caller's user and group ids.
- */
-const doorScript = `
-trap : ${passedSignals.map((signal) => signal.slice(3)).join(' ')}
-exec 5>&2 2> /dev/null
-(
-  _lh_user=$1 _lh_group=$2
-  shift 2
-  set -- /bin/sh -c 'eval "$_lh_exports"; unset _lh_exports; exec /bin/sh "$@"' leasehold "$@"
-  [ "$(id -u)" = "$_lh_user" ] || set -- unshare --map-user="$_lh_user" --map-group="$_lh_group" -- "$@"
-  ! ${ownProc} true || set -- ${ownProc} -- "$@"
-  exec "$@" 2>&5 5>&-
-)
-exit $?
-`
+const superviseScript = shellScript('./supervise.sh', import.meta.url)
 
 /**
  * Runs a command in a box. The exit status is the command's, 126 if it is not executable, or 127 if it is not found. In a session box the
@@ -138,14 +126,37 @@ export const spawnInBox = (access: Access, command: string[], options: EnterOpti
     const ids = [process.geteuid?.(), process.getegid?.()].map(String)
     // Set last, so that a variable such as PATH does not affect the way in.
     const variables = stagedVariables(options.variables ?? {})
-    return nsenter(access, ['--no-fork', '--', '/bin/sh', '-c', doorScript, 'leasehold', ...ids, ...enter], { ...options, variables })
+    return nsenter(access, ['--no-fork', '--', '/bin/sh', '-c', superviseScript, 'leasehold', ...ids, ownProcOptions.join(' '), ...enter], {
+      ...options,
+      variables,
+    })
   }
   return spawn('/bin/sh', enter, {
     cwd: options.cwd ?? join(access.folder, 'home'),
     env: outside(options),
-    stdio: threeOf(options.stdio),
+    stdio: descriptorsOf(options),
     detached: true,
   })
+}
+
+/** Like `spawnInBox`. Call `evidence` as soon as the child has exited. */
+export const spawnWatched = (
+  access: Access,
+  command: string[],
+  options: EnterOptions,
+): { child: ChildProcess; evidence: () => Promise<Evidence> } => {
+  const script = `echo started >&6\n${lookUpCommand}exec "$@" 6>&-`
+  const child = spawnInBox(access, ['/bin/sh', '-c', script, 'leasehold', ...command], { ...options, reports: true })
+  const reading = (child.stdio.at(6) as Readable).toArray().catch(() => [])
+  const evidence = async (): Promise<Evidence> => {
+    // A session box has no process outside it that could report.
+    const isOpen = access.kind === 'session' && !existsSync(join(access.folder, 'closing')) && recordedInit(access.folder) !== null
+    const reports = (await reading).join('')
+    const wasSignalled = child.exitCode === null || child.exitCode > 128
+    if (!reports.includes('started') && !wasSignalled) return 'start-failed'
+    return isOpen || reports.includes('alive') ? 'exit' : 'signalled'
+  }
+  return { child, evidence }
 }
 
 const groupOf = (pid: number): string | undefined => /\) \S+ \d+ (\d+) [^)]*$/.exec(readFileSync(`/proc/${pid}/stat`, 'utf8'))?.[1]

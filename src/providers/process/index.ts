@@ -37,6 +37,7 @@ export interface ProcessProviderOptions {
   dataFolder: string
   /** If set, requests of another installation are refused. */
   installation?: InstallationId
+  environment?: (() => NodeJS.ProcessEnv) | undefined
 }
 
 const configOf = (config: Record<string, unknown>): ProcessConfig => parseProcessConfig(config)
@@ -60,7 +61,7 @@ const manualRemoval = (dataFolder: string, resource: ResourceIdentity): string =
 }
 
 /** Boxes as PID namespaces of this machine, or as sessions where there can be none. */
-export const createProcessProvider = ({ dataFolder, installation }: ProcessProviderOptions): Provider => {
+export const createProcessProvider = ({ dataFolder, installation, environment }: ProcessProviderOptions): Provider => {
   const namespaces = createNamespaceProbe()
   const scopeHere = (): ScopeId => `machine:${ensureMachineId(dataFolder)}` as ScopeId
   return {
@@ -91,7 +92,7 @@ export const createProcessProvider = ({ dataFolder, installation }: ProcessProvi
         return { kind: 'unknown', error: errorText(error) }
       }
     },
-    parseConfig: (config) => ({ ...parseProcessConfig(config) }),
+    parseConfig: (config) => ({ ...parseProcessConfig(config, { ...process.env, ...environment?.() }) }),
 
     async create(request, context) {
       const unsupported = unsupportedHere()

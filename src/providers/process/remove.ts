@@ -130,12 +130,18 @@ const neverStart = async (box: Box, signal: AbortSignal): Promise<Box | null> =>
   return inspection === undefined || inspection.state === 'starting' ? null : inspection.box
 }
 
-const close = async (box: Box): Promise<void> => {
+/** The file is never opened if it exists, because a command may have put a link there. */
+const markClosing = async (box: Box): Promise<void> => {
   try {
-    await writeFile(join(box.folder, 'closing'), '', { mode: 0o600 })
+    await writeFile(join(box.folder, 'closing'), '', { mode: 0o600, flag: 'wx' })
   } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
+    if (errorCode(error) !== 'ENOENT' && errorCode(error) !== 'EEXIST') throw error
   }
+}
+
+/** Tells the box's commands that the signals which follow are the end of the box. A failure must not keep the box running. */
+export const announceEnd = async (box: Box): Promise<void> => {
+  if (await isOwnFolder(box.folder)) await markClosing(box).catch(() => {})
 }
 
 const end = async (box: Box, graceSeconds: number, signal: AbortSignal): Promise<RemoveOutcome | null> => {
@@ -144,11 +150,12 @@ const end = async (box: Box, graceSeconds: number, signal: AbortSignal): Promise
   if (box.init?.inode === null) {
     // Only the folder records its sessions.
     if (!(await isOwnFolder(box.folder))) return { kind: 'unknown', error: `${box.folder} is a symlink or a file instead of a directory` }
-    await close(box)
+    await markClosing(box)
   }
   const table = await readWholeTable(signal)
   const inspection = await inspect(box, table)
   if (inspection.tenants.length > 0) {
+    await announceEnd(box)
     await terminate(inspection, table, signal)
     await grace(box, graceSeconds * 1000, signal)
   }

@@ -16,7 +16,7 @@ import type { LeftoverOutcome, WipeContext, WipeOutcome } from '../contract.ts'
 import { orderFile } from './clock.ts'
 import { type Box, deleteTree, replaceFile } from './folder.ts'
 import { inspect } from './inspect.ts'
-import { grace, signalNamespace } from './remove.ts'
+import { announceEnd, grace, signalNamespace } from './remove.ts'
 import { enterScript, initScript } from './scripts.ts'
 import { readWholeTable } from './table.ts'
 import { errorCode, tag } from './words.ts'
@@ -87,6 +87,7 @@ const endTenants = async (box: Box, graceSeconds: number, { signal, stands }: Wi
   const lost = 'the caller may no longer own the box'
   if ((await tenantsOf(box, signal)).tenants.length > 0) {
     if (!stands()) return lost
+    await announceEnd(box)
     await signalNamespace(box, 'kill -TERM -1; kill -CONT -1', signal)
     await grace(box, graceSeconds * 1000, signal)
   }

@@ -47,7 +47,7 @@ const options = [
   'LogLevel=ERROR',
   'ConnectTimeout=15',
   'ServerAliveInterval=15',
-  'ServerAliveCountMax=8',
+  'ServerAliveCountMax=7',
   `SendEnv=${variablesName}`,
 ]
 

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
+import { openBox } from '../../../src/library/index.ts'
 import { loginProblem } from '../../../src/providers/ssh/login-errors.ts'
 import { openClaims } from '../../../src/store/claims.ts'
 import { hasSshd, makeSshKey } from '../../support/services/sshd.ts'
@@ -121,7 +122,7 @@ describe.runIf(hasSshd)('run over SSH', () => {
     expect(err).not.toMatch(/leasehold ssh|not released/)
   })
 
-  it("takes another box when a fleet's is dead, without a login to it", async () => {
+  const handOutDeadBox = () => {
     const override = coordinator.override
     coordinator.override = (seen) => {
       if (seen.method === 'POST' && seen.path === '/v1/leases') coordinator.created = 'provisioning'
@@ -129,6 +130,18 @@ describe.runIf(hasSshd)('run over SSH', () => {
       return override(seen)
     }
     onAccess = (lease, query) => query.refresh && coordinator.leases.size === 1 && reclaim(lease)
+  }
+
+  it("gives the library another box when a fleet's is dead", async () => {
+    handOutDeadBox()
+    const environment = { PATH: process.env.PATH, HOME: root, LEASEHOLD_DATA: cli.data }
+    const box = await openBox({ url: coordinator.url, token: 'token', environment, fleet: 'pool', provider: 'process' })
+    expect([box.id, (await box.exec(['true'])).exitCode]).toEqual([[...coordinator.leases.keys()][1], 0])
+    await box.release()
+  })
+
+  it("takes another box when a fleet's is dead, without a login to it", async () => {
+    handOutDeadBox()
     const { status, err } = await run(['run', '-q', '--fleet', 'pool', '--', 'echo', 'ran'])
     expect([status, err]).toEqual([0, expect.stringMatching(/^ran\n.*another is taken: Server.Spot/)])
     expect([ssh.connections, coordinator.leases.size, releases()]).toEqual([1, 2, 2])

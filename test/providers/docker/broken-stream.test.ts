@@ -55,7 +55,7 @@ const exec = (access) => {
   const client = createEngineClient(parseAddress(access.host, null))
   return runExec(client, 'box', { command: ['true'] }, new AbortController().signal).finally(() => client.close())
 }
-const reported = expect.stringMatching(/^leasehold: .*output may be incomplete.*\n$/)
+const reported = expect.stringMatching(/^leasehold: .*before the command reported its exit status.*\n$/)
 
 describe.each([
   ['inside a frame', { bytes: frame.subarray(0, -1) }],
@@ -73,13 +73,12 @@ it('reports a connection that is reset', async () => {
   expect(await run(await boxWith({ resets: true }), Buffer.alloc(4e6))).toMatchObject({ status: 125, err: reported })
 })
 
-it('keeps the status of a command that failed', async () => {
-  expect(await run(await boxWith({ runningReads: 1, status: 7 }))).toEqual({ status: 7, out: 'out\n', err: reported })
+it("does not take the Engine's status 0 for a command's own", async () => {
+  expect(await run(await boxWith({}))).toMatchObject({ status: 125, err: reported })
 })
 
-it('accepts a stream that ends after the command, between frames', async () => {
+it("accepts a script's stream that ends after it, between frames", async () => {
   const access = await boxWith({})
-  expect(await run(access)).toEqual({ status: 0, out: 'out\n', err: '' })
   expect(await transfer(access)).toBe(0)
   expect(await exec(access)).toEqual({ status: 0, stdout: 'out\n', stderr: '' })
 })

@@ -90,6 +90,7 @@ export const startCluster = async (archives: string[] = []) => {
   const proxy = async () => {
     const faults = new Set<(request, forward) => unknown>()
     const sockets = new Set()
+    const upgraded = []
     const serve = async (incoming, outgoing) => {
       const { method, url, headers } = incoming
       const body = Buffer.concat(await Array.fromAsync(incoming))
@@ -112,6 +113,7 @@ export const startCluster = async (archives: string[] = []) => {
       const lines = Object.entries(headers).map(([name, value]) => `${name}: ${String(value)}\r\n`)
       far.write(`${method} ${url} HTTP/1.1\r\n${lines.join('')}\r\n`)
       pipeline(near, far, near, () => {})
+      upgraded.push(near, far)
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const { port } = server.address()
@@ -128,6 +130,7 @@ export const startCluster = async (archives: string[] = []) => {
         writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'Config', ...config }))
         return file
       },
+      stall: () => upgraded.splice(0).forEach((socket) => socket.unpipe()),
       cut: () => sockets.forEach((socket) => socket.destroy()),
       close: () => new Promise((resolve) => (server.close(resolve), sockets.forEach((socket) => socket.destroy()))),
     }

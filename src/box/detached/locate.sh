@@ -1,0 +1,14 @@
+# shellcheck shell=sh
+# Finds the folder of the detached command. $1 and $2 are its two possible places.
+. ../../lib/remote/box-state.sh
+_lh_job=$1
+[ -d "$1" ] || { [ ! -d "$2" ] && [ -w "${1%/*}" ]; } || _lh_job=$2
+shift 2
+_lh_read_boot
+
+# A process id counts only until the box restarts. Version 0.2 wrote no file `init`.
+_lh_alive() {
+  read -r _lh_pid _lh_then < "$_lh_job/pid" || return
+  if read -r _lh_first < "$_lh_job/init" && [ "$_lh_first" != "$_lh_init" ]; then _lh_then=earlier; fi
+  [ "$_lh_then" = "$_lh_boot" ] && kill -0 "$_lh_pid"
+} 2> /dev/null

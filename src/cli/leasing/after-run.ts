@@ -1,0 +1,104 @@
+/** What `run` does with its lease after the command, and what it tells the user about a box that stays. */
+import { posix, relative } from 'node:path'
+import { hasCode } from '../../box/errors.ts'
+import { isGone } from '../../box/lease/get.ts'
+import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
+import type { Downloaded, RunResult } from '../../leasing/run.ts'
+import { formatDuration } from '../../lib/duration.ts'
+import { quote } from '../../lib/shell-variables.ts'
+import { isCloud } from '../../providers/registry.ts'
+import { named } from '../output/lease-text.ts'
+import type { Cli, Flags } from '../support/cli.ts'
+import { CliError, exitCodes, messageOf } from '../support/errors.ts'
+import type { Interrupts } from '../support/interrupts.ts'
+import { releaseAfterRun } from './release-after-run.ts'
+import type { RunOptions } from './run-options.ts'
+
+export interface Run {
+  cli: Cli
+  handle: LeaseHandle
+  interrupts: Interrupts
+  options: RunOptions
+  /** Only for the output format. */
+  flags: Flags
+}
+
+export const isUnsaved = ({ state }: Downloaded): boolean => state === 'failed' || state === 'skipped'
+
+/** Prints the lease of a detached command, which then lives until its TTL. */
+export const leaveRunning = async (context: Run, result: RunResult): Promise<number> => {
+  const { cli, handle, options, flags } = context
+  await handle.keepUntilTtl().catch(async (error: unknown) => {
+    await releaseOrKeep(context, result)
+    throw new CliError(`the command was started, but the idle timeout of ${handle.lease.id} could not be lifted: ${messageOf(error)}`)
+  })
+  const { lease } = handle
+  const { reporter } = handle.holder
+  const name = named(flags, lease)
+  cli.show(flags, lease, () => `${lease.id}\n`)
+  if (handle.endsByItself())
+    reporter.info(`lease ${lease.id} (${lease.slug}) lives until its TTL at ${lease.expiresAt}, even after the command ends`)
+  else cli.warn(endlessText(handle, name))
+  reporter.info(`read the output with "leasehold logs ${name} --follow", release the lease with "leasehold stop ${name}"`)
+  if (options.skippedDownloads?.length)
+    cli.warn(
+      `--detach does not download the job's files; after it ends, fetch them with "${copyCommand(context, result, options.skippedDownloads)}"`,
+    )
+  return exitCodes.ok
+}
+
+/** Releases a lease of this run's own, but only if nothing can be lost with its box. */
+export const releaseOrKeep = async (context: Run, result: RunResult): Promise<void> => {
+  const { cli, handle, options, flags } = context
+  const { lease, isNew } = handle
+  const info = (text: string): void => handle.holder.reporter.info(text)
+  const name = named(flags, lease)
+  const release = (): Promise<void> =>
+    releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
+  const hasLeaseEnded = hasCode(result.failure, 'lease_ended')
+  if (isGone(result.lease) || (hasLeaseEnded && !isNew)) return isNew ? release() : undefined
+  if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
+  const wasInterrupted = result.endedBy === 'interrupt'
+  const unfinished = isUnsaved(result.downloaded) || (result.state === 'unknown' && !wasInterrupted)
+  const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
+  if (isNew && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
+  await leaveIdle(handle)
+  if (handle.isUnrenewed)
+    cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
+  else if (!isNew && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
+  else if (options.keep && !unfinished) info(keptText(handle, name))
+  else cli.say(notReleasedText(context, result))
+}
+
+const keptText = (handle: LeaseHandle, name: string): string =>
+  `kept ${handle.lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${name}"; ` +
+  (handle.endsByItself() ? `without a heartbeat it expires at ${handle.lease.expiresAt}` : 'it is not deleted automatically')
+
+const endlessText = ({ lease }: LeaseHandle, name: string): string =>
+  `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${name}"`
+
+/** The command that copies paths, relative to where the run started, out of its box. */
+const copyCommand = ({ cli, handle, options, flags }: Run, { lease, subfolder }: RunResult, paths: readonly string[]): string => {
+  const start = lease.provider === 'process' ? relative(cli.io.folder, handle.holder.folder) : subfolder
+  const sources = paths.map((path) => `${lease.slug}:${posix.join(start, path)}`)
+  const words = [...sources, `${options.downloadTo ?? `leasehold-${lease.slug}`}/`].map((word) =>
+    /^[\w./:-]+$/.test(word) ? word : quote(word),
+  )
+  return `leasehold cp ${words.join(' ')}${flags['direct'] ? ' --direct' : ''}`
+}
+
+const notReleasedText = (context: Run, result: RunResult): string => {
+  const { handle, options, flags } = context
+  const { lease } = handle
+  const name = named(flags, lease)
+  const canIdleOut = lease.idleTimeoutSeconds < lease.ttlSeconds
+  const idle = canIdleOut ? `after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or ` : ''
+  const end = handle.endsByItself() ? `It expires ${idle}at its TTL` : endlessText(handle, name)
+  if (hasCode(result.failure, 'box_dead', 'lease_ended'))
+    return `lease ${lease.id} was not released. ${end}. Delete it with "leasehold stop ${name}"`
+  const missing = result.downloaded.state === 'failed' ? result.downloaded.missing : []
+  const present = options.downloads.filter((path) => !missing.includes(path))
+  const again =
+    options.downloads.length === 0 ? '' : `download with "${copyCommand(context, result, present.length > 0 ? present : ['PATH'])}", `
+  return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with "leasehold stop ${name}"`
+}

@@ -1,0 +1,104 @@
+/** Creates a lease, at a coordinator or in direct mode. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { invalidInput } from '../box/errors.ts'
+import type { LeaseRequest } from '../client/create.ts'
+import { messageOf } from '../client/errors.ts'
+import { leasePath } from '../client/leases.ts'
+import { hex } from '../lib/ids.ts'
+import { cappedFields } from '../model/lease/clocks.ts'
+import { slugify } from '../model/lease/slug.ts'
+import type { BackendView, LeaseAnswer, LeaseView } from '../model/wire/index.ts'
+import { providerNames } from '../providers/registry.ts'
+import { createClaimedLease, type Created } from './create.ts'
+import type { Direct } from './direct/types.ts'
+import type { Holder } from './holder.ts'
+
+export interface AcquireOptions {
+  /** A lease id chosen by the caller, which makes the create idempotent. */
+  fixedID?: string | null
+  /** Cancels the create, which then throws the signal's reason. */
+  signal: AbortSignal
+  /** Called about once a second with the provider's current step. */
+  onProgress?: ((progress: string | undefined) => void) | undefined
+}
+
+const progressMs = 1000
+
+const followProgress = async ({ client, direct }: Holder, id: string, { signal, onProgress }: AcquireOptions): Promise<void> => {
+  if (!onProgress) return
+  for (;;) {
+    await sleep(progressMs, undefined, { signal })
+    const answer = await client.get<LeaseAnswer>(leasePath(id), { signal }).catch(() => null)
+    // A direct create reports its failure only after the rollback, which can take minutes.
+    const failure = direct ? answer?.lease.failureError : null
+    onProgress(failure ? `rolling back, because ${failure.replaceAll(': ', ' - ')}` : answer?.lease.progress)
+  }
+}
+
+const reportChanges = ({ notify }: Holder, request: LeaseRequest, answer: LeaseAnswer): void => {
+  // Direct mode and older coordinators send only the warnings.
+  const { lease, warnings = [], capped = cappedFields(request) } = answer
+  for (const text of warnings) {
+    const cap = capped.find(({ warning }) => warning === text)
+    notify(cap ? { code: 'capped', ...cap } : { code: 'create_warning', text })
+  }
+  const [wanted, given] = [request.slug, lease.slug]
+  if (wanted === undefined || wanted === given) return
+  const plain = slugify(wanted) ?? wanted
+  notify(plain === given ? { code: 'slug_changed', wanted, given } : { code: 'slug_taken', wanted: plain, given })
+}
+
+/** Process boxes, the default, need Linux. */
+const requireRemoteDefault = async ({ client }: Holder): Promise<void> => {
+  const { backends } = await client.get<{ backends: BackendView[] }>('/v1/backends')
+  if (backends.some(({ isDefault, provider }) => isDefault && provider !== 'process')) return
+  const others = providerNames.filter((name) => name !== 'process' && name !== 'simulated').join(', ')
+  throw invalidInput(
+    `the default provider, process, needs Linux, and this platform is ${process.platform}. Pass --provider with one of ${others}; ` +
+      'or set a default with "leasehold backend add NAME --provider PROVIDER --default"; or use a coordinator with --url',
+  )
+}
+
+/** Without a coordinator, nothing deletes what an expired box leaves, such as its network. */
+const reportExpired = async ({ client, claims, notify }: Holder, created: LeaseView): Promise<void> => {
+  if (claims.ids().length < 2) return
+  const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { state: 'active', limit: 500 } })
+  const count = leases.filter(({ keep, expiresAt }) => !keep && expiresAt < created.createdAt).length
+  if (count > 0) notify({ code: 'expired_boxes', count })
+}
+
+/** No answer can be lost here, and direct mode writes the claim itself. */
+const createDirectly = async (
+  holder: Holder,
+  direct: Direct,
+  request: LeaseRequest,
+  options: AcquireOptions & { id: string },
+): Promise<Created> => {
+  const { fixedID, signal, id } = options
+  if (process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(holder)
+  const answer = await direct.create({ ...request, ...(fixedID && { leaseID: fixedID }) }, signal, id).catch((error: unknown) => {
+    if (!signal.aborted) throw error
+    holder.reporter.notice(messageOf(error))
+    throw signal.reason
+  })
+  reportChanges(holder, request, answer)
+  // A failed reminder must not lose the new lease.
+  await reportExpired(holder, answer.lease).catch(() => {})
+  return { lease: answer.lease, leaseToken: null }
+}
+
+/** @returns an active lease. @throws an error that says what is left, or the reason of `signal` */
+export const createLease = async (holder: Holder, request: LeaseRequest, options: AcquireOptions): Promise<Created> => {
+  const { fixedID = null, signal } = options
+  const id = fixedID ?? `lh_${hex(6)}`
+  const done = new AbortController()
+  const following = followProgress(holder, id, { ...options, signal: done.signal }).catch(() => {})
+  try {
+    if (holder.direct) return await createDirectly(holder, holder.direct, request, { ...options, id })
+    const onAccepted = (answer: LeaseAnswer): void => reportChanges(holder, request, answer)
+    return await createClaimedLease({ ...holder, request, id, isFixedID: fixedID !== null, signal, onAccepted })
+  } finally {
+    done.abort()
+    await following
+  }
+}

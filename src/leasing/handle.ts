@@ -1,0 +1,119 @@
+/** The lease handle, which works alike with a coordinator and in direct mode. */
+import { hasCode } from '../box/errors.ts'
+import { getLease } from '../box/lease/get.ts'
+import type { LeaseRequest } from '../client/create.ts'
+import { messageOf } from '../client/errors.ts'
+import { beat } from '../client/heartbeat.ts'
+import { patiently } from '../client/index.ts'
+import { hasEnded, leasePath } from '../client/leases.ts'
+import { capSeconds, hardEnd } from '../model/lease/clocks.ts'
+import type { LeaseView } from '../model/wire/index.ts'
+import { type AcquireOptions, createLease } from './acquire.ts'
+import type { Created } from './create.ts'
+import type { Holder } from './holder.ts'
+import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
+import { type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
+
+export interface Extension {
+  bySeconds: number
+  idleTimeoutSeconds?: number | undefined
+  signal?: AbortSignal | undefined
+}
+
+export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken'> {
+  holder: Holder
+  /** When the TTL ends, in ms. */
+  endsAt(): number
+  /** What deletes an expired box, and finishes an interrupted deletion: the coordinator, or the user's next `leasehold cleanup`. */
+  collector: 'coordinator' | 'cleanup'
+  /** Whether the box stops at its expiry even if no command is run. */
+  endsByItself(): boolean
+  /** Renews the lease and connects to its box. A dead box that a pool has just handed out is replaced, which changes `lease`. */
+  use(options: UseOptions): Promise<BoxUse>
+  /** Reports a timeout that the TTL would cut short. */
+  checkTimeout(timeoutMs: number | undefined): void
+  /** It is not retried, because a repeated request would add the time twice. */
+  extend(extension: Extension): Promise<void>
+  /** Tells a box that guards itself whether a command runs in it. */
+  mark(state: 'running' | 'ready'): Promise<void>
+  /** Lifts the idle timeout, for a command that runs without a client. */
+  keepUntilTtl(): Promise<void>
+  release(options: ReleaseOptions): Promise<ReleaseOutcome>
+}
+
+/** How many dead boxes of a pool one handle replaces. */
+const mostReplacements = 5
+
+/** @param createAgain null for a lease that existed before */
+const handleOf = (holder: Holder, created: Created, createAgain: ((signal: AbortSignal) => Promise<Created>) | null): LeaseHandle => {
+  const { client, direct, reporter, notify } = holder
+  const handle: LeaseHandle = {
+    ...created,
+    holder,
+    isNew: createAgain !== null,
+    isUnrenewed: false,
+    collector: direct ? 'cleanup' : 'coordinator',
+    endsAt: () => hardEnd({ createdAt: Date.parse(handle.lease.createdAt), ttlSeconds: handle.lease.ttlSeconds }),
+    endsByItself: () => !direct || !(handle.lease.keep || handle.lease.accessWarningCode === 'guard_unarmed'),
+    async use(options) {
+      for (let replaced = 0; ; replaced += 1) {
+        const { lease } = handle
+        try {
+          return await startUse(holder, handle, options)
+        } catch (error) {
+          if (!hasCode(error, 'box_dead') || !createAgain || lease.fleet === null || replaced === mostReplacements) throw error
+          notify({ code: 'box_replaced', lease, why: error.why })
+        }
+        await handle
+          .release({ box: 'delete', ifInUse: 'release', wait: 'never' })
+          .catch((error: unknown) => reporter.warn(`failed to release lease ${lease.id}: ${messageOf(error)}`))
+        Object.assign(handle, await createAgain(options.signal))
+      }
+    },
+    checkTimeout(timeoutMs = 0) {
+      const leftMs = Math.max(0, Math.round((handle.endsAt() - Date.now()) / 1000) * 1000)
+      if (timeoutMs > leftMs && !hasEnded(handle.lease)) notify({ code: 'timeout_exceeds_ttl', lease: handle.lease, leftMs })
+    },
+    async extend({ bySeconds, idleTimeoutSeconds, signal }) {
+      const { id } = handle.lease
+      // This goes first, because it is safe to repeat after a failure of the extension.
+      if (idleTimeoutSeconds !== undefined) await beat(client, id, { idleTimeoutSeconds }, { ...patiently, signal })
+      const request = { body: { bySeconds }, deadlineMs: 120_000, signal }
+      handle.lease = (await client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/extend`, request)).body.lease
+    },
+    async mark(state) {
+      if (direct && !hasEnded(handle.lease)) handle.lease = await direct.touch(handle.lease.id, { state })
+    },
+    async keepUntilTtl() {
+      const [{ id }, body] = [handle.lease, { idleTimeoutSeconds: capSeconds }]
+      handle.lease = await (direct?.touch(id, { ...body, state: 'ready' }) ?? beat(client, id, body, patiently))
+    },
+    async release(options) {
+      const outcome = await release(holder, handle.lease, options)
+      handle.lease = outcome.lease
+      return outcome
+    },
+  }
+  return handle
+}
+
+/** @returns the handle of a new, active lease */
+export const acquireLease = async (holder: Holder, request: LeaseRequest, options: AcquireOptions): Promise<LeaseHandle> => {
+  const createAgain = (signal: AbortSignal): Promise<Created> => createLease(holder, request, { ...options, fixedID: null, signal })
+  return handleOf(holder, await createLease(holder, request, options), createAgain)
+}
+
+/** Finds a lease by its id or slug, whatever its state, and changes nothing. */
+export const attachLease = async (holder: Holder, identifier: string, signal?: AbortSignal): Promise<LeaseHandle> =>
+  handleOf(holder, { lease: await getLease(holder.client, identifier, holder.claims, signal), leaseToken: null }, null)
+
+/** `retained`: the lease has ended, but its box can be inspected. */
+export const usability = ({ lease }: LeaseHandle): 'active' | 'not_ready' | 'retained' | 'ended' => {
+  if (lease.releaseDeletesServer === false && lease.cleanup.state === 'none') return 'retained'
+  if (hasEnded(lease)) return 'ended'
+  return lease.state === 'provisioning' ? 'not_ready' : 'active'
+}
+
+/** A box that stays is idle from now on. Never throws, so that the command's result is kept. */
+export const leaveIdle = (handle: LeaseHandle): Promise<void> =>
+  handle.mark('ready').catch((error: unknown) => handle.holder.reporter.warn(messageOf(error)))

@@ -1,0 +1,17 @@
+/** Everything that the lease handles of one caller share. */
+import type { BoxContext } from '../box/context.ts'
+import { type ClaimKeeper, openClaimKeeper } from './claims.ts'
+import type { Notice } from './notices.ts'
+import type { Session } from './session.ts'
+
+export interface Holder extends BoxContext, Session {
+  keeper: ClaimKeeper
+  notify: (notice: Notice) => void
+}
+
+export type HolderOptions = Pick<Holder, 'environment' | 'folder' | 'reporter' | 'transport' | 'notify'> & { now: () => number }
+
+export const createHolder = (session: Session, options: HolderOptions): Holder => {
+  const keeper = openClaimKeeper({ ...options, client: session.client, data: session.settings.data })
+  return { ...session, ...options, keeper, claims: keeper.store }
+}

@@ -1,0 +1,30 @@
+/** The lease's detached command, as with `run --detach`, `logs` and `kill`. */
+import { outputReader, readExisting } from '../box/detached/follow.ts'
+import { killDetached, recordEnd, replaceDetached } from '../box/detached/index.ts'
+import type { Box } from './api.ts'
+import { checkFlags, checkKeys, checkVariables, checkWords } from './checks.ts'
+import type { Use } from './use.ts'
+
+export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'killDetached'> => ({
+  async startDetached(command, options = {}) {
+    checkKeys(options, ['env', 'replace', 'signal'])
+    checkFlags(options, 'replace')
+    const start = { words: checkWords(command), variables: { ...use.variables, ...checkVariables(options.env) }, subfolder: use.subfolder }
+    await use.call(options.signal, 'start_failed', async (signal) => {
+      await replaceDetached(use.context, use.connection, { ...start, ifRunning: options.replace ? 'replace' : 'fail', signal })
+      await use.handle.keepUntilTtl()
+    })
+  },
+  async logs(options = {}) {
+    checkKeys(options, ['signal'])
+    return await use.call(options.signal, 'transfer_failed', async (signal) => {
+      const detached = await readExisting(outputReader(use.context, use.connection, { signal, patienceMs: 0 }))
+      await recordEnd(use.context, use.connection, detached, signal)
+      return detached && { state: detached.state, exitCode: detached.ended?.exitStatus ?? null, output: detached.output.toString() }
+    })
+  },
+  async killDetached(options = {}) {
+    checkKeys(options, ['signal'])
+    return await use.call(options.signal, 'kill_failed', (signal) => killDetached(use.connection, signal))
+  },
+})

@@ -1,0 +1,22 @@
+/** Boxes that the last release created, from its sources in git history. */
+import { expect, it, onTestFinished } from 'vitest'
+import { unpackBefore } from '../chaos/before.ts'
+import { boxAt } from '../cli/boxes/box.ts'
+import { makeBusybox } from '../library/world.ts'
+import { scratchFolder } from '../support/git.ts'
+import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
+
+withDocker('a box of version 0.2', () => {
+  it.each(['process', 'docker'])('can be entered and deleted on %s', async (provider) => {
+    const [{ host }, image] = [await dockerEngine(), 'leasehold-test-compat:1']
+    const [old, data] = [unpackBefore({ commit: '1adfa845' }), scratchFolder()]
+    onTestFinished(() => [old, data].forEach((one) => one.remove()))
+    makeBusybox(data.folder, host, image)
+    const box = boxAt(data.folder, 'old', { LEASEHOLD_DATA: data.folder, LEASEHOLD_DOCKER_HOST: host })
+    const machine = ['--provider', provider, ...(provider === 'docker' ? ['--image', image] : [])]
+    const created = await box.start([old.program, 'run', '--detach', '--slug', 'old', ...machine, '--', 'sleep', '600']).ended
+    expect(await box.sh('echo $LEASEHOLD_LEASE_ID; exit 3')).toMatchObject({ status: 3, out: created.out })
+    expect((await box.cli(['kill', 'old'])).out).toBe('Stopped sleep (exit status 143).\n')
+    expect((await box.cli(['stop', 'old'])).out).toContain('Deletion verified')
+  })
+})
