@@ -51,6 +51,7 @@ export const startRelay = async (address, target) => {
     const upstream = connect({ ...target, allowHalfOpen: true })
     for (const socket of [client, upstream]) sockets.add(socket.on('error', () => {}).on('close', () => sockets.delete(socket)))
     client.pipe(upstream).pipe(client)
+    client.on('error', () => upstream.destroy())
   })
   await once(server.listen(address), 'listening')
   const cut = () => sockets.forEach((socket) => socket.destroy())
