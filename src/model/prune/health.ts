@@ -150,7 +150,15 @@ const healthOfJob = (mode: JsonMap, tasks: readonly LiveTask[]): HealthResult =>
  * Equal for a task and the template that it was created from. Only the service's template has `Runtime`, and Swarm keeps a task if only
  * the placement changed.
  */
-const templateText = ({ Runtime: _, Placement: __, ...template }: JsonMap): string => textOf(template)
+const templateText = (template: JsonMap): string => {
+  const { Runtime: _, Placement: __, ...rest } = template
+  const text = templateTexts.get(template) ?? textOf(rest)
+  templateTexts.set(template, text)
+  return text
+}
+
+/** Health and the rollout read the same listing, so each template is serialized once. */
+const templateTexts = new WeakMap<JsonMap, string>()
 
 const textOf = (value: Json): string => {
   const tidy = (one: Json): Json | undefined => {

@@ -27,7 +27,9 @@ const update = (entry: Entry, reading: Reading, graceMs: number): void => {
 
 /** Checks the rollout against the snapshot that the plan was made from. */
 export const checkRollout = (entry: Entry, planned: PlannedApplication, { observation }: Snapshot, now: number, graceMs: number): void => {
-  const { services, networks } = observation.objects
+  const declared = planned.parts.flatMap(({ objects }) => objects.services.map((one) => one.Name))
+  const names = { services: declared, networks: [], configs: [], secrets: [] }
+  const { services, networks } = observation.releases.of({ release: '', uid: null, names })
   const { tasksOf, networkName } = observation.releases
   entry.rolloutReleases = planned.sync === 'unknown' || !networks.ok ? null : planned.parts.map(rolloutRelease)
   if (entry.rolloutReleases === null) entry.rollout = unknownRollout

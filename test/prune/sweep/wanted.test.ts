@@ -214,7 +214,7 @@ describe('a degraded application', { timeout: 120_000 }, () => {
     await w.pass(4)
     expect([w.replicas('shop_app'), await explained(w, 'shop_app')]).toEqual([
       2,
-      expect.stringContaining('the commit of shop to work (service shop_next: 0 of 1 running'),
+      expect.stringContaining('the commit of shop has not worked yet (service shop_next: 0 of 1 running'),
     ])
     w.fake.tasks.clear()
     await w.pass()

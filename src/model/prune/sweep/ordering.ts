@@ -57,7 +57,7 @@ export const noWait: RolloutWait = { stoppedBy: null, waitsFor: null, settling: 
 /** A failure stops a removal. A commit that only needs time uses the quarantine for that, so a routine prune takes no longer. */
 export const rolloutWait = (application: string, progress: Progress, { state, why, steadyAt }: Rollout): RolloutWait => {
   if (state === 'worked') return noWait
-  const cause = `waiting for the commit of ${application} to work (${why})`
+  const cause = `the commit of ${application} has not worked yet (${why})`
   if (state === 'settling' && steadyAt !== null) return { ...noWait, settling: { until: steadyAt, why: cause } }
   const waitsFor =
     progress === 'pending'
