@@ -1,10 +1,15 @@
 /** `leasehold admin removals`: unfinished removals. Lists them when no subcommand is given. */
 import type { Command } from 'commander'
+import { counted } from '../lib/counted.ts'
 import type { RemovalView } from '../model/wire/removals.ts'
+import type { PruneItemView, PruneStatusView } from '../prune/wire.ts'
 import { define as defineSingle } from './removal.ts'
 import { act, type Cli } from './support/cli.ts'
+import { messageOf } from './support/errors.ts'
+import { ApiError, type Client } from './support/http.ts'
 import { examples, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { emptyText } from './support/report-options.ts'
+import type { Column } from './output/table.ts'
 import { relative, stateStyle } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -19,6 +24,28 @@ export const define = (command: Command, cli: Cli): void => {
   defineList(command, cli)
 }
 
+/** Empty if the coordinator has no applications, or the token may not read them. */
+const swarmRemovals = async (cli: Cli, client: Client): Promise<PruneItemView[]> => {
+  try {
+    const { status } = await client.get<{ status: PruneStatusView }>('/v1/prune/status')
+    return status.sweeps
+      .flatMap(({ items }) => items)
+      .filter(({ removal, stage }) => removal !== null && stage !== 'gone' && stage !== 'withdrawn')
+  } catch (error) {
+    const isExpected = error instanceof ApiError && ['applications_disabled', 'forbidden', 'not_found'].includes(error.code)
+    if (!isExpected) cli.warn(`the removals on Swarms could not be read: ${messageOf(error)}`)
+    return []
+  }
+}
+
+const swarmColumns: Column<PruneItemView>[] = [
+  { title: 'ID', cell: (one) => one.removal },
+  { title: 'STATE', cell: (one) => one.stage },
+  { title: 'SWARM RELEASE', cell: (one) => one.release },
+  { title: 'REMAINING', cell: (one) => one.objects.filter(({ gone }) => !gone).length, align: 'right' },
+  { title: 'REASON', cell: (one) => one.why },
+]
+
 const defineList = (command: Command, cli: Cli): void => {
   command
     .option('--stuck', 'only removals that need manual review')
@@ -28,11 +55,13 @@ const defineList = (command: Command, cli: Cli): void => {
   examples(command, 'admin removals list', 'admin removals list --stuck -o json')
   act(command, async (flags) => {
     const { project, ...rest } = flags
-    const { client } = await cli.session(rest)
+    const { client, direct } = await cli.session(rest)
     const filter = { project: project as string | undefined, stuck: flags['stuck'] === true ? true : undefined }
     const read = async (query: Record<string, string | number | boolean | undefined>): Promise<RemovalView[]> =>
       (await client.get<{ removals: RemovalView[] }>('/v1/removals', { query })).removals
     const removals = await read({ ...filter, limit: flags['limit'] as number | undefined })
+    const onSwarms = direct || project !== undefined ? [] : await swarmRemovals(cli, client)
+    const none = onSwarms.length > 0 ? 'no open removals of machines' : 'no open removals'
     const now = cli.io.now()
     cli.list(
       flags,
@@ -52,7 +81,10 @@ const defineList = (command: Command, cli: Cli): void => {
         { title: 'REASON', cell: (one) => one.reason },
         { title: 'NEXT STEP', cell: (one) => one.nextStep },
       ],
-      await emptyText(flags, removals, filter, { none: 'no open removals', one: 'open removal' }, (limit) => read({ limit })),
+      await emptyText(flags, removals, filter, { none, one: 'open removal' }, (limit) => read({ limit })),
     )
+    if (onSwarms.length === 0) return
+    if (!flags.json && !filter.stuck) cli.io.out(`${removals.length > 0 ? '\n' : ''}${cli.table(swarmColumns, onSwarms)}`)
+    cli.say(`${counted(onSwarms.length, 'unfinished removal')} on Swarms; see "leasehold swarm status${flags.json ? ' --json' : ''}"`)
   })
 }

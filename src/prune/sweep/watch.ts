@@ -8,7 +8,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import { noProject } from '../../model/sweep/plans.ts'
 import { admit, entryOf, type Admitted, type Watched } from '../../model/prune/sweep/admit.ts'
-import { releaseKey, ruleTexts, swarmProvider, swarmScope, type PruneRemoval, type Unit } from '../../model/prune/sweep/unit.ts'
+import { objectText, releaseKey, ruleTexts, swarmProvider, swarmScope, type PruneRemoval, type Unit } from '../../model/prune/sweep/unit.ts'
 import { advance } from '../../model/sweep/quarantine.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept, type FindingRow } from '../../store/findings.ts'
@@ -127,6 +127,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     firstSeenAt: iso(quarantine.firstSeenAt),
     lastSeenAt: iso(quarantine.lastSeenAt),
     timesSeen: quarantine.timesSeen,
+    why: `Deletes ${deletedBy(unit).join(', ')}, because ${ruleTexts[unit.rule]}.`,
     proof: [...unit.proof, ...unit.notes],
   }))
   await writeShownPlan(tx, backend, { id, scope, oursInScope, why, madeBy: systemActor }, entries)
@@ -205,3 +206,8 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
   if (complete || admitted.waiting !== null) await showPlan(tx, sweep, admitted.waiting, survey.managedCount)
   return { ...admitted, watched }
 }
+
+const deletedBy = ({ objects, volumes, volumeNames }: Unit): string[] => [
+  ...objects.map(objectText),
+  ...(volumes === 'delete' ? volumeNames.map((name) => `volume ${name} with its data`) : []),
+]
