@@ -38,7 +38,7 @@ export const useBrowser = () => {
   }
 }
 
-const looks = { light: [1280, 'light'], dark: [1280, 'dark'], phone: [375, 'light'] }
+const looks = { light: [1280, 'light'], dark: [1280, 'dark'], phone: [390, 'light'] }
 
 /** Checks both themes and the phone width with axe, for sideways scrolling, and for raw codes and times. `LEASEHOLD_TEST_SCREENSHOTS=FOLDER` saves each. */
 export const checkLooks = async (page, name) => {

@@ -25,11 +25,11 @@ browserSuite('the dashboard', () => {
     return { ...opened, bench }
   }
 
-  it('shows the sync state, health and diff of a Swarm application', async () => {
+  it('shows a Swarm application, and applies only the plan that it has shown', async () => {
     const [store, scratch] = [await newStore(), pruneScratch()]
     await stopClock(store)
     const repository = scratch.repository('repo')
-    repository.commit({ 'edge.releases.yaml': releaseFile({ web: {} }), 'web.yml': compose() })
+    repository.commit({ 'edge.releases.yaml': releaseFile({ web: {}, old: {} }), 'web.yml': compose(), 'old.yml': compose() })
     scratch.appSet({ name: 'edge', automated: false })
     const controller = await pruneController(scratch, store, { swarms: { '': new FakeSwarm().engine } })
     onTestFinished(async () => (await controller.prune.stop(0), scratch.remove()))
@@ -37,7 +37,7 @@ browserSuite('the dashboard', () => {
     await controller.round()
     await bench.call('POST', '/v1/prune/applications/edge/apply', {})
     await controller.round()
-    repository.commit({ 'web.yml': compose('app:2') })
+    repository.commit({ 'edge.releases.yaml': releaseFile({ web: {} }), 'web.yml': compose('app:2') })
     await controller.later(3_600_000)
 
     await page.getByRole('link', { name: 'Applications' }).click()
@@ -45,7 +45,30 @@ browserSuite('the dashboard', () => {
     const problems = await checkLooks(page, 'applications')
     await page.getByRole('link', { name: 'edge' }).click()
     expect([await page.locator('del').last().textContent(), await page.locator('ins').last().textContent()]).toEqual(['− app:1', '+ app:2'])
-    expect([...problems, ...(await checkLooks(page, 'application'))]).toEqual([])
+    const rowsOf = (name) =>
+      page
+        .locator('section', { has: page.getByRole('heading', { name }) })
+        .locator('tbody tr')
+        .allInnerTexts()
+    problems.push(...(await checkLooks(page, 'application')))
+    expect(await rowsOf('Services')).toEqual([expect.stringMatching(/web_.*pending/s)])
+    expect(await rowsOf('Waiting to be pruned')).toEqual([expect.stringMatching(/service old_/)])
+
+    const dialog = page.getByRole('dialog')
+    const apply = async (image, meanwhile) => {
+      await page.getByRole('button', { name: 'Apply' }).click()
+      await dialog.getByText(`+ ${image}`).first().waitFor()
+      await meanwhile()
+      await dialog.getByRole('button', { name: 'Apply' }).click()
+      await expect.poll(() => dialog.allInnerTexts()).toEqual([])
+      await controller.round()
+      await page.reload()
+    }
+    await apply('app:2', () => repository.commit({ 'web.yml': compose('app:3') }))
+    await page.getByText(/^Changed: /).waitFor()
+    await apply('app:3', async () => problems.push(...(await checkLooks(page, 'apply'))))
+    await expect.poll(async () => (await rowsOf('Recent commits'))[0]).toMatch(/web, revision 2\s+current/)
+    expect([problems, await page.getByRole('button', { name: 'Apply' }).count()]).toEqual([[], 0])
   })
 
   it('loads no more leases than it shows, however many there are', async () => {

@@ -1,9 +1,10 @@
 /** The dashboard in Chromium, on the real coordinator that `npm run demo -- --dashboard` fills. The tests build on each other. */
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { addForgotten, dashboardSettings, populate, prepare } from '../../scripts/demo/dashboard.ts'
 import { mute } from '../../scripts/demo/screen.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
-import { patience } from '../support/until.ts'
+import { openCloud } from '../../src/providers/simulated/cloud.ts'
+import { patience, until } from '../support/until.ts'
 import { browserSuite, checkLooks, useBrowser } from './browser.ts'
 
 const markup = '<img src=x onerror=alert(1)>'
@@ -17,7 +18,7 @@ browserSuite('the dashboard', () => {
     stopSwarm = await prepare(stage)
     await stage.serve()
     await addForgotten(stage)
-    await populate(stage, { note: markup })
+    await populate(stage, { note: markup, turned: 'a\u202eb' })
   }, 180_000 * patience)
   afterAll(async () => (await stage?.clear(), stopSwarm?.()))
 
@@ -39,7 +40,7 @@ browserSuite('the dashboard', () => {
   it('loads its first page in under 150 kB, and keeps no cookie and no code in the address', async () => {
     const { page, responses } = await signIn()
     await page.getByText('Time to verified deletion').waitFor()
-    await page.getByText('$0.5000 an hour').waitFor()
+    await page.getByText('$0.50 an hour').waitFor()
     await page.evaluate(() => document.fonts.ready)
     const finished = responses.filter((response) => !response.url().includes('/events'))
     const sizes = await Promise.all(finished.map(async (response) => (await response.request().sizes()).responseBodySize))
@@ -104,6 +105,10 @@ browserSuite('the dashboard', () => {
     await expect.poll(() => page.getByRole('row').count()).toBe(2)
     await page.getByRole('link', { name: 'deploy-test' }).click()
     await page.getByText(`note=${markup}`).first().waitFor()
+    await page.getByText('turned=a\ufffdb').first().waitFor()
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+    await page.locator('.command', { hasText: 'Delete the box now' }).getByRole('button').click()
+    await expect.poll(() => page.evaluate(() => navigator.clipboard.readText())).toMatch(/^leasehold stop lh_\w+$/)
     await go(page, 'review')
     await page.getByRole('link', { name: markup }).waitFor()
     expect(await page.locator('img').count()).toBe(0)
@@ -143,7 +148,7 @@ browserSuite('the dashboard', () => {
     await page.getByText(/Ownership of machine .* is verified/).waitFor()
     const orphan = new URL(page.url()).hash.slice(2)
     const reasons = async () => (await stage.ask('/v1/holds')).holds.map(({ reason }) => reason)
-    await confirm(page, 'Hold, keep the machine', 'checking its disk')
+    await confirm(page, 'Hold, block deletion', 'checking its disk')
     expect(await reasons()).toContain('checking its disk')
     await page.getByRole('link', { name: 'Open the plan' }).click()
     await page.getByRole('button', { name: 'Approve, delete 1 machine' }).waitFor()
@@ -154,6 +159,10 @@ browserSuite('the dashboard', () => {
 
     await go(page, 'review')
     await page.getByRole('link', { name: /^pl_/ }).click()
+    const { cloudID } = await first('leases?search=deploy-test')
+    const row = await page.getByRole('row', { name: /deploy-test/ }).innerText()
+    expect(row).toMatch(new RegExp(`Duplicate.*Lease deploy-test.* uses ${cloudID}, which is not affected`))
+    expect(row).not.toContain('busy')
     await confirm(page, 'Approve, delete 2 machines', 'both are leaks')
     await go(page, orphan)
     const receipt = page.locator('section', { has: page.getByRole('heading', { name: 'Receipt' }) })
@@ -190,15 +199,53 @@ browserSuite('the dashboard', () => {
     await page.getByRole('searchbox').fill(lease.cloudID)
     await expect.poll(() => page.getByRole('row').count()).toBe(2)
     await page.getByRole('link', { name: 'mine' }).click()
-    const act = async (name) => {
+    const act = async (name, fill?) => {
       await page.getByRole('button', { name }).click()
+      await fill?.()
       await page.getByRole('dialog').getByRole('button', { name }).click()
       await page.getByRole('dialog').waitFor({ state: 'hidden' })
       return (await stage.ask(`/v1/leases/${lease.id}`)).lease
     }
     expect((await act('Renew')).lastTouchedAt > lease.lastTouchedAt).toBe(true)
     expect((await act('Extend')).ttlSeconds).toBe(lease.ttlSeconds + 3600)
+    await page.getByText(/TTL was extended.*idle timeout still ends the lease earlier, after 30 min/).waitFor()
+    const longer = await act('Extend', async () => {
+      await page.getByLabel('Raise the idle timeout').check()
+      expect(await checkLooks(page, 'extend')).toEqual([])
+    })
+    expect(Date.parse(longer.expiresAt) - Date.parse(lease.createdAt)).toBe((lease.ttlSeconds + 7200) * 1000)
     expect(await act('Stop, delete the machine')).toMatchObject({ state: 'released', releaseDeletesServer: true })
+  })
+
+  it('filters lists by project, and offers Discard only for what is kept', async () => {
+    await stage.ask('/v1/projects', { name: 'data' })
+    await stage.ask('/v1/backends', {
+      name: 'disks',
+      project: 'data',
+      provider: 'simulated',
+      config: { group: 'full', cascade: 'auto-delete' },
+    })
+    const { lease } = await stage.ask('/v1/leases', { project: 'data', slug: 'dataset' })
+    const { page } = await signIn()
+    for (const list of ['leases', 'machines', 'backends']) {
+      await go(page, list)
+      await page.getByRole('heading', { name: list }).waitFor()
+      await page.getByLabel('Project').selectOption('data')
+      await expect.poll(() => page.locator('tbody tr').allInnerTexts()).toEqual([expect.stringContaining('disks')])
+    }
+    const cloud = openCloud(`${stage.settings.LEASEHOLD_DATA}/simulated.db`)
+    onTestFinished(() => cloud.close())
+    const disk = cloud.all().find(({ kind, tags }) => kind === 'disk' && Object.values(tags).includes(lease.ref))
+    cloud.attach({ member: disk.id, target: lease.cloudID, onEnd: 'keep' })
+    await stage.ask(`/v1/leases/${lease.id}/release`, {})
+    await until(async () => (await stage.ask(`/v1/leases/${lease.id}`)).lease.cleanup.remaining?.length === 1, 'only the disk remains')
+    await go(page, `resources/${encodeURIComponent(`simulated/${disk.location}/${disk.id}`)}`)
+    const buttons = () => page.locator('.page-head button').allInnerTexts()
+    await expect.poll(buttons).toEqual(['Hold, block deletion', 'Discard, delete 1 resource'])
+    expect(await checkLooks(page, 'kept-disk')).toEqual([])
+    await confirm(page, 'Discard', 'copied')
+    await until(async () => (await buttons()).length === 0, 'no action applies')
+    expect(cloud.get(disk.id)).toBeNull()
   })
 
   it('continues at the address that was asked for after sign-in by link', async () => {

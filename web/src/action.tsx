@@ -2,7 +2,8 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
 import type { FindingView, FreezeView, HoldView, LeaseView, PlanView } from '../../src/model/wire/index.ts'
-import { at, call, ownerName, refresh, viewer, type ApiError } from './api.ts'
+import { discardRefusal, type KeepingView } from '../../src/model/wire/keeping.ts'
+import { at, call, viewerOwner, refresh, useData, viewer, type ApiError } from './api.ts'
 import { count, duration, sentence } from './format.ts'
 import { changedQuery, replace, route } from './route.ts'
 import { createStore } from './store.ts'
@@ -14,7 +15,7 @@ export const lastWarning = createStore<string | null>(null)
 interface ActionProps {
   label: string
   /** Admins have both roles. */
-  role: 'operator' | 'approver' | 'admin'
+  role: 'operator' | 'approver' | 'operator, approver'
   /** This user may do it without the role, unless they are a reader. */
   owner?: string
   /** Replaces the field for the reason. Its value has the name `value`. */
@@ -22,18 +23,20 @@ interface ActionProps {
   /** What happens to machines. */
   effect: string
   deletes?: boolean
+  /** The dialog cannot be confirmed yet. */
+  isBlocked?: boolean
   /** The dialog opens when the address has this query key. The user still has to confirm. */
   opensWith?: string
   /** @returns a warning, if the answer has one */
-  send: (value: string) => Promise<string | undefined | void>
+  send: (value: string, form: FormData) => Promise<string | undefined | void>
 }
 
-const Action = ({ label, role, owner, field, effect, deletes, opensWith, send }: ActionProps): JSX.Element => {
+export const Action = ({ label, role, owner, field, effect, deletes, isBlocked, opensWith, send }: ActionProps): JSX.Element => {
   const dialog = useRef<HTMLDialogElement>(null)
   const [state, setState] = useState<{ open?: boolean; busy?: boolean; error?: string }>({})
   const id = useId()
   const who = viewer.use()
-  const allowed = who !== null && ([role, 'admin'].includes(who.role) || (ownerName() === owner && who.role !== 'reader'))
+  const allowed = who !== null && ([...role.split(', '), 'admin'].includes(who.role) || (viewerOwner() === owner && who.role !== 'reader'))
   const isLinked = opensWith !== undefined && opensWith in route.use().query
   useEffect(() => {
     if (!isLinked) return
@@ -45,7 +48,8 @@ const Action = ({ label, role, owner, field, effect, deletes, opensWith, send }:
   const submit = (event: JSX.TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault()
     setState({ open: true, busy: true })
-    send(new FormData(event.currentTarget).get('value') as string).then(
+    const form = new FormData(event.currentTarget)
+    send(form.get('value') as string, form).then(
       (warning) => {
         lastWarning.set(warning ?? null)
         dialog.current?.close()
@@ -81,7 +85,7 @@ const Action = ({ label, role, owner, field, effect, deletes, opensWith, send }:
               <button type="button" onClick={() => dialog.current?.close()}>
                 Cancel
               </button>
-              <button type="submit" class={deletes ? 'danger solid' : 'solid'} disabled={state.busy === true}>
+              <button type="submit" class={deletes ? 'danger solid' : 'solid'} disabled={state.busy === true || isBlocked === true}>
                 {label}
               </button>
             </div>
@@ -97,14 +101,14 @@ export const LiftHold = ({ hold }: { hold: HoldView }): JSX.Element => (
     label="Lift hold, allow deletion"
     role="operator"
     deletes
-    effect={`${hold.targetID} is no longer protected by this hold. If it is an orphan or its lease has ended, its machine can be deleted at once.`}
+    effect={`${hold.targetID} is no longer protected by this hold. If it is an orphan or its lease has ended, it can be deleted at once.`}
     send={async (reason) => void (await call('DELETE', at`/holds/${hold.id}`, { reason }))}
   />
 )
 
 export const AddHold = ({ type, id }: { type: HoldView['targetType']; id: string }): JSX.Element => (
   <Action
-    label="Hold, keep the machine"
+    label="Hold, block deletion"
     role="operator"
     opensWith="hold"
     effect={`Leasehold will not delete ${id} until the hold is lifted. It keeps costing money.`}
@@ -142,25 +146,73 @@ export const Renew = ({ lease: { id, owner, idleTimeoutSeconds } }: { lease: Lea
   />
 )
 
-export const Extend = ({ lease: { id, owner } }: { lease: LeaseView }): JSX.Element => (
-  <Action
-    label="Extend"
-    role="operator"
-    owner={owner}
-    field={
+export const Extend = ({ lease: { id, owner, idleTimeoutSeconds: idle, createdAt, ttlSeconds } }: { lease: LeaseView }): JSX.Element => {
+  const [bySeconds, setBySeconds] = useState(3600)
+  const leftSeconds = Math.ceil((Date.parse(createdAt) - Date.now()) / 1000) + ttlSeconds + bySeconds
+  const idleText = `Without a command or heartbeat, the idle timeout still ends the lease earlier, after ${duration(idle)}.`
+  const send = async (_value: string, form: FormData): Promise<string | undefined> => {
+    const { lease } = await call<{ lease: LeaseView }>('POST', at`/leases/${id}/extend`, { bySeconds })
+    if (!form.has('idle')) return idle < leftSeconds ? `The TTL was extended. ${idleText}` : undefined
+    // An error would leave the dialog open, and a retry would extend the lease twice.
+    return call('POST', at`/leases/${id}/heartbeat`, { idleTimeoutSeconds: lease.ttlSeconds }).then(
+      () => undefined,
+      (error: unknown) => `The TTL was extended, but the idle timeout was not: ${(error as ApiError).message}`,
+    )
+  }
+  const field = (
+    <>
       <label>
         Extend the TTL by
-        <select name="value">
+        <select value={bySeconds} onChange={(event) => setBySeconds(Number(event.currentTarget.value))}>
           {[1, 2, 4, 8].map((hours) => (
             <option value={hours * 3600}>{count(hours, 'hour')}</option>
           ))}
         </select>
       </label>
-    }
-    effect="The machine may run longer, and keeps costing money. The lease is also renewed."
-    send={async (seconds) => void (await call('POST', at`/leases/${id}/extend`, { bySeconds: Number(seconds) }))}
-  />
-)
+      {idle < leftSeconds && (
+        <>
+          <p>
+            The TTL will end in {duration(leftSeconds)}. {idleText}
+          </p>
+          <label class="check">
+            <input type="checkbox" name="idle" />
+            Raise the idle timeout to match
+          </label>
+        </>
+      )}
+    </>
+  )
+  return (
+    <Action
+      label="Extend"
+      role="operator"
+      owner={owner}
+      field={field}
+      effect="The machine may run longer, and keeps costing money. The lease is also renewed."
+      send={send}
+    />
+  )
+}
+
+/** Shown only if a discard would delete something. That takes a read at the provider, which only an approver may ask for. */
+export const Discard = ({ id }: { id: string }): JSX.Element | null => {
+  const mayRead = ['approver', 'admin'].includes(viewer.use()?.role ?? '')
+  const keeping = useData<{ keeping: KeepingView }>(mayRead ? at`/keeping/${id}` : null, 'once').data?.keeping
+  if (!keeping || discardRefusal(keeping) !== null) return null
+  const { members, signs, fingerprint, isOrphan } = keeping
+  return (
+    <Action
+      label={`Discard, delete ${count(members.length, 'resource')}`}
+      role="approver"
+      deletes
+      effect={`This permanently deletes ${members.join(', ')}, and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')}).`}
+      send={async (reason) => {
+        await call('POST', at`/keeping/${id}/discard`, { fingerprint, reason })
+        return isOrphan ? 'The deletion is approved for a day. Sweeps in delete mode will delete it after a quarantine.' : undefined
+      }}
+    />
+  )
+}
 
 export const Resolve = ({ finding }: { finding: FindingView }): JSX.Element => (
   <Action
@@ -174,7 +226,10 @@ export const Resolve = ({ finding }: { finding: FindingView }): JSX.Element => (
 export const PlanActions = ({ plan, held }: { plan: PlanView; held: readonly string[] }): JSX.Element => {
   const send = (verb: string) => async (reason: string) =>
     (await call<{ plan: PlanView }>('POST', at`/plans/${plan.id}/${verb}`, { reason })).plan.warning
-  const what = count(plan.pending.filter((target) => !held.includes(target)).length, plan.provider === 'swarm' ? 'release' : 'machine')
+  const due = plan.removals.filter(({ target }) => plan.pending.includes(target) && !held.includes(target))
+  const areMachines = due.every(({ kind }) => ['machine', 'instance', 'vm', 'server'].includes(kind))
+  const groups = count(due.length, plan.provider === 'swarm' ? 'release' : areMachines ? 'machine' : 'resource')
+  const what = due.some(({ rule }) => rule.endsWith('undeclared')) ? `objects of ${groups}` : groups
   return (
     <>
       <Action
@@ -187,21 +242,25 @@ export const PlanActions = ({ plan, held }: { plan: PlanView; held: readonly str
         label={`Approve, delete ${what}`}
         role="approver"
         deletes
-        effect={`${what} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`}
+        effect={`${sentence(what)} will be permanently deleted, with all resources in the plan. Each is checked again first, and held ones are kept.`}
         send={send('approve')}
       />
     </>
   )
 }
 
-export const Freeze = ({ scope }: { scope?: string }): JSX.Element => (
-  <Action
-    label={scope ? 'Freeze deletions here' : 'Freeze all deletions'}
-    role="operator"
-    effect={`Leasehold deletes no machine${scope ? ` in ${scope}` : ''} until the freeze is lifted, even if its lease ends. A cloud's own backstop still applies.`}
-    send={async (reason) => (await call<{ freeze: FreezeView }>('POST', '/freezes', { scope, reason })).freeze.warning}
-  />
-)
+export const Freeze = ({ scope }: { scope?: string }): JSX.Element | null => {
+  const freezes = useData<{ freezes: FreezeView[] }>('/freezes').data?.freezes
+  if (freezes?.some((one) => one.scope === (scope ?? '*'))) return null
+  return (
+    <Action
+      label={scope ? 'Freeze deletions here' : 'Freeze all deletions'}
+      role="operator"
+      effect={`Leasehold deletes no machine${scope ? ` in ${scope}` : ''} until the freeze is lifted, even if its lease ends. A cloud's own backstop still applies.`}
+      send={async (reason) => (await call<{ freeze: FreezeView }>('POST', '/freezes', { scope, reason })).freeze.warning}
+    />
+  )
+}
 
 export const LiftFreeze = ({ freeze }: { freeze: FreezeView }): JSX.Element => (
   <Action

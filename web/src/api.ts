@@ -8,7 +8,7 @@ const storageKey = 'leasehold.session'
 export const secret = createStore(localStorage.getItem(storageKey))
 export const viewer = createStore<SessionView | null>(null)
 /** The owner of the viewer's leases. */
-export const ownerName = (): string | undefined => viewer.get()?.owner ?? viewer.get()?.name
+export const viewerOwner = (): string | undefined => viewer.get()?.owner ?? viewer.get()?.name
 export const online = createStore(true)
 /** Grows whenever the data on the page may be stale. */
 export const revision = createStore(0)
@@ -49,13 +49,16 @@ export const withQuery = (path: string, query: Query): string => {
 export const at = (parts: TemplateStringsArray, ...values: string[]): string =>
   String.raw({ raw: parts }, ...values.map((value) => encodeURIComponent(value)))
 
+/** In a label or a reason, these would reverse the text that follows it. */
+const directionControls = /[\u202a-\u202e\u2066-\u2069]/g
+
 export const call = async <T>(method: string, path: string, body?: object, signal?: AbortSignal): Promise<T> => {
   const bearer = secret.get()
   const headers = { ...(bearer ? { authorization: `Bearer ${bearer}` } : {}), ...(body ? { 'content-type': 'application/json' } : {}) }
   let response: Response, answer: unknown
   try {
     response = await fetch(`v1${path}`, { method, headers, body: body ? JSON.stringify(body) : null, signal: signal ?? null })
-    answer = await response.json()
+    answer = JSON.parse((await response.text()).replace(directionControls, '\ufffd'))
   } catch {
     if (!signal?.aborted) online.set(false)
     throw new ApiError('unreachable', 'The coordinator cannot be reached.')

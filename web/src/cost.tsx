@@ -4,10 +4,13 @@ import { decimals, roundedText, type AmountKind } from '../../src/model/cost.ts'
 import type { CostTotal, Money, Price } from '../../src/model/wire/index.ts'
 import { count } from './format.ts'
 
-export const money = (amount: number, currency: string, kind: AmountKind = 'total'): string =>
-  roundedText(amount, kind, (rounded) =>
-    Number(rounded).toLocaleString('en', { style: 'currency', currency, minimumFractionDigits: decimals[kind] }),
+/** Only an hourly price below ten cents needs more than two decimals. */
+export const money = (amount: number, currency: string, given: AmountKind = 'total'): string => {
+  const kind = amount < 0.1 ? given : 'total'
+  return roundedText(amount, kind, (rounded) =>
+    Number(rounded).toLocaleString('en', { style: 'currency', currency, minimumFractionDigits: 2, maximumFractionDigits: decimals[kind] }),
   )
+}
 
 export const Hourly = ({ of: { price } }: { of: { price: Price | null } }): JSX.Element => {
   if (!price) return <span class="muted">unknown</span>
@@ -21,8 +24,8 @@ export const sumsText = (sums: readonly Money[], kind: AmountKind = 'total'): st
 /** For sorting only: currencies are not converted. */
 export const largest = (sums: readonly Money[]): number | null => (sums.length === 0 ? null : Math.max(...sums.map(({ amount }) => amount)))
 
-export const ownerText = ({ owner, project }: { owner: string | null; project: string }): string =>
-  `${owner?.replace(/^fleet:/, 'fleet ') ?? 'no owner'}${project === 'default' ? '' : ` in ${project}`}`
+export const ownerText = ({ owner, ownerName, project }: { owner: string | null; ownerName?: string; project: string }): string =>
+  `${ownerName ?? owner?.replace(/^fleet:/, 'fleet ') ?? 'no owner'}${project === 'default' ? '' : ` in ${project}`}`
 
 export const totalText = ({ count: all, perHour }: CostTotal): string => sumsText(perHour, 'hourly') || (all === 0 ? '0' : 'unknown')
 

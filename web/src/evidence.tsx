@@ -2,8 +2,8 @@
 import type { JSX } from 'preact'
 import type { ReceiptRemovalView, ReceiptView } from '../../src/model/wire/audit.ts'
 import type { EventView, ExplanationNodeView, ExplanationView, HoldView } from '../../src/model/wire/index.ts'
-import { AddHold, LiftHold } from './action.tsx'
-import { at, useData, withQuery } from './api.ts'
+import { AddHold, Discard, LiftHold } from './action.tsx'
+import { at, useData, withQuery, type Loaded } from './api.ts'
 import { readable, sentence, withoutCommands } from './format.ts'
 import { link } from './route.ts'
 import { Badge, Card, Command, Empty, Fields, Load, Notice, Table, Time } from './ui.tsx'
@@ -52,7 +52,7 @@ const Explanation = ({ explanation: { tree, heldBack } }: { explanation: Explana
             ))}
           </Notice>
         ))}
-        {next.map(({ fact }) => (fact.startsWith('leasehold ') ? <Command line={fact} /> : <p>{sentence(fact)}</p>))}
+        {next.map(({ fact }) => (/^(?:\w+=\w+ )?leasehold /.test(fact) ? <Command line={fact} /> : <p>{sentence(fact)}</p>))}
       </div>
       <details>
         <summary>Evidence</summary>
@@ -64,17 +64,47 @@ const Explanation = ({ explanation: { tree, heldBack } }: { explanation: Explana
   )
 }
 
-export const Why = ({ subject }: { subject: string }): JSX.Element => (
+type Explained = Loaded<{ explanation: ExplanationView }>
+
+export const useExplanation = (subject: string | null): Explained => useData(subject === null ? null : at`/explain/${subject}`)
+
+export const Why = ({ explained }: { explained: Explained }): JSX.Element => (
   <Card title="Will it be deleted, and why?">
-    <Load from={useData<{ explanation: ExplanationView }>(at`/explain/${subject}`)}>{(data) => <Explanation {...data} />}</Load>
+    {explained.error?.code === 'not_found' ? (
+      <Empty>{sentence(explained.error.message)}</Empty>
+    ) : (
+      <Load from={explained}>{(data) => <Explanation {...data} />}</Load>
+    )}
   </Card>
 )
 
-/** Offers to lift the holds on exactly this target, or to add one. */
-export const HoldButtons = ({ type, id }: { type: HoldView['targetType']; id: string }): JSX.Element | null => {
+/** Offers to lift the holds on exactly this target, or else to hold what Leasehold could delete, and to discard what is kept. */
+export const KeepButtons = ({
+  type,
+  id,
+  explained,
+}: {
+  type: HoldView['targetType']
+  id: string
+  explained: Explained
+}): JSX.Element | null => {
   const holds = useData<{ holds: HoldView[] }>(withQuery('/holds', { target: id })).data?.holds
+  const verdict = explained.error?.code === 'not_found' ? 'gone' : explained.data?.explanation.verdict
   if (!holds) return null
-  return <>{holds.length === 0 ? <AddHold type={type} id={id} /> : holds.map((hold) => <LiftHold key={hold.id} hold={hold} />)}</>
+  if (holds.length > 0)
+    return (
+      <>
+        {holds.map((hold) => (
+          <LiftHold key={hold.id} hold={hold} />
+        ))}
+      </>
+    )
+  return (
+    <>
+      {verdict !== 'gone' && verdict !== 'foreign' && <AddHold type={type} id={id} />}
+      {(verdict === 'held' || verdict === 'protected') && <Discard key={explained.data?.explanation.tree.fact} id={id} />}
+    </>
+  )
 }
 
 const shown = 50

@@ -1,7 +1,8 @@
 /** Controls that filter a list. Each keeps its value in the address, and returns to the first page. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Query } from './api.ts'
+import type { ProjectView } from '../../src/model/wire/index.ts'
+import { useData, withQuery, type Loaded, type Query } from './api.ts'
 import { changedQuery, replace, route } from './route.ts'
 
 export const filter = (changes: Query): void => replace(changedQuery({ ...changes, before: null, offset: null }))
@@ -45,6 +46,24 @@ export const Choice = ({ name, label, options }: { name: string; label: string; 
     ))}
   </select>
 )
+
+/** Shown only if there is a choice. */
+export const ProjectChoice = (): JSX.Element | null => {
+  const { project } = route.use().query
+  const projects = useData<{ projects: ProjectView[] }>('/projects', 'once').data?.projects ?? []
+  if (projects.length < 2 && !project) return null
+  return (
+    <Choice
+      name="project"
+      label="Project"
+      options={{ '': 'All projects', ...Object.fromEntries(projects.map(({ name }) => [name, name])) }}
+    />
+  )
+}
+
+/** Reads a list in the chosen project. */
+export const useList = <T,>(path: string, query: Query = {}): Loaded<T> =>
+  useData<T>(withQuery(path, { ...query, project: route.use().query['project'] }))
 
 export const Mine = (): JSX.Element => (
   <label class="check">

@@ -21,8 +21,8 @@ export const Time = ({ at }: { at: string | null | undefined }): JSX.Element => 
 }
 
 const tones: Record<string, RegExp> = {
-  good: /^(active|leased|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create)$/,
-  busy: /^(provisioning|being deleted|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report)$/,
+  good: /^(active|leased|running|clean|complete|healthy|synced|deleted|gone|resolved|verified|approved|begun|started|unchanged|create|worked)$/,
+  busy: /^(provisioning|being deleted|progressing|pending|removing|verifying|draining|open|install|upgrade|update|report|settling|quarantine)$/,
   warn: /^(warning|waiting|held|retained|orphaned|untracked|paused|orphan|partial|unsettled|out-of-sync|detected|frozen|protected|plan-waiting|delete)$/,
   bad: /^(error|failed|denied|degraded|missing|stuck|stopped|gave-up|refused|broken|contradiction|removal-.*|unexplained-absence)$/,
 }
@@ -93,7 +93,9 @@ export const Load = <T,>({ from, children }: { from: Loaded<T>; children: (data:
   )
 }
 
-export const Command = ({ line }: { line: string }): JSX.Element => {
+/** A comment after the command is not copied, because zsh would pass its words as arguments. */
+export const Command = ({ line: given }: { line: string }): JSX.Element => {
+  const [line = '', purpose] = given.split('  # ')
   const [said, say] = useState('Copy')
   const code = useRef<HTMLElement>(null)
   // The clipboard is unavailable over plain HTTP, so the fallback selects the text.
@@ -109,7 +111,10 @@ export const Command = ({ line }: { line: string }): JSX.Element => {
   }
   return (
     <div class="command">
-      <code ref={code}>{line}</code>
+      <div>
+        <code ref={code}>{line}</code>
+        {purpose && <p class="muted">{sentence(purpose)}</p>}
+      </div>
       <button type="button" class="quiet" aria-label={`${said} ${line}`} onClick={() => void copy()}>
         {said}
       </button>

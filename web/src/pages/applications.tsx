@@ -1,39 +1,12 @@
 /** Swarm applications: sync state, health and the diff against git. */
 import type { JSX } from 'preact'
 import { at, useData } from '../api.ts'
-import { quoted, sentence } from '../format.ts'
+import { Apply, Changes } from '../applications/apply.tsx'
+import { Commits, Pruning, Services } from '../applications/cards.tsx'
+import type { ApplicationView, Diff, States } from '../applications/types.ts'
+import { sentence } from '../format.ts'
 import { link } from '../route.ts'
-import { Badge, Card, Command, Empty, Fields, Load, Notice, Page, Table, Time, type Columns } from '../ui.tsx'
-
-interface States {
-  sync: string
-  health: string
-  drift: string
-}
-
-interface ApplicationView extends States {
-  name: string
-  swarm: string
-  source: { repoURL: string; revision: string }
-  commit: string | null
-  error: string | null
-  syncedAt: string | null
-  policy: { automated: boolean }
-  releases: (States & { release: string; revision: number | null; healthReason: string | null })[]
-}
-
-interface Change {
-  kind: string
-  name: string
-  action: string
-  why: string | null
-  changes: { field: string; from: string | null; to: string | null }[]
-}
-
-interface Diff {
-  text: string
-  releases: { release: string; entries: Change[] }[] | null
-}
+import { Badge, Card, Empty, Fields, Load, Notice, Page, Table, Time, type Columns } from '../ui.tsx'
 
 const stateColumns: Columns<States> = {
   Sync: ({ sync }) => <Badge text={sync} />,
@@ -65,35 +38,26 @@ export const Applications = (): JSX.Element => {
           <Load from={loaded}>{({ applications }) => <Table rows={applications} columns={columns} empty={empty} />}</Load>
         )}
       </section>
+      {loaded.data && <Pruning />}
     </Page>
   )
-}
-
-const Changes = ({ diff }: { diff: Diff }): JSX.Element => {
-  const rows = (diff.releases ?? []).flatMap(({ entries }) => entries).filter(({ action }) => action !== 'unchanged')
-  const columns: Columns<Change> = {
-    Object: ({ kind, name }) => `${kind} ${name}`,
-    Action: ({ action }) => <Badge text={action} />,
-    Changes: ({ changes, why }) => (
-      <>
-        {why}
-        {changes.map(({ field, from, to }) => (
-          <p class="diff">
-            {field} {from !== null && <del>− {from}</del>} {to !== null && <ins>+ {to}</ins>}
-          </p>
-        ))}
-      </>
-    ),
-  }
-  return <Table rows={rows} columns={columns} empty={<pre>{diff.text}</pre>} />
 }
 
 export const Application = ({ name }: { name: string }): JSX.Element => {
   const diff = useData<{ diff: Diff }>(at`/prune/applications/${name}/diff`)
   return (
     <Load from={useData<{ application: ApplicationView }>(at`/prune/applications/${name}`)}>
-      {({ application: { source, commit, error, policy, releases, swarm, sync, health, syncedAt } }) => (
-        <Page title={name} badge={sync} back={['#/applications', 'Swarm applications']}>
+      {({
+        application,
+        application: { rollout, request, ended, drift, source, commit, error, policy, releases, swarm, sync, health, syncedAt },
+      }) => (
+        <Page
+          title={name}
+          badge={sync}
+          back={['#/applications', 'Swarm applications']}
+          actions={!request && (sync !== 'synced' || drift === 'detected') && <Apply name={name} />}
+        >
+          {request && <Notice tone="busy">{request.by} requested an apply, which has not finished.</Notice>}
           {error && <Notice tone="warn">{sentence(error)}</Notice>}
           <Card title="Details">
             <Fields
@@ -103,10 +67,17 @@ export const Application = ({ name }: { name: string }): JSX.Element => {
                 Source: `${source.repoURL} at ${source.revision}`,
                 Commit: commit && <code>{commit}</code>,
                 Synced: <Time at={syncedAt} />,
-                Sync: policy.automated ? 'automatic' : <Command line={`leasehold swarm apply ${quoted(name)}`} />,
+                Sync: policy.automated ? 'automatic' : 'manual',
+                'Last apply': ended && (
+                  <>
+                    {sentence(`${ended.outcome}: ${ended.text}`)} (<Time at={ended.endedAt} />, by {ended.by})
+                  </>
+                ),
               }}
             />
           </Card>
+          <Services {...rollout} />
+          <Pruning of={application} />
           <Card title="Releases">
             <Table
               rows={releases}
@@ -122,6 +93,7 @@ export const Application = ({ name }: { name: string }): JSX.Element => {
           <Card title="Diff against git">
             <Load from={diff}>{(data) => <Changes {...data} />}</Load>
           </Card>
+          <Commits key={releases.map(({ revision }) => revision).join()} name={name} />
         </Page>
       )}
     </Load>

@@ -5,6 +5,7 @@ import { untrackedTexts } from '../../../src/model/sweep/untracked.ts'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { Freeze } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'
+import { ProjectChoice, useList } from '../filters.tsx'
 import { quoted, sentence, shortPlanId } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Empty, Fields, Json, Load, NotFound, Notice, Page, Table, Time, type Columns } from '../ui.tsx'
@@ -31,9 +32,9 @@ const LastSweep = ({ backend }: { backend: BackendView }): JSX.Element => {
 }
 
 export const Backends = (): JSX.Element => (
-  <Page title="Backends" lead="A backend is an account of a provider. Sweeps list it for orphans.">
+  <Page title="Backends" lead="A backend is an account of a provider. Sweeps list it for orphans." actions={<ProjectChoice />}>
     <section class="card">
-      <Load from={useData<{ backends: BackendView[] }>('/backends')}>
+      <Load from={useList<{ backends: BackendView[] }>('/backends')}>
         {({ backends }) => (
           <Table
             rows={backends}

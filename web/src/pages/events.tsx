@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import type { EventView } from '../../../src/model/wire/index.ts'
 import { online, useData, withQuery } from '../api.ts'
-import { Choice, Search } from '../filters.tsx'
+import { Choice, ProjectChoice, Search } from '../filters.tsx'
 import { sentence, words } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Json, Load, NotFound, Page, Table, Time, type Columns } from '../ui.tsx'
@@ -42,9 +42,9 @@ const subjects = {
 const levels = { '': 'All levels', error: 'Errors', warning: 'Warnings', info: 'Information' }
 
 export const Events = (): JSX.Element => {
-  const { target, code, level, before } = route.use().query
+  const { target, code, level, before, project } = route.use().query
   const loaded = useData<{ events: EventView[] }>(
-    withQuery('/events', { target, code, level, before: before ?? 'newest', limit: pageSize }),
+    withQuery('/events', { target, code, level, project, before: before ?? 'newest', limit: pageSize }),
   )
   const oldest = loaded.data?.events.at(-pageSize)
   const isLive = online.use() && before === undefined
@@ -55,6 +55,7 @@ export const Events = (): JSX.Element => {
           <Search name="target" label="Filter events by name or id" hint="Exact name or id" />
           <Choice name="code" label="Subject" options={subjects} />
           <Choice name="level" label="Level" options={levels} />
+          <ProjectChoice />
         </header>
         <Load from={loaded}>
           {({ events }) => (
@@ -62,7 +63,7 @@ export const Events = (): JSX.Element => {
               rows={events.toReversed()}
               columns={columns}
               empty={
-                target || code || level ? (
+                target || code || level || project ? (
                   <Empty>No event matches.</Empty>
                 ) : (
                   <Empty command="leasehold run -- true">Nothing has happened yet.</Empty>

@@ -3,10 +3,10 @@ import type { JSX } from 'preact'
 import { findingCodes, type FindingCode } from '../../../src/model/codes.ts'
 import type { FindingView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
-import { Resolve } from '../action.tsx'
+import { Discard, Resolve } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
-import { HoldButtons, Receipt, Timeline, Why } from '../evidence.tsx'
+import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
 import { count, quoted, sentence, withoutCommands, words } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
 import { Badge, Card, Command, Fields, Json, Load, Page, Table, Time } from '../ui.tsx'
@@ -17,14 +17,15 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
   const { target, code, state, project, backend, quarantine, review } = finding
   const { type, id } = target
   const isMachine = type === 'resource' || type === 'instance' || type === 'lease'
-  const { lease } = finding.evidence
+  const { lease, plan = type === 'plan' ? id : null } = finding.evidence
+  const explained = useExplanation(isMachine ? id : null)
   const address = linkOfTarget(target)
   const actions = state === 'open' && (
     <>
-      <Resolve finding={finding} />
-      {isMachine && code !== 'untracked' && <HoldButtons type={type} id={id} />}
-      {type === 'plan' && (
-        <a class="button solid" href={link('plans', id)}>
+      {code !== 'plan-waiting' && <Resolve finding={finding} />}
+      {isMachine && code !== 'untracked' && <KeepButtons type={type} id={id} explained={explained} />}
+      {typeof plan === 'string' && (
+        <a class="button solid" href={link('plans', plan)}>
           Open the plan
         </a>
       )}
@@ -38,7 +39,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
       lead={findingCodes[code as FindingCode]}
       actions={actions}
     >
-      {isMachine && <Why subject={id} />}
+      {isMachine && <Why explained={explained} />}
       <Card title="Finding">
         <Fields
           of={{
@@ -66,13 +67,16 @@ export const Finding = ({ id }: { id: string }): JSX.Element => (
   <Load from={useData<{ finding: FindingView }>(at`/findings/${id}`)}>{(data) => <Details {...data} />}</Load>
 )
 
-export const Resource = ({ id }: { id: string }): JSX.Element => (
-  <Page title={id} back={back} actions={<HoldButtons type={id.includes('/') ? 'resource' : 'instance'} id={id} />}>
-    <Why subject={id} />
-    <Receipt subject={id} />
-    <Timeline target={id} />
-  </Page>
-)
+export const Resource = ({ id }: { id: string }): JSX.Element => {
+  const explained = useExplanation(id)
+  return (
+    <Page title={id} back={back} actions={<KeepButtons type={id.includes('/') ? 'resource' : 'instance'} id={id} explained={explained} />}>
+      <Why explained={explained} />
+      <Receipt subject={id} />
+      <Timeline target={id} />
+    </Page>
+  )
+}
 
 export const Removal = ({ id }: { id: string }): JSX.Element => (
   <Load from={useData<{ removal: RemovalView }>(at`/removals/${id}`)}>
@@ -82,6 +86,7 @@ export const Removal = ({ id }: { id: string }): JSX.Element => (
         badge={removal.state}
         back={back}
         lead={removal.state !== 'gone' && sentence(removal.nextStep)}
+        actions={removal.heldBy !== null && <Discard id={id} />}
       >
         <Card title="Details">
           <Fields

@@ -2,6 +2,7 @@ import type { JSX } from 'preact'
 import type { Costs, FleetView } from '../../../src/model/wire/index.ts'
 import { useData, withQuery } from '../api.ts'
 import { totalText } from '../cost.tsx'
+import { ProjectChoice, useList } from '../filters.tsx'
 import { duration, quoted, sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Command, Empty, Fields, Load, NotFound, Notice, Page, Table, Tags } from '../ui.tsx'
@@ -21,9 +22,9 @@ const IdleCost = ({ fleet: { project, name } }: { fleet: FleetView }): JSX.Eleme
 }
 
 export const Fleets = (): JSX.Element => (
-  <Page title="Fleets" lead="A fleet is a warm pool of boxes, so that a lease starts at once.">
+  <Page title="Fleets" lead="A fleet is a warm pool of boxes, so that a lease starts at once." actions={<ProjectChoice />}>
     <section class="card">
-      <Load from={useData<{ fleets: FleetView[] }>('/fleets')}>
+      <Load from={useList<{ fleets: FleetView[] }>('/fleets')}>
         {({ fleets }) => (
           <Table
             rows={fleets}

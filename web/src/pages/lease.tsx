@@ -3,7 +3,7 @@ import type { LeaseView } from '../../../src/model/wire/index.ts'
 import { Extend, Renew, Stop } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
-import { HoldButtons, Receipt, Timeline, Why } from '../evidence.tsx'
+import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
 import { duration, sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Card, clock, Command, Fields, Load, Notice, Page, Tags } from '../ui.tsx'
@@ -45,6 +45,7 @@ const Clocks = ({ lease }: { lease: LeaseView }): JSX.Element => {
 
 const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
   const { id, project, backend, fleet, endedAt, cleanup } = lease
+  const explained = useExplanation(id)
   const commands = endedAt
     ? [`explain ${id}`, `receipt ${id}`]
     : [`ssh ${id}`, `run --id ${id} -- make test`, `heartbeat ${id}`, `stop ${id}`]
@@ -62,7 +63,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
         <>
           {lease.state === 'active' && <Renew lease={lease} />}
           {lease.state === 'active' && <Extend lease={lease} />}
-          {cleanup.state !== 'gone' && cleanup.state !== 'returned' && <HoldButtons type="lease" id={id} />}
+          {cleanup.state !== 'gone' && cleanup.state !== 'returned' && <KeepButtons type="lease" id={id} explained={explained} />}
           {(!endedAt || stillRunning(lease) === 'retained') && <Stop lease={lease} />}
         </>
       }
@@ -75,7 +76,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
           <Fields
             of={{
               Id: <code>{id}</code>,
-              Owner: lease.owner,
+              Owner: lease.ownerName ?? lease.owner,
               Project: project,
               Backend: <a href={link('backends', project, backend)}>{backend}</a>,
               Fleet: fleet && <a href={link('fleets', project, fleet)}>{fleet}</a>,
@@ -98,7 +99,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
           </Card>
         </div>
       </div>
-      <Why subject={id} />
+      <Why explained={explained} />
       <Timeline target={id} />
       {endedAt && <Receipt subject={id} />}
     </Page>

@@ -1,8 +1,7 @@
 import type { JSX } from 'preact'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
-import { ownerName, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText } from '../cost.tsx'
-import { Choice, Mine, Search } from '../filters.tsx'
+import { Choice, Mine, ProjectChoice, Search, useList } from '../filters.tsx'
 import { words } from '../format.ts'
 import { changedQuery, link, route } from '../route.ts'
 import { Badge, Empty, Load, Page, Table, Time, type Columns } from '../ui.tsx'
@@ -67,12 +66,11 @@ const sorts: Record<string, (lease: LeaseView) => string | number | undefined> =
 }
 
 export const Leases = (): JSX.Element => {
-  const { search, show = 'live', mine, before } = route.use().query
-  const owner = mine && ownerName()
-  const loaded = useData<{ leases: LeaseView[] }>(withQuery('/leases', { search, state: states[show], owner, before, limit: pageSize }))
+  const { search, show = 'live', mine, before, project } = route.use().query
+  const loaded = useList<{ leases: LeaseView[] }>('/leases', { search, state: states[show], mine: mine && 'true', before, limit: pageSize })
   const last = loaded.data?.leases[pageSize - 1]
   const empty =
-    search || mine || before ? (
+    search || mine || before || project ? (
       <Empty>No lease matches. Try another search, or show all states.</Empty>
     ) : (
       <Empty command="leasehold warmup --ttl 1h">
@@ -85,6 +83,7 @@ export const Leases = (): JSX.Element => {
         <header class="filters">
           <Search name="search" label="Search leases" hint="Search by name, id, owner or cloud id" />
           <Choice name="show" label="States" options={{ '': 'Live', ended: 'Ended', all: 'All states' }} />
+          <ProjectChoice />
           <Mine />
         </header>
         <Load from={loaded}>{({ leases }) => <Table rows={leases} columns={columns} sorts={sorts} empty={empty} />}</Load>

@@ -2,9 +2,9 @@
 import type { JSX } from 'preact'
 import { machineEnds, machineKinds } from '../../../src/model/cost.ts'
 import type { Costs, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
-import { ownerName, useData, withQuery } from '../api.ts'
+import { viewerOwner, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
-import { Choice, filter, Mine, Search } from '../filters.tsx'
+import { Choice, filter, Mine, ProjectChoice, Search } from '../filters.tsx'
 import { count, sentence } from '../format.ts'
 import { changedQuery, linkOfTarget, route } from '../route.ts'
 import { Badge, Empty, Load, Page, Table, Time, type Columns, type Order } from '../ui.tsx'
@@ -45,8 +45,8 @@ const change = ({ column, descending }: Order): void => filter({ sort: sorts[col
 
 export const Machines = (): JSX.Element => {
   const { search, kind, mine, project, sort = 'cost', order = 'desc', ...rest } = route.use().query
-  const [owner, offset] = [mine ? ownerName() : rest['owner'], Number(rest['offset']) || 0]
-  const loaded = useData<{ machines: MachineView[] }>(
+  const [owner, offset] = [mine ? viewerOwner() : rest['owner'], Number(rest['offset']) || 0]
+  const loaded = useData<{ machines: MachineView[]; warnings?: string[] }>(
     withQuery('/machines', { search, kind, owner, project, sort, order, offset, limit: pageSize }),
   )
   const running = useData<{ costs: Costs }>('/costs').data?.costs.running
@@ -58,6 +58,7 @@ export const Machines = (): JSX.Element => {
   const empty =
     search || kind || owner || project || offset ? (
       <Empty>
+        {loaded.data?.warnings?.map((text) => `${sentence(text)}. `)}
         No running machine matches. The <a href={withQuery('#/leases', { search, show: 'all' })}>leases</a> also include deleted ones.
       </Empty>
     ) : (
@@ -69,10 +70,11 @@ export const Machines = (): JSX.Element => {
         <header class="filters">
           <Search name="search" label="Search machines" hint="Search by name, owner or cloud id" />
           <Choice name="kind" label="Kind" options={kinds} />
+          <ProjectChoice />
           <Mine />
-          {project && (
+          {rest['owner'] && (
             <button type="button" class="quiet" onClick={() => filter({ owner: null, project: null })}>
-              Clear filter: {owner ? ownerText({ owner, project }) : `project ${project}`}
+              Clear filter: {loaded.data?.machines[0]?.ownerName ?? owner}
             </button>
           )}
         </header>

@@ -1,8 +1,9 @@
 import type { JSX } from 'preact'
+import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import type { HoldView, PlannedRemoval, PlanView } from '../../../src/model/wire/index.ts'
 import { PlanActions } from '../action.tsx'
 import { at, useData } from '../api.ts'
-import { sentence, shortPlanId } from '../format.ts'
+import { sentence, shortPlanId, words } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Fields, Load, Notice, Page, Table, Time } from '../ui.tsx'
 
@@ -11,6 +12,21 @@ const stateOf = (plan: PlanView, held: string[], { target }: PlannedRemoval): st
   if (plan.state === 'dropped' || plan.dropped.includes(target)) return 'dropped'
   return plan.pending.includes(target) ? 'pending' : 'started'
 }
+
+const Reason = ({ removal: { why, rule, states, proof, provider } }: { removal: PlannedRemoval }): JSX.Element => (
+  <>
+    <p>{sentence(why ?? verdictReasons[rule as VerdictReason]?.text ?? words(rule))}</p>
+    {states && <small class="muted">Deletes {states.replaceAll(/: ([^,;]+)/g, ' ($1)')}</small>}
+    <details open={provider === 'swarm'}>
+      <summary>Evidence</summary>
+      <ul class="facts">
+        {proof.map((line) => (
+          <li>{sentence(line)}</li>
+        ))}
+      </ul>
+    </details>
+  </>
+)
 
 const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
   // The plan itself learns of a new hold only at the next sweep.
@@ -35,14 +51,8 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
                 <small class="muted mono">{target}</small>
               </>
             ),
-            State: (removal) => <Badge text={stateOf(plan, held, removal)} />,
-            Evidence: ({ proof }) => (
-              <ul class="facts">
-                {proof.map((line) => (
-                  <li>{sentence(line)}</li>
-                ))}
-              </ul>
-            ),
+            'Why it may be deleted': (removal) => <Reason removal={removal} />,
+            Deletion: (removal) => <Badge text={stateOf(plan, held, removal)} />,
             Since: ({ firstSeenAt }) => <Time at={firstSeenAt} />,
           }}
         />
@@ -53,7 +63,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
             Backend: plan.backend,
             Account: <code>{plan.scope}</code>,
             Created: <Time at={plan.madeAt} />,
-            'Created by': plan.madeBy,
+            'Created by': plan.madeByName ?? plan.madeBy,
             'Approved by': plan.approvedBy && `${plan.approvedBy}: ${plan.approvalReason ?? 'no reason'}`,
           }}
         />

@@ -6,6 +6,7 @@ import type { RemovalView } from '../../../src/model/wire/removals.ts'
 import { Freeze, LiftFreeze, LiftHold } from '../action.tsx'
 import { useData, withQuery } from '../api.ts'
 import { Hourly } from '../cost.tsx'
+import { ProjectChoice, useList } from '../filters.tsx'
 import { count, sentence, shortPlanId } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Load, NotFound, Notice, Page, Table, Time } from '../ui.tsx'
@@ -59,17 +60,27 @@ const otherCodes = Object.keys(findingCodes).filter((code) => !['orphan', 'prote
 const [few, most] = [25, 500]
 
 export const Review = (): JSX.Element => {
+  const { project } = route.use().query
   const limit = route.use().query['more'] ? most : few
   const status = useData<{ status: StatusView }>('/status')
-  const plans = useData<{ plans: PlanView[] }>(withQuery('/plans', { state: 'waiting', limit }))
-  const orphans = useData<{ findings: FindingView[] }>(withQuery('/findings', { state: 'open', code: 'orphan,protected', limit }))
-  const others = useData<{ findings: FindingView[] }>(withQuery('/findings', { state: 'open', code: otherCodes.join(','), limit }))
-  const removals = useData<{ removals: RemovalView[] }>(withQuery('/removals', { limit }))
+  const plans = useList<{ plans: PlanView[] }>('/plans', { state: 'waiting', limit })
+  const orphans = useList<{ findings: FindingView[] }>('/findings', { state: 'open', code: 'orphan,protected', limit })
+  const others = useList<{ findings: FindingView[] }>('/findings', { state: 'open', code: otherCodes.join(','), limit })
+  const removals = useList<{ removals: RemovalView[] }>('/removals', { limit })
   const holds = useData<{ holds: HoldView[] }>('/holds')
   const more = (rows: unknown[] | undefined): JSX.Element | false =>
     rows?.length === limit && (limit === few ? <a href={changedQuery({ more: 1 })}>Show more</a> : <>The first {most}</>)
   return (
-    <Page title="Review" lead="Deletion plans, findings, orphans, unfinished removals and holds." actions={<Freeze />}>
+    <Page
+      title="Review"
+      lead="Deletion plans, findings, orphans, unfinished removals and holds."
+      actions={
+        <>
+          <ProjectChoice />
+          <Freeze />
+        </>
+      }
+    >
       {status.data?.status.freezes.map((freeze) => (
         <Notice key={freeze.scope} tone="warn">
           <span>
@@ -85,7 +96,8 @@ export const Review = (): JSX.Element => {
               rows={data.plans}
               columns={{
                 Plan: ({ id }) => <a href={link('plans', id)}>{shortPlanId(id)}</a>,
-                Deletes: ({ pending, backend }) => `${count(pending.length, 'machine')} on ${backend}`,
+                Deletes: ({ pending, backend, provider }) =>
+                  `${count(pending.length, provider === 'swarm' ? 'release' : 'machine')} on ${backend}`,
                 Why: ({ why }) => why && sentence(why),
                 Since: ({ madeAt }) => <Time at={madeAt} />,
               }}
@@ -134,7 +146,7 @@ export const Review = (): JSX.Element => {
         <Load from={holds}>
           {(data) => (
             <Table
-              rows={data.holds}
+              rows={data.holds.filter((hold) => !project || (hold.project ?? project) === project)}
               columns={{
                 Target: (hold) => <Target hold={hold} />,
                 Reason: ({ id, reason }) => <a href={link('holds', id)}>{reason}</a>,

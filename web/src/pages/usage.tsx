@@ -4,7 +4,7 @@ import { monthStart, sumByCurrency, toMicros } from '../../../src/model/cost.ts'
 import type { CapView, Money, StatusView, UsageRow, UsageView } from '../../../src/model/wire/index.ts'
 import { useData, withQuery } from '../api.ts'
 import { largest, money, ownerText, sumsText } from '../cost.tsx'
-import { Choice } from '../filters.tsx'
+import { Choice, ProjectChoice } from '../filters.tsx'
 import { changedQuery, route } from '../route.ts'
 import { Card, clock, Empty, Load, Page, Table } from '../ui.tsx'
 
@@ -73,12 +73,12 @@ const Caps = ({ caps }: { caps: CapView[] }): JSX.Element => (
 const monthOf = (ms: number): string => new Date(ms).toISOString().slice(0, 7)
 
 export const Usage = (): JSX.Element => {
-  const { month, owner } = route.use().query
+  const { month, owner, project } = route.use().query
   const months = Array.from({ length: 12 }, (_, back) => monthStart(clock.get(), -back))
   const start = months.find((ms) => monthOf(ms) === month)
   const period = start === undefined ? {} : { from: month, to: monthOf(monthStart(start, 1)) }
   // The query reads every machine of the month, which is too much to repeat after each event.
-  const loaded = useData<{ usage: UsageView }>(withQuery('/usage', { ...period, per: 'day' }), 'once')
+  const loaded = useData<{ usage: UsageView }>(withQuery('/usage', { ...period, project, per: 'day' }), 'once')
   const caps = useData<{ status: StatusView }>('/status').data?.status.caps ?? []
   const options = Object.fromEntries(
     months.map((ms, back) => [back === 0 ? '' : monthOf(ms), dateText(ms, { month: 'long', year: 'numeric' })]),
@@ -87,7 +87,16 @@ export const Usage = (): JSX.Element => {
   const lead =
     all && `${sumsText(all.cost) || 'No price'} for ${hoursText(all.hours)} machine hours. Days are in UTC, and the figures are not a bill.`
   return (
-    <Page title="Usage" lead={lead} actions={<Choice name="month" label="Month" options={options} />}>
+    <Page
+      title="Usage"
+      lead={lead}
+      actions={
+        <>
+          <ProjectChoice />
+          <Choice name="month" label="Month" options={options} />
+        </>
+      }
+    >
       <Load from={loaded}>
         {({ usage: { rows } }) => (
           <div class="pair">

@@ -6,6 +6,7 @@ import { resourceKey } from '../../removal/identity.ts'
 import type { PlanApproval } from '../../removal/evidence.ts'
 import type { ListedKind } from '../diff/plan.ts'
 import type { Place } from '../places.ts'
+import type { PruneRule } from './rules.ts'
 
 export const swarmProvider = 'swarm'
 /** A Swarm's scope, as freezes name it. */
@@ -13,16 +14,7 @@ export const swarmScope = (clusterId: string): string => `${swarmProvider}:${clu
 /** A release's key in holds, plans and receipts. */
 export const releaseKey = ({ clusterId, release }: Place): string => resourceKey(swarmProvider, clusterId, release)
 
-export const pruneRules = ['departed', 'moved', 'orphaned', 'undeclared'] as const
-/** `undeclared` is about objects; the others are about a whole release. */
-export type PruneRule = (typeof pruneRules)[number]
-
-export const ruleTexts: Readonly<Record<PruneRule, string>> = {
-  departed: 'its application left the app set',
-  moved: 'its application moved to another Swarm',
-  orphaned: 'its application no longer declares this release',
-  undeclared: 'the release no longer declares these objects',
-}
+export { pruneRules, ruleTexts, type PruneRule } from './rules.ts'
 
 export interface UnitObject {
   kind: ListedKind | 'record'

@@ -1,0 +1,93 @@
+/** An application's services, its recent commits, and what waits to be pruned. */
+import type { JSX } from 'preact'
+import { ruleTexts } from '../../../src/model/prune/sweep/rules.ts'
+import { at, useData } from '../api.ts'
+import { sentence } from '../format.ts'
+import { link } from '../route.ts'
+import { Badge, Card, Empty, Load, Notice, Table, Time } from '../ui.tsx'
+import type { ApplicationView, History, PruneSweep } from './types.ts'
+
+export const Services = ({ services }: ApplicationView['rollout']): JSX.Element => (
+  <Card title="Services">
+    <Table
+      rows={services}
+      columns={{
+        Service: ({ service }) => service,
+        Release: ({ release }) => release,
+        Rollout: ({ state }) => <Badge text={state} />,
+        Why: ({ why }) => why && sentence(why),
+        Steady: ({ steadyAt }) => <Time at={steadyAt} />,
+      }}
+      empty={<Empty>No service has been checked yet.</Empty>}
+    />
+  </Card>
+)
+
+const mostRevisions = 10
+
+/** The history is read from the Swarm, which is too much to repeat after each event. */
+export const Commits = ({ name }: { name: string }): JSX.Element => (
+  <Card title="Recent commits">
+    <Load from={useData<{ history: History }>(at`/prune/applications/${name}/history`, 'once')}>
+      {({ history: { revisions, doubts } }) => (
+        <>
+          {doubts.map((doubt) => (
+            <Notice tone="warn">{sentence(doubt)}</Notice>
+          ))}
+          <Table
+            rows={revisions.toSorted((a, b) => b.createdAt.localeCompare(a.createdAt)).slice(0, mostRevisions)}
+            columns={{
+              Commit: ({ commit }) => commit && <code>{commit.slice(0, 8)}</code>,
+              Release: ({ release, number }) => `${release}, revision ${number}`,
+              State: ({ current, state }) => <Badge text={current ? 'current' : state === 'intent' ? 'unfinished' : 'replaced'} />,
+              Applied: ({ createdAt }) => <Time at={createdAt} />,
+            }}
+            empty={<Empty>No commit has been applied yet.</Empty>}
+          />
+        </>
+      )}
+    </Load>
+  </Card>
+)
+
+const Waiting = ({ sweeps, of }: { sweeps: PruneSweep[]; of: ApplicationView | undefined }): JSX.Element => {
+  const itemsOf = ({ items }: PruneSweep): PruneSweep['items'] =>
+    items.filter(({ application, stage }) => (!of || application === of.name) && stage !== 'gone' && stage !== 'withdrawn')
+  const own = sweeps.filter((sweep) => !of || sweep.swarm === of.swarm || itemsOf(sweep).length > 0)
+  const blocked = own.filter(({ gate, plan }) => gate !== 'open' || plan)
+  const isKnown = own.length > 0 && own.every(({ gate }) => gate === 'open' || gate === 'needs-approval')
+  return (
+    <>
+      {blocked.map(({ why, plan }) => (
+        <Notice tone="warn">
+          <span>{plan ? 'A prune plan needs approval.' : sentence(why)}</span>
+          {plan && <a href={link('plans', plan.id)}>Open the plan</a>}
+        </Notice>
+      ))}
+      <Table
+        rows={own.flatMap(itemsOf)}
+        columns={{
+          Release: ({ release, application }) => (of || !application ? release : `${release} of ${application}`),
+          Objects: ({ objects, volumes }) =>
+            [
+              ...objects.filter(({ gone }) => !gone).map(({ kind, name }) => `${kind} ${name}`),
+              ...volumes.map((name) => `volume ${name}, with its data`),
+            ].map((text) => <p>{text}</p>),
+          State: ({ stage }) => <Badge text={stage} />,
+          Why: ({ rule, why }) => `${rule ? `${sentence(ruleTexts[rule])}. ` : ''}${sentence(why)}`,
+          'Next step': ({ nextAt }) => <Time at={nextAt} />,
+        }}
+        empty={<Empty>{isKnown ? 'Nothing waits to be pruned.' : 'Unknown until a prune sweep completes.'}</Empty>}
+      />
+    </>
+  )
+}
+
+/** Without an application it also shows the releases of those that have left the app set. */
+export const Pruning = ({ of }: { of?: ApplicationView }): JSX.Element => (
+  <Card title="Waiting to be pruned">
+    <Load from={useData<{ status: { sweeps: PruneSweep[] } }>('/prune/status')}>
+      {({ status }) => <Waiting sweeps={status.sweeps} of={of} />}
+    </Load>
+  </Card>
+)
