@@ -12,6 +12,7 @@ import type { LeaseView } from '../model/wire/index.ts'
 import { isUnsaved, leaveRunning, releaseOrKeep, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { acquireWithProgress } from './leasing/create-lease.ts'
+import { hintAtFirstWord } from './leasing/first-word.ts'
 import { releaseAfterRun } from './leasing/release-after-run.ts'
 import { leaseRequest, withLeaseOptions } from './leasing/request.ts'
 import { readRunOptions, type RunOptions } from './leasing/run-options.ts'
@@ -26,7 +27,7 @@ import { examples, positiveDuration, withConnection, withJson } from './support/
 import { withTransferOptions } from './transfer/flags.ts'
 
 export const withConnectTimeout = (command: Command): Command =>
-  command.option('--connect-timeout <duration>', 'how long to wait for an SSH box to accept connections (default 5m)', positiveDuration)
+  command.option('--connect-timeout <duration>', 'how long to wait for a box to accept connections (default 5m)', positiveDuration)
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -85,6 +86,7 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
       `running from this machine in direct mode: a token is set (${token.origin}), but no coordinator is; set LEASEHOLD_URL, or pass --direct`,
     )
   else if (session.direct) holder.reporter.info('running in direct mode (no coordinator)')
+  if (options.id === undefined && options.job === undefined) await hintAtFirstWord(cli, holder, options.words)
   await options.approve?.(session)
   const interrupts = catchInterrupts()
   try {

@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest'
+import { leaseColumns } from '../../src/cli/output/lease-text.ts'
+import { renderTable } from '../../src/cli/output/table.ts'
 import { directWorld } from './direct-world.ts'
 
 it.each([
@@ -15,4 +17,22 @@ it.each([
   ['list -n web', '--project'],
 ])('points from "%s" to %s', async (line, pointer) => {
   expect(await directWorld().run(line)).toMatchObject({ status: 2, out: '', err: expect.stringContaining(pointer) })
+})
+
+it("warns before it leases a box for a command that has a live lease's name", async () => {
+  const world = directWorld()
+  const errors = async (line) => (await world.run(`run --provider simulated ${line}`)).err
+  expect(await errors('dev -- ls')).not.toContain('--id')
+  await world.run('warmup --provider simulated --slug dev')
+  for (const line of ['dev -- ls', 'dev ls']) expect(await errors(line)).toMatch(/run --id dev -- COMMAND.*lease lh_/s)
+  expect(await errors('node:24 ls')).toContain('--image node:24')
+})
+
+it('lists a lease on one line of 80 columns, and takes --mine', async () => {
+  const world = directWorld()
+  const lease = { ...(await world.warmup()), slug: 'debug-flaky-test', ownerName: 'sso:ann@example.com' }
+  const table = (width) => renderTable(leaseColumns(Date.parse(lease.createdAt)), [lease], false, width).trim()
+  expect(table(80).split('\n')).toEqual([expect.stringMatching(/STATE.*OWNER.*ENDS/), expect.stringMatching(/^.{1,80}$/)])
+  expect(table(Infinity)).toMatch(/PROJECT.*CREATED/)
+  expect((await world.run('list --mine')).out).toContain(lease.id)
 })

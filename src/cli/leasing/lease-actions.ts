@@ -64,6 +64,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     .option('--state <state>', `filter by state: ${leaseStates.join(', ')}`)
     .option('--provider <provider>', 'filter by provider')
     .option('--limit <n>', 'maximum number of leases, newest first (default 100)', wholeNumber(1, 500))
+    .option('--mine', 'only your own leases')
     .option('--all', 'include ended leases whose boxes are deleted (--json always does)')
   withReportFilters(command, 'created')
   withJson(withConnection(command))
@@ -76,7 +77,8 @@ export const defineList = (command: Command, cli: Cli): void => {
     const session = await cli.session(rest)
     const filter = { ...reportQuery(flags), state, provider: flags['provider'] as string | undefined }
     const read = async (query: Record<string, string | number | undefined>): Promise<LeaseView[]> =>
-      (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query })).leases
+      (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { ...query, ...(flags['mine'] ? { mine: true } : {}) } }))
+        .leases
     const fresh = (rows: readonly LeaseView[]): LeaseView[] =>
       flags.json || flags['all'] || state ? [...rows] : rows.filter((lease) => !isHistory(lease))
     const limit = flags['limit'] as number | undefined
@@ -91,7 +93,8 @@ export const defineList = (command: Command, cli: Cli): void => {
       const live = await Promise.all(leaseStates.filter(isLive).map((one) => read({ ...filter, state: one, limit })))
       shown = [...new Map([...shown, ...live.flat()].map((lease) => [lease.id, lease])).values()].slice(0, pageSize)
       const room = { known: [...leases, ...shown], most: pageSize - shown.length, now: cli.io.now() }
-      shown.push(...fresh(await leasesWithBoxes(session.client, filter, room)))
+      const own = flags['mine'] ? { owner: leases[0]?.owner } : {}
+      shown.push(...fresh(await leasesWithBoxes(session.client, { ...filter, ...own }, room)))
     }
     const others = ended.filter(isLeftToOther).length
     const notShown = [

@@ -5,6 +5,8 @@ export interface Column<Row> {
   cell: (row: Row) => string | number | null | undefined
   style?: (row: Row) => Style | null
   align?: 'right'
+  /** A narrow terminal omits such columns until the rest fits, the lowest number first. */
+  optional?: number
 }
 
 const blankToDash = (value: string | number | null | undefined): string => {
@@ -28,7 +30,8 @@ const fitting = (widths: readonly number[], limit: number): number => {
 
 /**
  * A table for people: a heading, columns as wide as their widest cell, two spaces between. Ends with a line break.
- * Nothing is cut to fit `limit`: the last column wraps, and columns without room follow their row as `title: value`.
+ * No cell is cut to fit `limit`: optional columns are omitted, the last column wraps, and other columns without room follow their row
+ * as `title: value`.
  */
 export const renderTable = <Row>(columns: readonly Column<Row>[], rows: readonly Row[], colours: boolean, limit = Infinity): string => {
   const cells = rows.map((row) => columns.map((column) => blankToDash(column.cell(row))))
@@ -36,6 +39,16 @@ export const renderTable = <Row>(columns: readonly Column<Row>[], rows: readonly
   const last = columns.length - 1
   const lastStart = widths.slice(0, last).reduce((sum, one) => sum + one + gap.length, 0)
   const fits = fitting(widths, limit)
+  if (fits < columns.length && columns.some(({ optional }) => optional !== undefined)) {
+    const empty = columns.find((_, at) => cells.every((line) => line[at] === '-'))
+    const omitted = empty ?? columns.toSorted((a, b) => (a.optional ?? Infinity) - (b.optional ?? Infinity))[0]
+    return renderTable(
+      columns.filter((column) => column !== omitted),
+      rows,
+      colours,
+      limit,
+    )
+  }
   const wrapsLast = fits === last && limit - lastStart >= narrowestWrap
   const shown = wrapsLast ? columns.length : fits
   const join = (texts: readonly string[], styleOf: (column: Column<Row>) => Style | null): string =>
