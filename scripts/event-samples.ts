@@ -12,6 +12,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'lease.idle': [{ idleSeconds: 1800, leftSeconds: 360, endsAt: '2026-01-31T12:30:00.000Z' }],
   'lease.failed': [{ code: 'create_interrupted', error: 'the create was interrupted and made no resource' }],
   'lease.extended': [{ bySeconds: 3600, ttlSeconds: 9000, endsAt: '2026-01-01T14:30:00.000Z' }],
+  'lease.retained': [{}],
   'lease.unretained': [{}],
   'lease.cancelled': [{}],
   'run.detached': [{ program: 'sh', job: 'serve' }],

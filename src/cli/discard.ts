@@ -12,17 +12,17 @@ interface Answer {
   keeping: KeepingView
 }
 
-const question = ({ members, signs }: KeepingView): string =>
-  printable(`this deletes ${members.join(', ')} and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')})`)
+const question = ({ members, deletes = members, signs }: KeepingView): string =>
+  printable(`this deletes ${deletes.join(', ')} and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')})`)
 
-const outcome = ({ name, isOrphan }: KeepingView, key: string, isDirect: boolean): string =>
+const outcome = ({ name, isOrphan }: KeepingView, isDirect: boolean): string =>
   isOrphan
     ? `Approved the deletion of ${printable(name)} for a day. Sweeps in delete mode will delete it after a quarantine.\n`
-    : `Approved the deletion of ${printable(name)}. ${isDirect ? 'Run "leasehold cleanup" to delete it' : `Follow it with "leasehold explain ${printable(key)}"`}.\n`
+    : `Approved the deletion of ${printable(name)}. ${isDirect ? 'Run "leasehold cleanup" to delete it' : `Follow it with "leasehold explain ${printable(name)}"`}.\n`
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .argument('<id>', 'a lease, slug, box record, removal, finding or provider/location/native-id')
+    .argument('<id>', "a lease, slug, box record, removal or finding; a resource's id overrides only that resource's signs")
     .option('--reason <text>', 'reason for the audit log (required)')
     .option('--yes', 'skip the confirmation')
   withJson(withConnection(command))
@@ -35,8 +35,9 @@ export const define = (command: Command, cli: Cli): void => {
     const { keeping } = await cli.waiting(flags, 'Reading the resources', client.get<Answer>(path))
     const refusal = discardRefusal(keeping)
     if (refusal !== null) throw usageError(refusal)
+    for (const { text } of keeping.remaining ?? []) cli.warn(printable(`this sign stays in force: ${text}`))
     await confirm(cli, flags, question(keeping), 'deleted')
     const { body } = await client.call<Answer>('POST', `${path}/discard`, { body: { fingerprint: keeping.fingerprint, reason } })
-    cli.show(flags, body.keeping, (one) => outcome(one, key, direct !== undefined))
+    cli.show(flags, body.keeping, (one) => outcome(one, direct !== undefined))
   })
 }

@@ -58,6 +58,7 @@ export const eventCodes = {
     'info',
     (p) => `TTL extended by ${p.bySeconds} s, to ${p.endsAt}`,
   ),
+  'lease.retained': entry<Record<never, never>>('info', () => 'The kept box of the ended lease was retained, and can be entered again'),
   'lease.unretained': entry<Record<never, never>>('info', () => 'Retained box released, to be deleted'),
   'lease.expired': entry<{ clock: 'idle' | 'ttl' }>('info', (p) =>
     p.clock === 'ttl' ? 'Lease expired: TTL reached' : 'Lease expired: idle timeout reached',
@@ -344,6 +345,7 @@ export const findingCodes = {
   'counts-implausible':
     'A listing returned far fewer resources than expected and failed the inventory sanity check. Its results are not used.',
   'plan-waiting': 'A deletion plan exceeds the limits and needs approval.',
+  'fleet-kept': 'Signs at the provider keep so many unleased boxes of a fleet that it no longer replaces them.',
   'fleet-held': 'Consecutive boxes of a fleet ended without being leased. No more are created until the fleet is resumed or scaled.',
   'removal-stuck': 'A removal has been retried for an hour, and the resource still exists or its deletion is unverified. Retries continue.',
   'removal-needs-person': 'A removal cannot finish without manual review.',
@@ -371,6 +373,7 @@ export const needsManualReview: ReadonlySet<FindingCode> = new Set([
   'counts-implausible',
   'plan-waiting',
   'fleet-held',
+  'fleet-kept',
   'removal-needs-person',
   'unexplained-absence',
   'elsewhere',

@@ -27,7 +27,7 @@ import type {
   PrepareOutcome,
 } from './contract/create.ts'
 import type { FindOutcome, InspectOutcome, InspectRequest, ListingItem, ReadOutcome, ScopeOutcome } from './contract/read.ts'
-import type { CallContext, Config, ResourceIdentity } from './contract/resource.ts'
+import type { CallContext, Config, ResourceIdentity, FoundResource } from './contract/resource.ts'
 
 export type * from './contract/change.ts'
 export type * from './contract/create.ts'
@@ -85,6 +85,8 @@ export interface Provider extends Timing {
   readonly writesLabels?: true
   /** Labels cannot be changed after the create, so none of them shows that a person wants to keep the box. */
   readonly hasFixedLabels?: true
+  /** The backstop is the guest script of `cloud/`, which obeys an explicit keep label on its machine. */
+  readonly backstopReadsLabels?: true
   /** Listings do not show a machine's `power`, so sweeps read each orphaned machine. */
   readonly powerNeedsRead?: true
   /** The provider calls `context.charge` before each request. Otherwise each method call counts as one request. */
@@ -132,6 +134,8 @@ export interface Provider extends Timing {
   read(resource: ResourceIdentity, config: Config, context: CallContext): Promise<ReadOutcome>
   /** Reads a machine's `protection`, if that takes a request of its own. Null if it is off. Throws if the read fails. */
   readProtection?(resource: ResourceIdentity, config: Config, context: CallContext): Promise<string | null>
+  /** Reads a foreign disk that the machine's `takesAlong` names. Null if that is no disk. Throws if the read fails. `scratchLabel` needs it. */
+  readDisk?(machine: ResourceIdentity, nativeId: string, config: Config, context: CallContext): Promise<FoundResource | null>
   /** Polls an `operation` that `create` or `remove` returned for this resource. */
   poll?(resource: ResourceIdentity, operation: string, config: Config, context: CallContext): Promise<OperationOutcome>
 
@@ -179,7 +183,7 @@ export interface Provider extends Timing {
 }
 
 /** Keys of a backend's configuration that the engine reads and validates. `parseConfig` must ignore them. */
-export const engineConfigKeys: readonly string[] = ['onMissingMember', 'prices', 'currency', 'setup']
+export const engineConfigKeys: readonly string[] = ['onMissingMember', 'prices', 'currency', 'setup', 'scratchLabel']
 
 export class ConfigError extends Error {
   readonly code = 'backend_config_invalid'

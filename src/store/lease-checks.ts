@@ -1,5 +1,6 @@
 /** Queries of the periodic check that the machines of active leases still exist. */
 import { sql } from 'kysely'
+import type { AttemptRow } from './attempts.ts'
 import type { BackendRow } from './backends.ts'
 import type { Session, Tx } from './store.ts'
 
@@ -47,7 +48,8 @@ export const checkBy = async (tx: Tx, { project, name }: BackendRow, at: number)
     .execute()
 }
 
-export interface LeasedMachine {
+export interface LeasedMachine extends Pick<AttemptRow, 'id' | 'members' | 'requested' | 'power' | 'discard' | 'listed_signs'> {
+  labels: string
   ref: string
   location: string
   immutable_id: string | null
@@ -61,6 +63,15 @@ export const leasedMachines = ({ db }: Session, { project, name }: BackendRow, a
     .innerJoin('attempts', 'attempts.id', 'instances.attempt_id')
     .innerJoin('leases', 'leases.id', 'instances.lease_id')
     .select(['instances.ref', 'attempts.location', 'attempts.immutable_id', 'instances.not_found_since'])
+    .select([
+      'attempts.id',
+      'attempts.members',
+      'attempts.requested',
+      'attempts.power',
+      'attempts.discard',
+      'attempts.listed_signs',
+      'leases.labels',
+    ])
     .where('instances.project', '=', project)
     .where('instances.backend', '=', name)
     .where(isBusy)

@@ -88,3 +88,9 @@ export const removalsOfLeases = (session: Session, leaseIds: readonly string[]):
 /** Newest last. */
 export const removalsOfInstances = (session: Session, instanceIds: readonly string[]): Promise<RemovalRow[]> =>
   rowsIn(session, 'removals', 'instance_id', instanceIds, { order: ['opened_at', 'id'] })
+
+/** Cancels a removal that has no intent and no proof, so that no audit trail refers to it. Its worker loses its lock. */
+export const cancelUntouchedRemoval = async (tx: Tx, { id }: RemovalRow): Promise<boolean> => {
+  const query = tx.db.deleteFrom('removals').where('id', '=', id).where('started_at', 'is', null).where('progress', '=', '[]')
+  return (await query.executeTakeFirst()).numDeletedRows > 0n
+}

@@ -1,8 +1,14 @@
 /** The queue of the backstop's loop: the attempts whose machine may exist, by `watch_at`. */
 import { sql } from 'kysely'
-import type { AttemptRow } from './attempts.ts'
+import { idOfSign, type Sign } from '../model/keeping/signs.ts'
+import { updateAttempt, type AttemptRow } from './attempts.ts'
 import { among, updateEach } from './bulk.ts'
 import type { Session, Tx } from './store.ts'
+
+const watchColumns = [
+  ['id', 'text'],
+  ['watch_at', 'bigint'],
+] as const
 
 /** @param skipped backends that only other replicas can reach, as `project/name` */
 export const dueWatches = ({ db }: Session, now: number, limit: number, skipped: readonly string[]): Promise<AttemptRow[]> =>
@@ -39,14 +45,10 @@ export const claimWatches = async (tx: Tx, ids: readonly string[], until: number
 export const rescheduleWatches = async (tx: Tx, next: ReadonlyMap<string, number | null>, claimedUntil: number): Promise<void> => {
   const { rows } = await sql<{ id: string }>`update attempts set watch_at = watch_at
     where id in ${among(tx, [...next.keys()])} and watch_at = ${claimedUntil} returning id`.execute(tx.db)
-  const columns = [
-    ['id', 'text'],
-    ['watch_at', 'bigint'],
-  ] as const
   await updateEach(
     tx,
     'attempts',
-    columns,
+    watchColumns,
     rows.map(({ id }) => [id, next.get(id) ?? null]),
   )
 }
@@ -54,6 +56,31 @@ export const rescheduleWatches = async (tx: Tx, next: ReadonlyMap<string, number
 export const watchNow = async (tx: Tx, attemptIds: readonly string[]): Promise<void> => {
   if (attemptIds.length === 0) return
   await sql`update attempts set watch_at = ${tx.now} where id in ${among(tx, attemptIds)}`.execute(tx.db)
+}
+
+/** Makes the attempts due, in this order. */
+export const watchInOrder = (tx: Tx, attemptIds: readonly string[]): Promise<void> =>
+  updateEach(
+    tx,
+    'attempts',
+    watchColumns,
+    attemptIds.map((id, rank) => [id, tx.now - attemptIds.length + rank]),
+  )
+
+/** Makes the attempt due, unless the loop already knows that a sign keeps its machine. */
+export const watchUnlessKept = async (tx: Tx, attemptId: string): Promise<void> => {
+  await sql`update attempts set watch_at = ${tx.now} where id = ${attemptId} and kept_since is null`.execute(tx.db)
+}
+
+export const recordKeptIds = async (tx: Tx, attempt: AttemptRow, signs: readonly Sign[]): Promise<void> => {
+  const ids = [...new Set(signs.flatMap((sign) => idOfSign(sign) ?? []))]
+  if (ids.length > 0 && JSON.stringify(ids) !== attempt.kept_ids) await updateAttempt(tx, attempt.id, { kept_ids: JSON.stringify(ids) })
+}
+
+/** The attempts whose signs last named this resource. */
+export const attemptsKeptBy = async ({ db }: Session, nativeId: string): Promise<AttemptRow[]> => {
+  const kept = await db.selectFrom('attempts').selectAll().where('watch_at', 'is not', null).where('kept_ids', 'is not', null).execute()
+  return kept.filter((row) => (JSON.parse(row.kept_ids ?? '[]') as string[]).includes(nativeId))
 }
 
 /** Makes the attempt due, unless it will be within this time. */

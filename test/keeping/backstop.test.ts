@@ -47,8 +47,8 @@ describe('the backstop', () => {
     reportOnly(e)
     const box = await e.box(short)
     await e.abandon(box.lease)
-    box.labelMachine('DoNotDelete', 'true')
     await e.pass(12)
+    box.labelMachine('DoNotDelete', 'true')
     const provider = e.engine.context.providers.get('simulated')
     const stale = [{ kind: 'complete', members: [] }]
     e.engine.context.providers.set('simulated', { ...provider, inspect: async (...given) => stale.pop() ?? provider.inspect(...given) })

@@ -16,6 +16,7 @@ import { hetznerWorld } from '../providers/hetzner/support.ts'
 import { cloudEngine } from '../support/cloud-engine.ts'
 import { drain } from '../support/drain.ts'
 import { elapse, elapsed } from '../support/elapse.ts'
+import { slept } from '../support/suspend.ts'
 
 const set = (object, key, value) => {
   const before = object[key]
@@ -49,13 +50,13 @@ const engineOn = async (provider, config, input = { sshPublicKey }) => {
 /** The cloud's clock follows the engine's. */
 export const simulated = async (settings = {}) => {
   const folder = mkdtempSync(join(tmpdir(), 'keeping-'))
-  let start = Date.now() - elapsed()
-  const now = () => start + elapsed()
+  let start = Date.now() - elapsed() - slept()
+  const now = () => start + elapsed() + slept()
   const provider = createSimulatedProvider({ dataFolder: folder, now })
   const cloud = openCloud(join(folder, 'simulated.db'), now)
   onTestFinished(() => cloud.close())
   const e = await engineOn(provider, { group: 'full', cascade: 'auto-delete', locations: ['sim-a'], ...settings }, {})
-  start = (await elapse(e.store, 0)) - elapsed()
+  start = (await elapse(e.store, 0)) - elapsed() - slept()
   const exists = (id) => ['terminated', 'deleted', undefined].every((state) => cloud.get(id)?.state !== state)
   const label = (id, key, value) => {
     cloud.addTags(id, { [key]: value })
@@ -108,7 +109,7 @@ export const aws = async (settings = {}) => {
   const world = await awsWorld({ marginSeconds: 120, ...settings })
   onTestFinished(world.dispose)
   const { ec2 } = world
-  const e = await engineOn(world.provider, world.config)
+  const e = await engineOn(world.provider, { ...world.config, scratchLabel: settings.scratchLabel })
   const unlabel = (id, Key) => ec2.deleteTags({ Resources: [id], Tags: [{ Key }] })
   const label = async (id, Key, Value) => {
     await ec2.createTags({ Resources: [id], Tags: [{ Key, Value }] })
@@ -169,7 +170,7 @@ export const aws = async (settings = {}) => {
 export const gcp = async (settings = {}) => {
   const world = await testWorld({ marginSeconds: 120, ...settings })
   const { instances, disks } = world.gcp
-  const e = await engineOn(world.provider, world.config)
+  const e = await engineOn(world.provider, { ...world.config, scratchLabel: settings.scratchLabel })
   const leftovers = () => [...instances.values(), ...disks.values()].map(({ name }) => name)
   // Compute Engine allows only lower case in labels.
   const label = (item, key, value) => {
@@ -183,6 +184,7 @@ export const gcp = async (settings = {}) => {
     const foreign = (autoDelete) => {
       const other = world.launch('theirs', {}, instance.zone.split('/').at(-1))
       instances.delete(other.id)
+      for (const one of disks.values()) if (one.selfLink === other.disks[0].source) one.users = [instance.selfLink]
       instance.disks.push({ source: other.disks[0].source, autoDelete })
       return { id: 'theirs-boot', undo: () => instance.disks.pop() }
     }
@@ -210,7 +212,7 @@ export const gcp = async (settings = {}) => {
 export const hetzner = async (settings = {}) => {
   const world = await hetznerWorld({ marginSeconds: 120, ...settings })
   const { servers, primary_ips: addresses, ssh_keys: keys } = world.fake
-  const e = await engineOn(world.provider, world.config)
+  const e = await engineOn(world.provider, { ...world.config, scratchLabel: settings.scratchLabel })
   const named = (kind, items) => [...items.keys()].map((id) => `${kind}-${id}`)
   const leftovers = () => [...named('server', servers), ...named('primary-ip', addresses), ...named('ssh-key', keys)]
   const label = (item, key, value) => {
@@ -257,7 +259,7 @@ export const hetzner = async (settings = {}) => {
 
 export const azure = async (settings = {}) => {
   const world = await azureWorld({ marginSeconds: 120, ...settings })
-  const e = await engineOn(world.provider, world.config)
+  const e = await engineOn(world.provider, { ...world.config, scratchLabel: settings.scratchLabel })
   const label = (item, key, value) => {
     item.tags = { ...item.tags, [key]: value }
     return () => delete item.tags[key]

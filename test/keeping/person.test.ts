@@ -1,5 +1,6 @@
 import { sql } from 'kysely'
 import { expect, it } from 'vitest'
+import { isLinux } from '../../src/lib/host.ts'
 import { tier } from '../support/tiers.ts'
 import { playWorld } from './person.ts'
 
@@ -16,7 +17,7 @@ it(
       for (const what of Object.keys(counts)) seen.add(what)
     }
     const expected = ['flag', 'foreign disk', 'freeze', 'hold', 'in mid-removal', 'label', 'protection', 'restart', 'retention']
-    expect(seen).toEqual(new Set(expected))
+    expect(seen).toEqual(new Set([...expected, 'outage', ...(isLinux ? ['sleep'] : [])]))
   },
 )
 
@@ -50,6 +51,12 @@ it.each([
   ['flag', 2, { provider: (real) => ({ ...real, topology: (config) => ({ ...real.topology(config), cascadeKinds: [] }) }) }],
   ['restart', 2, hiding((found) => ({ ...found, power: undefined }))],
 ])('catches an engine that overlooks a %s', async (sign, seed, mutant) => {
-  const { violations } = await playWorld(seed, mutant)
+  const { violations } = await playWorld(seed, { ...mutant, outageAt: null })
   expect(violations).toContainEqual(expect.stringContaining(`despite ${sign}`))
+})
+
+it('catches an engine that moves a backstop only in its last minutes', async () => {
+  const ignoreListings = sql`create trigger late before update of listed_signs on attempts begin select raise(ignore); end`
+  const { violations } = await playWorld(5, { sql: (store) => store.write(({ db }) => ignoreListings.execute(db)) })
+  expect(violations).toContainEqual(expect.stringContaining('lost to an outage'))
 })

@@ -4,8 +4,11 @@
  */
 import * as admin from '../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
+import { isLinux } from '../../src/lib/host.ts'
 import { runSweep } from '../support/drain.ts'
+import { elapse } from '../support/elapse.ts'
 import { root } from '../support/engine.ts'
+import { suspend } from '../support/suspend.ts'
 import { simulated } from './clouds.ts'
 
 const generator = (seed) => {
@@ -22,11 +25,12 @@ const minutes = 45
 const backstopNoticeMinutes = 2
 
 /**
- * @param mutant `provider` wraps the provider, and `sql` changes the database
+ * @param mutant `provider` wraps the provider, `sql` changes the database, and `outageAt` is the minute of the coordinator's outage
  * @returns the violations, and how often each thing happened
  */
 export const playWorld = async (seed, mutant = {}) => {
   const { chance, of } = generator(seed)
+  const { outageAt = [9, 30, 13, 22, 40][seed % 5] } = mutant
   const cascades = seed % 4 !== 0
   const e = await simulated({ cascade: cascades ? 'auto-delete' : 'keep', deleteSeconds: seed % 2 === 0 ? 0 : 70 })
   const { cloud, engine } = e
@@ -42,8 +46,8 @@ export const playWorld = async (seed, mutant = {}) => {
 
   const isAlive = (id) => ['running', 'stopped', 'pending', 'attached', 'available'].includes(cloud.get(id)?.state)
   const hasData = (id) => isAlive(id) && cloud.contents(id).includes('data')
-  const put = (what, group, protects, lift, isUnread = false) => {
-    signs.add({ what, group, protects: protects.filter(isAlive), lift, isUnread, minute, hadData: hasData(group.machine) })
+  const put = (what, group, protects, lift, isUnread = false, on = null) => {
+    signs.add({ what, on, group, protects: protects.filter(isAlive), lift, isUnread, minute, hadData: hasData(group.machine) })
     count(what)
   }
   /** A deletion that the provider has accepted finishes later, with its cascade. */
@@ -54,7 +58,7 @@ export const playWorld = async (seed, mutant = {}) => {
       const isWiped =
         sign.hadData && sign.protects.includes(sign.group.machine) && !hasData(sign.group.machine) && isAlive(sign.group.machine)
       if (lost.length === 0 && !isWiped) continue
-      const isTooLate = cause === 'time' ? minute - sign.minute < backstopNoticeMinutes : sign.isUnread
+      const isTooLate = { time: minute - sign.minute < backstopNoticeMinutes, 'an outage': !sign.isSeen }[cause] ?? sign.isUnread
       if (!isTooLate)
         violations.push(`minute ${minute}: ${lost.join() || 'the data'} lost to ${cause} despite ${sign.what} since ${sign.minute}`)
       sign.protects = []
@@ -70,18 +74,18 @@ export const playWorld = async (seed, mutant = {}) => {
       const key = of(['DoNotDelete', 'do-not-delete', 'team/dont_delete'])
       if (cloud.get(id).tags[key] !== undefined) return
       cloud.addTags(id, { [key]: 'true' })
-      put('label', group, group.ids, () => isAlive(id) && cloud.addTags(id, { [key]: null }), isUnread)
+      put('label', group, group.ids, () => isAlive(id) && cloud.addTags(id, { [key]: null }), isUnread, id)
     },
     protection(group, isUnread) {
       const id = of(group.ids.filter(isAlive))
       if (cloud.look(id).isProtected) return
       cloud.setProtection(id, 'on')
-      put('protection', group, group.ids, () => isAlive(id) && cloud.setProtection(id, 'off'), isUnread)
+      put('protection', group, group.ids, () => isAlive(id) && cloud.setProtection(id, 'off'), isUnread, id)
     },
     foreign(group, isUnread) {
       if (!isAlive(group.machine)) return
       const { id, undo } = group.attachForeign()
-      put('foreign disk', group, [id, ...group.ids], () => isAlive(id) && undo(), isUnread)
+      put('foreign disk', group, [id, ...group.ids], () => isAlive(id) && undo(), isUnread, group.machine)
     },
     flag(group, isUnread) {
       if (!cascades || !isAlive(group.machine) || group.isFlagOff) return
@@ -183,6 +187,20 @@ export const playWorld = async (seed, mutant = {}) => {
     await sign.lift()
   }
 
+  /** Whether the coordinator has had time to see the sign: in its records, the periodic listing, a removal or a sweep. */
+  const canBeSeen = ({ what, on, group, minute: since }) => {
+    if (['hold', 'freeze', 'retention'].includes(what)) return true
+    if (group.orphanedAt !== undefined) return minute >= Math.max(since, group.orphanedAt, 15) + 5
+    return minute >= since + backstopNoticeMinutes && (on === group.machine || (group.fate === 'release' && minute > group.endsAt))
+  }
+  const outage = async () => {
+    const ms = [720, 30, 240][seed % 3] * 60_000
+    const isSleep = isLinux && seed % 2 === 0
+    await (isSleep ? suspend(ms) : elapse(e.store, ms))
+    count(isSleep ? 'sleep' : 'outage')
+    check('an outage')
+  }
+
   for (minute = 0; minute < minutes; minute++) {
     for (const group of groups) {
       if (group.endsAt === minute) await end(group)
@@ -205,7 +223,8 @@ export const playWorld = async (seed, mutant = {}) => {
     }
     await e.pass(1)
     check('time')
-    for (const sign of signs) sign.isUnread = false
+    for (const sign of signs) Object.assign(sign, { isUnread: false, isSeen: sign.isSeen || canBeSeen(sign) })
+    if (minute === outageAt) await outage()
   }
 
   isMeddling = false

@@ -1,5 +1,5 @@
 /** Steps that the tests of the keep rule share. */
-import { addHold } from '../../src/engine/admin/index.ts'
+import { addHold, discardKept, getKeeping } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import { root } from '../support/engine.ts'
@@ -22,4 +22,15 @@ export const forgetCreate = async (e, { lease }) => {
   await e.abandon(lease)
   const unrecorded = { outcome: 'absent', kind: null, native_id: null, immutable_id: null, facts: null, members: null }
   await e.store.write(({ db }) => db.updateTable('attempts').set(unrecorded).execute())
+}
+/** Replaces methods of the engine's only provider. @returns a function that undoes that */
+export const wrapProvider = (e, methodsFor) => {
+  const { providers } = e.engine.context
+  const [real] = providers.values()
+  providers.set(real.name, { ...real, ...methodsFor(real) })
+  return () => providers.set(real.name, real)
+}
+export const discardNow = async ({ engine: { context } }, key, actor = root) => {
+  const { fingerprint } = await getKeeping(context, actor, key, never)
+  return discardKept(context, actor, key, { fingerprint, reason: 'seen' }, never)
 }

@@ -17,7 +17,6 @@ const member = (kind: string, attachedTo: string[] = [], more: Partial<ShapeMemb
   kind,
   nativeId: `${kind}-1`,
   attachedTo,
-  takesAlong: [],
   reportOnly: null,
   ...more,
 })
@@ -53,10 +52,9 @@ describe('the shape of a deletable group', () => {
     }
   })
 
-  it('is refused with a data disk, a cascade out of the group, a foreign attachment or an unexpected edge', () => {
+  it('is refused with a data disk, a foreign attachment or an unexpected edge', () => {
     const cases: [string, ShapeMember[], RegExp][] = [
       ['a data disk', [...group(), member('disk', ['machine-1'], { nativeId: 'disk-2' })], /a second disk/],
-      ['a cascade', change('machine', { takesAlong: ['theirs'] }), /deletes theirs/],
       ['a foreign attachment', change('nic', { attachedTo: ['machine-1', 'their-machine'] }), /their-machine, which is outside its group/],
       ['an odd edge', change('ip', { attachedTo: ['machine-1'] }), /groups do not allow/],
       ['an unknown kind', [...group(), member('database')], /database.* not a kind/],

@@ -35,6 +35,7 @@ volumeMounts: []
 
 # The existing namespaces of kubernetes backends. The service account gets a Role in each.
 # Set ports or registryAuth if the backend sets ports or registryAuthFile. Example: [{ name: leases, ports: true }]
+# Set claims if its podOverlay has an ephemeral volume.
 leaseNamespaces: []
 
 # The controller for the GitHub Actions runners in config.runners; see docs/guide/runners.md.

@@ -11,6 +11,8 @@ const keeping = Type.Object({
   name: text(),
   members: Type.Array(text()),
   signs: Type.Array(sign),
+  remaining: Type.Optional(Type.Array(sign, { description: 'The signs that stay in force after a discard by this key.' })),
+  deletes: Type.Optional(Type.Array(text(), { description: 'What a discard deletes, once no remaining sign keeps the group.' })),
   fingerprint: text({ description: 'Identifies exactly these members and signs.' }),
   isOrphan: Type.Boolean({ description: 'A sweep deletes the group after a discard, in `delete` mode and after a quarantine.' }),
 })

@@ -14,17 +14,19 @@ import {
   postponesBackstop,
   retryLookAt,
   retryLookMs,
+  keepsMachine,
 } from '../../model/keeping/backstop.ts'
 import { hasSavedLabel, savedLabel } from '../../model/keeping/explicit-label.ts'
 import { nextPowerHistory } from '../../model/keeping/record.ts'
 import { findSigns } from '../../model/keeping/rule.ts'
-import type { Sign } from '../../model/keeping/signs.ts'
+import { signsWith, type Sign } from '../../model/keeping/signs.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { hasStopped, isUnderReview } from '../../model/removal/backstop.ts'
-import { isSameMember } from '../../model/removal/identity.ts'
+import { isSameMember, identityKey } from '../../model/removal/identity.ts'
 import { signOn } from '../../model/removal/kept.ts'
-import type { CallContext, FoundResource, ResourceIdentity } from '../../providers/contract.ts'
+import type { CallContext, FoundResource } from '../../providers/contract.ts'
 import { recordMembers, updateAttempt } from '../../store/attempts.ts'
+import { calledMembers } from '../../store/audit.ts'
 import type { Tx } from '../../store/store.ts'
 import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
@@ -33,9 +35,11 @@ import { rearm } from '../backends/rearm.ts'
 import { leaseTarget, reportFinding, resolveAbout, type Target } from '../record.ts'
 import { reopenReview } from '../remove/findings.ts'
 import { backstopDestroys, holdBackstopSeconds, recordedDeadline } from '../keeping/deadline.ts'
-import { recordMachineGone } from '../keeping/machine-gone.ts'
-import { keepingOf, readKeeping, type Keeping } from '../keeping/read.ts'
-import { isInUse, type Watched } from '../groups/watched.ts'
+import { recordMachineGone, endMachine } from '../keeping/machine-gone.ts'
+import { readKeeping, readPartly, type Keeping } from '../keeping/read.ts'
+import type { Watched } from '../groups/watched.ts'
+import { recordKept } from './kept.ts'
+import { backstopOf, restoreBackstop, type Look } from './restore.ts'
 
 /** A kept machine whose backstop destroys it, and did not move. */
 export interface Unmoved {
@@ -51,11 +55,10 @@ export interface Looked {
   unmoved: Unmoved | null
 }
 
-interface Look extends Watched {
-  context: EngineContext
-  machine: ResourceIdentity
-  signal: AbortSignal
-  now: number
+/** The nearest first. */
+export const byDeadline = (machines: readonly Watched[]): Watched[] => {
+  const deadlineOf = (one: Watched): number => recordedDeadline(one.provider, one) ?? Number.MAX_SAFE_INTEGER
+  return machines.toSorted((a, b) => deadlineOf(a) - deadlineOf(b))
 }
 
 const call = <T>({ provider, signal }: Look, what: string, send: (context: CallContext) => Promise<T>): Promise<T> =>
@@ -87,21 +90,17 @@ const labelSaved = async (look: Look, { members }: Keeping, signs: readonly Sign
 
 /** @returns whether the machine now shows a postponed deadline, or has no backstop to postpone */
 const postpone = async (look: Look, before: FoundResource | undefined): Promise<'moved' | 'failed' | 'impossible'> => {
-  const { context, provider, machine, config, attempt, lease, now } = look
+  const { context, provider, machine, config, lease, now } = look
   const seconds = lease && isLive(lease.state) && !look.removal ? holdBackstopSeconds(provider) : retainSeconds
   const wanted = now + seconds * 1000
   if (provider.rearm === undefined) return 'impossible'
   if (before?.backstopAt !== undefined && before.backstopAt >= wanted) return 'moved'
-  const lock = { id: attempt.id, fence: 0, signal: look.signal }
-  // Whoever removed the backstop of a box that nobody leases may have taken the box over.
-  const table = isInUse(look) && !look.removal ? 'leases' : 'removals'
-  const box = { provider, identity: machine, config, instanceId: attempt.instance_id, madeAt: attempt.opened_at, lock, table } as const
-  const moved = await rearm(context, { ...box, outranks: true }, seconds)
+  const moved = await rearm(context, { ...backstopOf(look), outranks: true }, seconds)
   if (moved !== 'moved') return 'failed'
   if (before?.backstopAt === undefined) return 'moved'
-  const read = await call(look, `reading ${machine.nativeId}`, (inner) => provider.read(machine, config, inner)).catch(
-    undefinedUnlessDeferred,
-  )
+  const read = await call(look, `reading ${machine.nativeId}`, (inner) =>
+    provider.read(machine, config, { ...inner, skipsDependents: true }),
+  ).catch(undefinedUnlessDeferred)
   const after = read?.kind === 'present' ? read.found.backstopAt : undefined
   return hasMoved({ before: before.backstopAt, after, wanted }) ? 'moved' : 'failed'
 }
@@ -116,7 +115,7 @@ const recordUnmoved = async (tx: Tx, look: Look, unmoved: Unmoved): Promise<void
     scope: attempt.scope,
     target: targetOf(look),
     alsoTargets: lease ? [leaseTarget(lease)] : [],
-    message: `${targetOf(look).name} is being kept, but ${backstopText(unmoved.name, iso(unmoved.at))}. Copy any data that you need before then`,
+    message: `${lease?.id ?? attempt.instance_id} is being kept, but ${backstopText(unmoved.name, iso(unmoved.at))}. Copy any data that you need before then`,
     evidence: { ref: attempt.ref, destroyedAt: iso(unmoved.at) },
   })
 }
@@ -142,20 +141,26 @@ const noticeAbsence = async (look: Look): Promise<Looked> => {
   await context.store.write(async (tx) => {
     await updateAttempt(tx, attempt.id, { orphan: null })
     await resolveAbout(tx, 'instance', [attempt.instance_id], 'backstop-due')
-    if (removal?.row.kept_since != null && attempt.machine_ended_at === null) await recordMachineGone(tx, attempt, machine, endedAt)
+    if (removal?.row.kept_since == null || attempt.machine_ended_at !== null) return
+    const { answered, unanswered } = await calledMembers(tx, removal.row.id)
+    const wasCalled = answered.has(identityKey(machine)) || unanswered.has(identityKey(machine))
+    await (wasCalled ? endMachine(tx, attempt, endedAt ?? tx.now) : recordMachineGone(tx, attempt, machine, endedAt))
   })
   return { nextAt: null, unmoved: null }
 }
 
 const lookAt = async (look: Look): Promise<Looked> => {
   const { context, provider, attempt, machine, removal, now } = look
-  const read = await readKeeping(context, { ...look, readsProtection: true }, look.signal)
-  const found = 'error' in read ? undefined : read.members.find(({ resource }) => isSameMember(resource, machine))
-  if (!('error' in read) && found?.existence !== 'exists') return noticeAbsence(look)
-  // Without a read, the records alone decide.
-  const keeping = 'error' in read ? await keepingOf(context, look, [{ ...unread, resource: machine }]) : read
+  const subject = { ...look, readsProtection: true } as const
+  const whole = await readKeeping(context, subject, look.signal)
+  const isWhole = !('error' in whole)
+  const read = isWhole ? whole : await readPartly(context, subject, look.signal)
+  const found = read.members.find(({ resource, existence }) => isSameMember(resource, machine) && existence === 'exists')
+  if (isWhole && !found) return noticeAbsence(look)
+  const keeping: Keeping = found ? read : { ...read, members: [...read.members, { ...unread, resource: machine }] }
   const signs = findSigns(keeping)
-  if (found) await labelSaved(look, keeping, signs)
+  if (isWhole) await labelSaved(look, keeping, signs)
+  if (keepsMachine(signs)) await context.store.write((tx) => recordKept(tx, look, signs))
   const power = look.standing === 'own' ? attempt.power : nextPowerHistory(attempt.power, found?.power)
   if (power !== attempt.power) await context.store.write((tx) => updateAttempt(tx, attempt.id, { power }))
   if (removal && hasStopped(removal.facts.removal)) await context.store.write((tx) => reopenReview(tx, removal.row))
@@ -164,8 +169,13 @@ const lookAt = async (look: Look): Promise<Looked> => {
   const earliest = Math.min(deadline ?? Infinity, found?.backstopAt ?? Infinity)
   if (!postponesBackstop(signs, { ...keeping, isUnderReview: removal !== undefined && isUnderReview(removal.facts.removal) })) {
     if (found) await clearUnmoved(look, null)
+    const isCertain = !keeping.isPartial && keeping.members.every(({ labels }) => labels !== null) && signsWith(signs, 'doubt').length === 0
+    // The next look notices a sign that was set during the write.
+    if (attempt.kept_since !== null && isCertain && (await restoreBackstop(look))) return { nextAt: now + retryLookMs, unmoved: null }
     const nextAt = Math.min(...[deadline, found?.backstopAt].map((at) => (at == null ? now + keptLookMs * 24 : nextLookAt(at, now))))
-    return { nextAt: found || removal?.row.kept_since == null ? nextAt : Math.min(nextAt, now + keptLookMs), unmoved: null }
+    if (!found && attempt.listed_signs !== null) return { nextAt: Math.min(nextAt, now + lookAheadMs), unmoved: null }
+    const wasKept = attempt.kept_since !== null || (!found && removal?.row.kept_since != null)
+    return { nextAt: wasKept ? Math.min(nextAt, now + keptLookMs) : nextAt, unmoved: null }
   }
   const outcome = provider.backstop === 'none' || earliest === Infinity ? 'moved' : await postpone(look, found)
   const nextAt = outcome === 'failed' ? retryLookAt(earliest, now) : now + keptLookMs

@@ -2,7 +2,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { counted } from '../../lib/counted.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { lookAheadMs } from '../../model/keeping/backstop.ts'
+import { stopsText } from '../../model/keeping/backstop.ts'
 import { holdAmong } from '../../model/removal/blocks.ts'
 import type { HoldView, LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
@@ -10,11 +10,11 @@ import { findingsAbout } from '../../store/findings.ts'
 import { everyScope } from '../../store/holds.ts'
 import { leaseById } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
-import { watchedAttempts, watchNow } from '../../store/watch.ts'
+import { watchedAttempts, watchNow, watchInOrder } from '../../store/watch.ts'
 import type { EngineContext } from '../context.ts'
-import { backstopAt, recordedDeadline } from '../keeping/deadline.ts'
-import { lookAtMachine, type Unmoved } from './look.ts'
-import { concurrentLooks } from './watch.ts'
+import { backstopAt, fixedStopAt } from '../keeping/deadline.ts'
+import { lookAtMachine, byDeadline, type Unmoved } from './look.ts'
+import { concurrentLooks, isNear } from './watch.ts'
 import { isInUse, loadWatched, type Watched } from '../groups/watched.ts'
 
 const timeoutMs = 20_000
@@ -82,17 +82,40 @@ const attemptsOfLease = async (session: Session, id: string): Promise<AttemptRow
   return lease ? attemptsOf(session, [lease.instance_id]) : []
 }
 
-/** A freeze postpones at once only the backstops of machines that are being deleted or about to be due. The loop sees to the others. */
-export const postponeForFreeze = async (context: EngineContext, scope: string): Promise<string | null> => {
-  const machines = await machinesAmong(context, (session) => watchedAttempts(session, scope === everyScope ? null : scope))
-  if (context.direct) return limitWarning(machines.filter(isInUse))
-  const soon = (await context.store.now()) + 2 * lookAheadMs
-  const isUrgent = (one: Watched): boolean => one.removal !== undefined || (recordedDeadline(one.provider, one) ?? Infinity) < soon
-  const fixed = machines.filter((one) => !isUrgent(one) && one.provider.rearm === undefined)
-  return unmovedWarning([...(await postponeNow(context, machines.filter(isUrgent))), ...fixed.flatMap(unmovedOf)])
+const frozenMachines = (context: EngineContext, scope: string): Promise<Watched[]> =>
+  machinesAmong(context, (session) => watchedAttempts(session, scope === everyScope ? null : scope))
+
+/** Hands the machines to the loop, which keeps to the provider's rate limit. */
+const watchSoon = async ({ store, signals }: EngineContext, machines: readonly Watched[]): Promise<void> => {
+  const ids = byDeadline(machines).map(({ attempt }) => attempt.id)
+  if (ids.length === 0) return
+  await store.write((tx) => watchInOrder(tx, ids))
+  signals.wake('backstop')
 }
 
-export const postponeForHold = async (context: EngineContext, { id, targetType, targetID }: HoldView): Promise<string | null> => {
+/** A machine with a removal is about to be deleted. If that fails, its next hourly look restores its backstop. */
+const restoreSoon = (context: EngineContext, machines: readonly Watched[]): Promise<void> =>
+  watchSoon(
+    context,
+    machines.filter(({ removal }) => removal === undefined),
+  )
+
+/** The request waits only for the machines that are being deleted or about to be due. */
+export const postponeForFreeze = async (context: EngineContext, scope: string): Promise<string | null> => {
+  const machines = await frozenMachines(context, scope)
+  if (context.direct) return limitWarning(machines.filter(isInUse))
+  const now = await context.store.now()
+  const isUrgent = (one: Watched): boolean => one.removal !== undefined || isNear(one, now)
+  const unmoved = await postponeNow(context, byDeadline(machines.filter(isUrgent)))
+  await watchSoon(context, machines)
+  const fixed = machines.filter((one) => !isUrgent(one) && one.provider.rearm === undefined)
+  return unmovedWarning([...unmoved, ...fixed.flatMap(unmovedOf)])
+}
+
+export const restoreAfterFreeze = async (context: EngineContext, scope: string): Promise<void> =>
+  restoreSoon(context, await frozenMachines(context, scope))
+
+const heldMachines = async (context: EngineContext, { id, targetType, targetID }: HoldView): Promise<Watched[]> => {
   const candidates = await machinesAmong(context, (session) => {
     if (targetType === 'lease') return attemptsOfLease(session, targetID)
     return targetType === 'instance' ? attemptsOf(session, [targetID]) : watchedAttempts(session, targetType === 'scope' ? targetID : null)
@@ -100,14 +123,26 @@ export const postponeForHold = async (context: EngineContext, { id, targetType, 
   // A sweep's finding knows the members of an orphan, which its attempt may not have recorded.
   const findings = targetType === 'resource' ? await context.store.read((session) => findingsAbout(session, 'resource', targetID)) : []
   const holds = [{ id, targetType, targetId: targetID }]
-  const held = candidates.filter(({ target, attempt }) => holdAmong(holds, target) ?? findings.some((row) => row.attempt_id === attempt.id))
+  return candidates.filter(({ target, attempt }) => holdAmong(holds, target) ?? findings.some((row) => row.attempt_id === attempt.id))
+}
+
+export const restoreAfterHold = async (context: EngineContext, hold: HoldView): Promise<void> =>
+  restoreSoon(context, await heldMachines(context, hold))
+
+export const postponeForHold = async (context: EngineContext, hold: HoldView): Promise<string | null> => {
+  const held = await heldMachines(context, hold)
   if (!context.direct) return unmovedWarning(await postponeNow(context, held))
   const live = held.filter(isInUse)
   return [guardWarning(live), limitWarning(live)].filter((warning) => warning !== null).join('; ') || null
 }
 
+const stopWarning = (one: Watched | undefined): string | null => {
+  const at = one && fixedStopAt(one.provider, one)
+  return one?.machine && at ? stopsText(one.machine.nativeId, iso(at)) : null
+}
+
 export const postponeForRetention = async (context: EngineContext, { id, releaseDeletesServer }: LeaseView): Promise<string | null> => {
   if (releaseDeletesServer !== false) return null
   const machines = await machinesAmong(context, (session) => attemptsOfLease(session, id))
-  return context.direct ? limitWarning(machines) : unmovedWarning(await postponeNow(context, machines))
+  return context.direct ? limitWarning(machines) : (unmovedWarning(await postponeNow(context, machines)) ?? stopWarning(machines.at(-1)))
 }

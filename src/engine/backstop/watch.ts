@@ -1,12 +1,12 @@
 /**
  * The backstop's loop. It considers every machine that an attempt is known to have created, whatever the state of its records. It reads a
- * machine shortly before its backstop is due, and hourly while something keeps it. Other machines cost no provider call.
+ * machine when a sign is first seen, hourly while one keeps it, and shortly before its backstop is due. Others cost no provider call.
  */
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { keptLookMs, lastLookMs, lookAheadMs, nextLookAt, retryLookMs } from '../../model/keeping/backstop.ts'
 import { isUnderReview } from '../../model/removal/backstop.ts'
-import { blockedBy, holdAmong } from '../../model/removal/blocks.ts'
+import { blockedBy, isHeldOrFrozen } from '../../model/removal/blocks.ts'
 import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import { claimWatches, dueWatches, rescheduleWatches, watchOlderAttempts } from '../../store/watch.ts'
 import { admit } from '../budget/admit.ts'
@@ -14,27 +14,33 @@ import { WaitsForBudget } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
 import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { recordedDeadline } from '../keeping/deadline.ts'
-import { lookAtMachine } from './look.ts'
+import { lookAtMachine, byDeadline } from './look.ts'
 import { isInUse, loadWatched, type Watched } from '../groups/watched.ts'
 
 const pageSize = 500
 export const concurrentLooks = 50
 /** If this replica dies, another takes over its machines after this long. */
 const claimMs = 60_000
-const creatingRecheckMs = 120_000
+const recheckMs = 120_000
 
 /** Whether the records alone show that something keeps the machine, or may. */
-const mayBeKept = (one: Watched, { holds }: Obstacles): boolean => {
-  const { removal, lease, attempt, target } = one
+const mayBeKept = (one: Watched, { holds, frozenScopes }: Obstacles): boolean => {
+  const { removal, lease, attempt, target, provider } = one
   if (removal) return removal.row.held_by !== null || removal.facts.block !== null || isUnderReview(removal.facts.removal)
-  return attempt.orphan !== null || holdAmong(holds, target) !== undefined || (isInUse(one) && lease?.release_deletes === 0)
+  if (attempt.orphan !== null || attempt.listed_signs !== null || attempt.kept_since !== null) return true
+  return isHeldOrFrozen(target, holds, provider.backstop === 'none' ? [] : frozenScopes) || (isInUse(one) && lease?.release_deletes === 0)
 }
+
+export const isNear = (one: Watched, now: number): boolean => (recordedDeadline(one.provider, one) ?? Infinity) < now + 2 * lookAheadMs
 
 /** @returns when to consider the machine again without reading it now; `read` if it must be read */
 const skipUntil = (one: Watched, obstacles: Obstacles, now: number): number | null | 'read' => {
   const { attempt, provider, machine, removal } = one
-  if (machine === null) return attempt.outcome === 'open' || (removal && attempt.native_id === null) ? now + creatingRecheckMs : null
+  if (machine === null) return attempt.outcome === 'open' || (removal && attempt.native_id === null) ? now + recheckMs : null
   if (mayBeKept(one, obstacles)) return 'read'
+  // Its sign may have been lifted. That matters only if the deletion fails.
+  if (removal && attempt.kept_since !== null) return removal.row.failures === 0 && !isNear(one, now) ? now + recheckMs : 'read'
+  if (removal?.row.failures && attempt.listed_signs !== null) return 'read'
   const deadline = recordedDeadline(provider, one)
   if (deadline === null) return now + keptLookMs * 24
   if (removal?.row.failures === 0 && now < deadline - lastLookMs) return deadline - lastLookMs
@@ -84,7 +90,7 @@ export const createBackstopLoop = (context: EngineContext): BackstopLoop => {
     const obstacles = await store.read((session) => readObstacles(session, now))
     // An attempt without a backend or provider is considered again in case that returns.
     const next = new Map<string, number | null>(attempts.map(({ id }) => [id, now + keptLookMs]))
-    await eachBounded(watched, concurrentLooks, async (one) => next.set(one.attempt.id, await consider(one, obstacles, now)))
+    await eachBounded(byDeadline(watched), concurrentLooks, async (one) => next.set(one.attempt.id, await consider(one, obstacles, now)))
     await store.write((tx) => rescheduleWatches(tx, next, now + claimMs))
     return due.length
   }

@@ -25,7 +25,18 @@ interface Target {
   location?: string | undefined
 }
 
-type Optional = 'inspect' | 'list' | 'mayList' | 'poll' | 'rearm' | 'grant' | 'relabel' | 'addLabels' | 'readProtection' | 'refreshAccess'
+type Optional =
+  | 'inspect'
+  | 'list'
+  | 'mayList'
+  | 'poll'
+  | 'rearm'
+  | 'grant'
+  | 'relabel'
+  | 'addLabels'
+  | 'readProtection'
+  | 'readDisk'
+  | 'refreshAccess'
 
 export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Provider => {
   const scopes = new Map<string, string>()
@@ -141,6 +152,7 @@ export const metered = (provider: Provider, budgets: Budgets, meter: Meter): Pro
     mayList: (own) => (location, kind, config, context) =>
       change(targetOf(config, location), 'read', 'mayList', context, (inner) => own(location, kind, config, inner)),
     poll: updating('poll'),
+    readDisk: updating('readDisk'),
     rearm: updating('rearm'),
     grant: updating('grant'),
     relabel: updating('relabel'),

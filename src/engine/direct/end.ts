@@ -109,7 +109,10 @@ export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: Di
     else if (record.lease.state === 'active' && record.instance.state === 'busy')
       await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
     await resume(runtime, record)
-    await releaseLease(runtime.context, runtime.actor, leaseID, { delete: remove })
+    const released = await releaseLease(runtime.context, runtime.actor, leaseID, { delete: remove })
+    // A kept box was retained after its lease had ended.
+    if (released.releaseDeletesServer === false && record.lease.release_deletes !== 0 && record.instance.state === 'terminating')
+      await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
     await finish(runtime, file, claim, 0)
     return viewDirect(runtime, leaseID)
   })

@@ -14,8 +14,7 @@ import type { Actor } from '../actor.ts'
 import { ensureDefaults } from '../admin/access/bootstrap.ts'
 import type { EngineContext } from '../context.ts'
 import { upkeep, type Engine } from '../engine.ts'
-import { requestedKeepLabels } from '../../model/keeping/explicit-label.ts'
-import { requestedFrom } from '../keeping/requested.ts'
+import { requestedCountLabel } from '../keeping/requested.ts'
 import { leaseFacts } from '../facts.ts'
 import { createAccessRefresh, type AccessRefresh } from '../leases/access.ts'
 import type { PipelineSpec } from '../pipeline/index.ts'
@@ -53,8 +52,7 @@ const asDirect =
     const { id: leaseId, slug, provider } = lease
     const user = JSON.parse(lease.labels) as Record<string, string>
     const labels = directLabels({ ...leaseFacts(lease), state: 'provisioning', leaseId, slug, provider }, user)
-    const { length } = requestedFrom(undefined, request.config, user).keepLabels
-    const requested = length === 0 ? {} : { [requestedKeepLabels]: String(length) }
+    const requested = requestedCountLabel(request.config, user)
     // No server exists that would accept a lease token.
     return { ...request, labels: { ...labels, ...requested }, secretEnvironment: {}, direct: { guard, nowMs } }
   }

@@ -130,8 +130,8 @@ const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): A
 /** The removal's finding knows which signs keep it. */
 const keptRemedy = ({ owner }: Scene, row: RemovalRow): string => {
   const finding = owner.findings.find(({ code }) => code === 'kept' || code === 'kept-overdue')
-  const { signs = [] } = JSON.parse(finding?.evidence ?? '{}') as { signs?: SignCode[] }
-  return signs.length === 0 ? 'To allow deletion, remove the cause above.' : remedyText(signs, row.lease_id ?? row.instance_id)
+  const { signs = [], foreignIds } = JSON.parse(finding?.evidence ?? '{}') as { signs?: SignCode[]; foreignIds?: string[] }
+  return signs.length === 0 ? 'To allow deletion, remove the cause above.' : remedyText(signs, row.lease_id ?? row.instance_id, foreignIds)
 }
 
 /** The state machine would read next, so the removal continues when its row is due. */

@@ -51,6 +51,7 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
     change:
       'a listing that shows the expected resources, direct reads that verify their deletion, or leasehold sweep --override BACKEND --reason TEXT',
   },
+  'fleet-kept': { verdict: 'held', change: 'lifting the signs on its boxes, or leasehold discard for each' },
   'fleet-held': {
     verdict: 'held',
     change: 'fixing the cause of the failures, then leasehold fleet scale NAME --resume',

@@ -165,7 +165,9 @@ export const explainKey = async (context: EngineContext, actor: Actor, key: stri
   })
   if (explained) {
     if (!visible(actor, explained)) throw notFound(key, '')
-    return view(key, named.kind === 'owner' ? await withSigns(context, explained, named.ref, signal) : explained, now)
+    const kept = named.kind === 'finding' && named.row.code === 'protected' ? named.row.ref : null
+    const ref = named.kind === 'owner' ? named.ref : kept
+    return view(key, ref === null ? explained : await withSigns(context, explained, ref, signal), now)
   }
   const lookup = await readLive(context, actor, key, signal)
   if (lookup.kind === 'unknown') {

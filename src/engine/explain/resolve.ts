@@ -170,7 +170,7 @@ const recordedAs = async (session: Session, nativeId: string, key: string | null
 }
 
 /** Narrows a query to the rows whose JSON column contains the id. */
-const mentions = (column: string, nativeId: string): RawBuilder<boolean> =>
+export const mentions = (column: string, nativeId: string): RawBuilder<boolean> =>
   sql<boolean>`${sql.ref(column)} like ${`%${JSON.stringify(nativeId).replace(/[\\%_]/g, '\\$&')}%`} escape '\\'`
 
 /** The open removals that still have to delete a member with this native id, such as a kept disk. */

@@ -17,7 +17,7 @@ export interface BoxObstacles {
 
 export const readObstaclesOfBoxes = async (session: Session, now: number): Promise<BoxObstacles> => {
   const all = await readObstacles(session, now)
-  const holds = all.holds.filter(({ targetType }) => targetType === 'instance' || targetType === 'resource')
+  const holds = all.holds.filter(({ targetType }) => targetType !== 'project' && targetType !== 'scope')
   return { stops: stopsAmong(all), holds }
 }
 
@@ -44,7 +44,14 @@ export const blockedBoxes = async (
       const attempt = row.attempt_id === null ? undefined : attempts.get(row.attempt_id)
       const members = attempt ? [identityOf(attempt) ?? [], companionsOf(attempt)].flat() : []
       const resourceKeys = members.map(({ location, nativeId }) => resourceKey(row.provider, location, nativeId))
-      const box = { instanceId: row.id, resourceKeys, scope: row.scope, madeAt: row.created_at, checkedAt: row.checked_at }
+      const box = {
+        instanceId: row.id,
+        leaseId: row.lease_id,
+        resourceKeys,
+        scope: row.scope,
+        madeAt: row.created_at,
+        checkedAt: row.checked_at,
+      }
       const by = setAsideBy(box, stops, holds)
       return by === null ? [] : [[row.id as string, by] as const]
     }),

@@ -5,7 +5,7 @@
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { decideFleet, type FleetDecision, type FleetFacts, type MemberFacts } from '../../model/fleet/index.ts'
+import { decideFleet, earlyEnds, type FleetDecision, type FleetFacts, type MemberFacts } from '../../model/fleet/index.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { stillLocked, unlocked, wakeRow } from '../../store/due.ts'
@@ -21,6 +21,7 @@ import type { RowLock, PipelineSpec } from '../pipeline/index.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
 import { event, fleetTarget, reportFinding } from '../record.ts'
 import { readObstaclesOfBoxes, blockedBoxes } from './blocked.ts'
+import { keptBoxes, reportKeptBoxes } from './kept.ts'
 
 const recentMs = 1_800_000
 const unreachedMs = 60_000
@@ -67,10 +68,10 @@ const removeIdle = async (tx: Tx, remove: FleetDecision['remove']): Promise<void
   }
 }
 
-const hold = async (tx: Tx, fleet: FleetRow, why: string): Promise<void> => {
+const hold = async (tx: Tx, fleet: FleetRow, members: readonly MemberFacts[], why: string): Promise<void> => {
   await tx.db.updateTable('fleets').set({ held_at: tx.now, held_why: why }).where('id', '=', fleet.id).execute()
   await appendEvents(tx, [event(tx, 'fleet.held', { why }, { project: fleet.project, targets: [fleetTarget(fleet)] })])
-  const [last] = (await endedMembers(tx, fleet, tx.now - recentMs)).toSorted((a, b) => b.changed_at - a.changed_at)
+  const [last] = earlyEnds(fleetFacts(fleet), members, tx.now).toSorted((a, b) => b.changedAt - a.changedAt)
   const [attempt] = last ? (await attemptsOf(tx, [last.id])).toReversed() : []
   await reportFinding(tx, {
     code: 'fleet-held',
@@ -96,7 +97,11 @@ const create = async (tx: Tx, fleet: FleetRow, place: Place, count: number): Pro
 const membersOf = async (tx: Tx, fleet: FleetRow): Promise<MemberFacts[]> => {
   const living = await livingMembers(tx, fleet)
   const blocked = await blockedBoxes(tx, living, await readObstaclesOfBoxes(tx, tx.now))
-  return [...living, ...(await endedMembers(tx, fleet, tx.now - recentMs))].map((row) => memberFacts(row, blocked))
+  const kept = await keptBoxes(tx, living)
+  return [...living, ...(await endedMembers(tx, fleet, tx.now - recentMs))].map((row) => ({
+    ...memberFacts(row, blocked),
+    keeping: kept.get(row.id),
+  }))
 }
 
 /** @param place null: the backend is unavailable, so no box can be created */
@@ -104,10 +109,12 @@ const apply = async (tx: Tx, lock: RowLock, place: Place | null): Promise<FleetD
   if ((await stillLocked(tx, 'fleets', [lock])).size === 0) return null
   const fleet = await fleetById(tx, lock.id)
   if (!fleet) return null
-  const decision = decideFleet(fleetFacts(fleet), await membersOf(tx, fleet), tx.now)
+  const members = await membersOf(tx, fleet)
+  const decision = decideFleet(fleetFacts(fleet), members, tx.now)
+  await reportKeptBoxes(tx, fleet, members)
   await removeIdle(tx, decision.remove)
   for (const id of decision.settle) await wakeRow(tx, 'instances', id)
-  if (decision.hold !== null) await hold(tx, fleet, decision.hold)
+  if (decision.hold !== null) await hold(tx, fleet, members, decision.hold)
   if (decision.create > 0 && place !== null && (await mayCreate(tx, fleet))) await create(tx, fleet, place, decision.create)
   const recheckMs = place === null && decision.create > 0 ? unreachedMs : decision.recheckMs
   await tx.db

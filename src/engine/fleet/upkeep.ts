@@ -3,11 +3,11 @@
  * returned one is wiped.
  */
 import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
+import { errorText, redact } from '../../lib/redact.ts'
 import { retainSeconds } from '../../model/lease/clocks.ts'
 import { idleLifeMs, upkeepMs } from '../../model/fleet/index.ts'
 import type { Provider, ResourceIdentity } from '../../providers/contract.ts'
-import { attemptById, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { attemptById, identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { watchNow } from '../../store/watch.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
@@ -25,13 +25,14 @@ import { wipeBox } from './wipe.ts'
 const retryMs = 30_000
 const grantRetryMs = 3000
 
-const died = async (context: EngineContext, lock: RowLock, work: ProvisionWork): Promise<void> => {
+const died = async (context: EngineContext, lock: RowLock, work: ProvisionWork, why: string): Promise<void> => {
   const ended = await context.store.write(async (tx) => {
     const fresh = await reload(tx, lock, work)
     const attempt =
       fresh?.instance.state === 'idle' && fresh.instance.attempt_id ? await attemptById(tx, fresh.instance.attempt_id) : undefined
     if (!fresh || !attempt) return false
     await tx.db.updateTable('instances').set(unlocked(null)).where('id', '=', fresh.instance.id).execute()
+    await updateAttempt(tx, attempt.id, { error: redact(`the box left its pool: ${why}`) })
     // A box that has ended may still exist, so a removal must verify its deletion.
     await openRemovals(tx, [{ instance: fresh.instance, lease: null, attempt, cause: 'fleet-died' }])
     return true
@@ -51,7 +52,7 @@ const tendIdle = async (
 ): Promise<void> => {
   const now = await context.store.now()
   const check = await checkPoolBox(context, { attempt, provider, config: work.config, identity }, 'machine', lock.signal)
-  if (check.kind === 'ended') return died(context, lock, work)
+  if (check.kind === 'ended') return died(context, lock, work, check.why)
   if (check.kind === 'contradiction') return reportOwnershipConflict(context, lock, work, identity, check.why)
   // Leave the box unchanged. It stops being leased once its last successful check is too old.
   if (check.kind === 'unknown') return reschedule(context, lock, work, { dueIn: retryMs })

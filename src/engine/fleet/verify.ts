@@ -35,20 +35,21 @@ export const checkPoolBox = async (
   signal: AbortSignal,
 ): Promise<PoolCheck> => {
   const { attempt, provider, identity } = subject
-  const check = await verifyBox(context, subject, attempt, provider, identity, signal)
+  const check = await verifyBox(context, { ...subject, skipsDependents: extent === 'machine' }, attempt, provider, identity, signal)
   if (check.kind !== 'ours') return check
   const own = { ...subject, standing: 'own' } as const
   const ofMachine = await keepingOf(context, own, [check.found])
   const readsGroup = provider.inspect !== undefined && (extent === 'group' || whyNotReusable(ofMachine) !== null)
   const keeping = readsGroup ? await readKeeping(context, own, signal) : ofMachine
   if ('error' in keeping) return { kind: 'unknown', error: keeping.error }
-  const why = whyNotReusable(keeping)
+  // A wipe does not clear a scratch disk.
+  const why = whyNotReusable(extent === 'group' ? { ...keeping, scratchLabel: undefined } : keeping)
   return why === null ? { ...check, target: keeping.target } : { kind: 'ended', why }
 }
 
 export const verifyBox = async (
   { keyring, installation, store, budgets }: Pick<EngineContext, 'keyring' | 'installation' | 'store' | 'budgets'>,
-  { config }: Pick<ProvisionWork, 'config'>,
+  { config, skipsDependents = false }: Pick<ProvisionWork, 'config'> & { skipsDependents?: boolean },
   attempt: AttemptRow,
   provider: Provider,
   resource: ResourceIdentity,
@@ -61,7 +62,7 @@ export const verifyBox = async (
   )
   try {
     const seen = await withDeadline('reading a fleet box', provider.callDeadlineSeconds * 1000, signal, (inner) =>
-      provider.read(resource, config, { signal: inner }),
+      provider.read(resource, config, { signal: inner, skipsDependents }),
     )
     switch (seen.kind) {
       case 'absent':

@@ -2,6 +2,7 @@
 import { hex } from '../../lib/ids.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { findingsAbout } from '../../store/findings.ts'
 import { evidenceOf } from '../remove/request.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import type { HostView } from '../../model/wire/hosts.ts'
@@ -36,7 +37,9 @@ const viewOf = async (context: EngineContext, session: Session, host: HostRecord
   const { instance, attempt } = host
   const at = instance.state === 'idle' ? await releaseAt(context, session, host, now) : null
   const removal = instance.state === 'terminating' ? (await removalsOfAttempt(session, attempt.id)).at(-1) : undefined
-  const kept = removal?.held_by ? `its release is blocked by ${removal.held_by}` : at
+  const finding = (await findingsAbout(session, 'instance', instance.id)).find(({ state, code }) => state === 'open' && code === 'kept')
+  const by = removal?.held_by ?? (JSON.parse(finding?.evidence ?? '{}') as { by?: string }).by
+  const kept = by ? `its release is blocked by ${by}` : at
   return {
     id: instance.id,
     cloudID: attempt.native_id,
@@ -47,7 +50,7 @@ const viewOf = async (context: EngineContext, session: Session, host: HostRecord
     state: stateOf(host),
     createdAt: iso(instance.created_at),
     releasableAt: iso(releasableAt(context, host)),
-    releaseAt: typeof at === 'number' ? iso(at) : null,
+    releaseAt: typeof kept === 'number' ? iso(kept) : null,
     detail: typeof kept === 'string' ? `kept: ${kept}` : (removal?.error ?? attempt.error),
   }
 }

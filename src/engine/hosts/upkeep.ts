@@ -1,6 +1,10 @@
 /** Reads each dedicated host periodically, and orders its release once it has been idle for long enough. */
+import { redact } from '../../lib/redact.ts'
 import { upkeepMs } from '../../model/fleet/index.ts'
 import { hostReleaseAt, idleSinceAfter } from '../../model/host.ts'
+import { hostCostText, remedyText } from '../../model/keeping/report.ts'
+import { findSigns } from '../../model/keeping/rule.ts'
+import { signText, type Sign } from '../../model/keeping/signs.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Provider } from '../../providers/contract.ts'
@@ -8,11 +12,14 @@ import { identityOf } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
 import { hostRecord, type HostRecord } from '../../store/hosts.ts'
 import { readObstacles } from '../../store/obstacles.ts'
-import type { Session } from '../../store/store.ts'
+import type { Session, Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { verifyBox } from '../fleet/verify.ts'
+import { reportKeptFinding } from '../keeping/findings.ts'
+import { keepingOf } from '../keeping/read.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { reload, type ProvisionWork } from '../provision/load.ts'
+import { instanceTarget, resolveAbout } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
 import { hostPolicy } from '../backends/host-policy.ts'
 
@@ -34,11 +41,27 @@ export const releaseAt = async (context: EngineContext, session: Session, host: 
   )
 }
 
+/** A host with a sign gets no removal, because it would take no leases while that waits. */
+const reportKeptHost = (tx: Tx, { instance, attempt }: Pick<HostRecord, 'instance' | 'attempt'>, signs: readonly Sign[]): Promise<void> => {
+  const by = redact(signs.map(signText).join('; '))
+  const codes = signs.map(({ code }) => code)
+  return reportKeptFinding(tx, {
+    code: 'kept',
+    project: instance.project,
+    scope: attempt.scope,
+    target: instanceTarget(instance),
+    message: `the idle host ${attempt.native_id} is kept from its release (${by}), and still takes leases. ${hostCostText} ${remedyText(codes, instance.id)}`,
+    evidence: { ref: attempt.ref, by, signs: codes },
+  })
+}
+
 export const tendHost = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
   const { attempt } = work
   const identity = attempt ? identityOf(attempt) : null
   if (!attempt || !identity) return
   const check = await verifyBox(context, work, attempt, provider, identity, lock.signal)
+  const subject = { attempt, provider, config: work.config, standing: 'own' } as const
+  const signs = check.kind === 'ours' ? findSigns({ ...(await keepingOf(context, subject, [check.found])), block: null }) : []
   await context.store.write(async (tx) => {
     const fresh = await reload(tx, lock, work)
     if (!fresh) return
@@ -46,7 +69,10 @@ export const tendHost = async (context: EngineContext, lock: RowLock, work: Prov
     const idleSince = idleSinceAfter(isIdle ? 'empty' : check.kind === 'unknown' ? 'failed' : 'other', fresh.instance.idle_since, tx.now)
     const instance = { ...fresh.instance, idle_since: idleSince }
     const at = isIdle ? await releaseAt(context, tx, await hostRecord(tx, instance), tx.now) : null
-    const cause = check.kind === 'ended' ? 'host-vanished' : typeof at === 'number' && at <= tx.now ? 'host-idle' : null
+    const isDue = typeof at === 'number' && at <= tx.now
+    if (isDue && signs.length > 0) await reportKeptHost(tx, { instance, attempt }, signs)
+    else if (check.kind !== 'unknown' && instance.state === 'idle') await resolveAbout(tx, 'instance', [instance.id], 'kept')
+    const cause = check.kind === 'ended' ? 'host-vanished' : isDue && signs.length === 0 ? 'host-idle' : null
     const stays = instance.state === 'idle' && cause === null
     await tx.db
       .updateTable('instances')

@@ -1,6 +1,6 @@
 /** When a machine's backstop fires, as far as the database knows. */
 import { hardEnd, retainSeconds } from '../../model/lease/clocks.ts'
-import { holdAmong } from '../../model/removal/blocks.ts'
+import { isHeldOrFrozen, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import type { Provider } from '../../providers/contract.ts'
 import { companionsOf, identityOf, knownMachine, type AttemptRow } from '../../store/attempts.ts'
@@ -36,13 +36,22 @@ export const backstopDestroys = (provider: Provider, attempt: AttemptRow | undef
 export const backstopAt = (provider: Provider, records: Records): number | null =>
   backstopDestroys(provider, records.attempt) ? recordedDeadline(provider, records) : null
 
+/** When a backstop that cannot be postponed stops the machine without destroying it, in ms; null if it has none such. */
+export const fixedStopAt = (provider: Provider, records: Records): number | null =>
+  provider.rearm === undefined && !backstopDestroys(provider, records.attempt) ? recordedDeadline(provider, records) : null
+
+export const holdTargetOf = (lease: LeaseRow, attempt: AttemptRow): RemovalTarget => {
+  const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
+  const resourceKeys = members.map(({ location, nativeId }) => resourceKey(lease.provider, location, nativeId))
+  return { resourceKeys, instanceId: lease.instance_id, leaseId: lease.id, project: lease.project, scope: attempt.scope }
+}
+
+/** Under a hold or a freeze. */
 export const isOnHold = async (
   session: Session,
   { lease, attempt }: { lease: LeaseRow; attempt: AttemptRow },
   now: number,
 ): Promise<boolean> => {
-  const members = [identityOf(attempt) ?? [], companionsOf(attempt)].flat()
-  const resourceKeys = members.map(({ location, nativeId }) => resourceKey(lease.provider, location, nativeId))
-  const target = { resourceKeys, instanceId: lease.instance_id, leaseId: lease.id, project: lease.project, scope: attempt.scope }
-  return holdAmong((await readObstacles(session, now)).holds, target) !== undefined
+  const { holds, frozenScopes } = await readObstacles(session, now)
+  return isHeldOrFrozen(holdTargetOf(lease, attempt), holds, frozenScopes)
 }

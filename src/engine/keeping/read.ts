@@ -3,6 +3,7 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { withoutCopies } from '../../model/keeping/launch.ts'
 import type { KeepingFacts } from '../../model/keeping/rule.ts'
+import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { isSameMember, resourceKey, uniqueMembers } from '../../model/removal/identity.ts'
 import type { CallContext, Config, FoundResource, Provider, ResourceIdentity } from '../../providers/contract.ts'
@@ -10,8 +11,9 @@ import { companionsOf, identityOf, keepingRecordOf, recordedMembers, type Attemp
 import { instancesByIds } from '../../store/instances.ts'
 import { leaseById } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
-import { rethrowIfDeferred } from '../budget/deferral.ts'
+import { rethrowIfDeferred, undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { EngineContext } from '../context.ts'
+import { withForeignDisks } from './foreign-disks.ts'
 import { labelsOfOlderAttempts, requestedFrom } from './requested.ts'
 
 export interface KeepingSubject {
@@ -23,12 +25,15 @@ export interface KeepingSubject {
   known?: readonly ResourceIdentity[]
   /** Also ask for a protection that reads do not show. A delete call needs no such read, because the provider refuses it. */
   readsProtection?: true
+  isDiscarding?: true
 }
 
 export interface Keeping extends KeepingFacts {
   members: readonly FoundResource[]
   /** What a hold on the group may name. */
   target: RemovalTarget
+  /** A read failed, so a sign may be missing. */
+  isPartial?: boolean
 }
 
 const knownOf = ({ attempt, known = [] }: KeepingSubject): ResourceIdentity[] =>
@@ -61,6 +66,8 @@ export const keepingOf = async ({ store }: EngineContext, subject: KeepingSubjec
       ownerKind: provider.ownerKind,
       block: blockedBy(target, holds, frozenScopes),
       isRetained: lease?.release_deletes === 0 && instance?.attempt_id === attempt.id,
+      // Its machine is an orphan, even if no sweep has seen it yet.
+      scratchLabel: instance?.state === 'terminated' ? undefined : scratchLabelOf(config),
       standing,
       now,
       target,
@@ -83,19 +90,24 @@ const readMembers = async (subject: KeepingSubject, call: CallContext): Promise<
   return withoutCopies(group.members, { ownerKind: provider.ownerKind, companions: recordedMembers(attempt), isRecorded })
 }
 
-/** A missing permission must not hide the other signs, so a failed read adds nothing. */
-const withProtection = (
+/** A missing permission must not hide the other signs, so a failed read only makes the result partial. */
+const withProtection = async (
   { provider, config, readsProtection }: KeepingSubject,
   members: FoundResource[],
   call: CallContext,
-): Promise<FoundResource[]> =>
-  Promise.all(
-    members.map(async (member) => {
-      if (!readsProtection || member.resource.kind !== provider.ownerKind) return member
-      const protection = await provider.readProtection?.(member.resource, config, call).catch(() => null)
-      return protection ? { ...member, protection } : member
-    }),
-  )
+): Promise<Pick<Keeping, 'members' | 'isPartial'>> => {
+  const machine = members.find(({ resource }) => resource.kind === provider.ownerKind)
+  if (!readsProtection || !machine) return { members }
+  try {
+    const protection = await provider.readProtection?.(machine.resource, config, call)
+    return { members: members.map((member) => (member === machine && protection ? { ...member, protection } : member)) }
+  } catch {
+    return { members, isPartial: true }
+  }
+}
+
+const inTime = <T>({ attempt, provider }: KeepingSubject, signal: AbortSignal, read: (call: CallContext) => Promise<T>): Promise<T> =>
+  withDeadline(`reading the group of ${attempt.ref}`, provider.callDeadlineSeconds * 1000, signal, (inner) => read({ signal: inner }))
 
 /** An empty group proves no absence: neither the account nor the consistency window is checked. */
 export const readKeeping = async (
@@ -103,13 +115,34 @@ export const readKeeping = async (
   subject: KeepingSubject,
   signal: AbortSignal,
 ): Promise<Keeping | { error: string }> => {
-  const what = `reading the group of ${subject.attempt.ref}`
   try {
-    const readAll = async (call: CallContext): Promise<FoundResource[]> => withProtection(subject, await readMembers(subject, call), call)
-    const members = await withDeadline(what, subject.provider.callDeadlineSeconds * 1000, signal, (inner) => readAll({ signal: inner }))
-    return await keepingOf(context, subject, members)
+    const read = await inTime(subject, signal, async (call) => {
+      const members = await readMembers(subject, call)
+      return withProtection(subject, await Promise.all(members.map((found) => withForeignDisks(subject, found, call))), call)
+    })
+    return { ...(await keepingOf(context, subject, read.members)), ...read }
   } catch (error) {
     rethrowIfDeferred(error)
     return { error: errorText(error) }
   }
+}
+
+/**
+ * After a failed read of the group: the known members that can still be read. Their signs count, but never permit a deletion. Attachments
+ * are left out where they may lead to an unread member.
+ */
+export const readPartly = async (context: EngineContext, subject: KeepingSubject, signal: AbortSignal): Promise<Keeping> => {
+  const { attempt, provider, config } = subject
+  const knowsCascade = recordedMembers(attempt).some(({ cascade }) => cascade)
+  const readOne = async (resource: ResourceIdentity, call: CallContext): Promise<readonly FoundResource[]> => {
+    const read = await provider.read(resource, config, { ...call, skipsDependents: true })
+    if (read.kind !== 'present') return []
+    const found = { ...read.found, attachedTo: [], ...(knowsCascade ? {} : { takesAlong: [] }) }
+    return (await withProtection(subject, [await withForeignDisks(subject, found, call).catch(() => found)], call)).members
+  }
+  const reads = await Promise.all(
+    knownOf(subject).map((one) => inTime(subject, signal, (call) => readOne(one, call)).catch(undefinedUnlessDeferred)),
+  )
+  const members = reads.flatMap((read) => read ?? [])
+  return { ...(await keepingOf(context, subject, members)), isPartial: true }
 }

@@ -1,4 +1,5 @@
 /** What Leasehold asked for when it created a group, for the keep rule. */
+import { requestedKeepLabels } from '../../model/keeping/explicit-label.ts'
 import { requestedOf, type Requested } from '../../model/keeping/record.ts'
 import type { Config, Provider } from '../../providers/contract.ts'
 import { adoptedFrom, type AttemptRow } from '../../store/attempts.ts'
@@ -18,6 +19,18 @@ export const requestedFrom = (provider: Provider | undefined, config: Config, la
     hasFixedLabels: provider?.hasFixedLabels === true,
     cascadeKinds: provider?.topology?.(config).cascadeKinds ?? [],
   })
+
+/** The backstops of older versions ignore labels, so a new attempt records that its own does not. */
+export const requestToRecord = (provider: Provider, config: Config, labels: Labels): Requested => ({
+  ...requestedFrom(provider, config, labels),
+  ...(provider.backstopReadsLabels ? { obeysLabel: true } : {}),
+})
+
+/** Tells the guest how many of its keep labels are no sign. */
+export const requestedCountLabel = (config: Config, labels: Labels): Labels => {
+  const { length } = requestedFrom(undefined, config, labels).keepLabels
+  return length === 0 ? {} : { [requestedKeepLabels]: String(length) }
+}
 
 /**
  * Older versions did not record an attempt's request, so it is taken from the lease or fleet. The labels of an adopted box are only a copy

@@ -33,7 +33,7 @@ export const readMachine = async (
   const callProvider = <T>(call: (context: CallContext) => Promise<T>): Promise<T> =>
     withDeadline(`checking ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, signal, (inner) => call({ signal: inner }))
   try {
-    const answer = await callProvider((call) => provider.read(identity, config, call))
+    const answer = await callProvider((call) => provider.read(identity, config, { ...call, skipsDependents: true }))
     // A machine that its provider is reclaiming does not come back.
     if (answer.kind === 'present' && answer.found.existence === 'going' && answer.found.endReason !== undefined)
       return { read: 'terminated', reason: redact(answer.found.endReason) }

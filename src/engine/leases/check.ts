@@ -2,6 +2,7 @@
  * The periodic check of active leases, independent of sweeps. One listing per location clears most machines; only those that it does not show are
  * read by id. A listing therefore never fails a lease, and a failed one only costs more reads.
  */
+import type { ReadMember } from '../../model/keeping/member.ts'
 import { admit } from '../budget/admit.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
@@ -14,13 +15,14 @@ import { periodic, type Periodic } from '../pipeline/periodic.ts'
 import { createReach } from '../backends/reachability.ts'
 import { checkMachines, type Checked } from './check-machine.ts'
 import { maySignify, reportForbiddenSigns } from './forbidden-signs.ts'
+import { noticeListedSigns, signFields } from './listed-signs.ts'
 
 const pageSize = 1_000
 const listingDeadlineMs = 600_000
 const concurrentBackends = 8
 
 /**
- * The immutable ids of the machines listed in one location. The listing is abandoned once the machines are covered.
+ * The machines listed in one location, by immutable id. The listing is abandoned once the machines are covered.
  * @param marked receives the refs of those that may have a sign of the keep rule
  */
 const listMachines = async (
@@ -28,13 +30,13 @@ const listMachines = async (
   location: string,
   marked: string[],
   signal: AbortSignal,
-): Promise<Set<string>> => {
-  const listed = new Set<string>()
+): Promise<Map<string, ReadMember>> => {
+  const listed = new Map<string, ReadMember>()
   await withDeadline('listing machines', listingDeadlineMs, signal, async (inner) => {
-    for await (const item of provider.list?.([location], config, { signal: inner }) ?? []) {
+    for await (const item of provider.list?.([location], config, { signal: inner, skipsDependents: true }) ?? []) {
       if (item.type === 'coverage' && item.coverage.kind === provider.ownerKind) return
       if (item.type !== 'page' || item.kind !== provider.ownerKind) continue
-      for (const { resource, existence } of item.resources) if (existence !== 'gone') listed.add(resource.immutableId)
+      for (const one of item.resources) if (one.existence !== 'gone') listed.set(one.resource.immutableId, signFields(one))
       marked.push(...item.resources.filter(maySignify).flatMap(({ tags }) => tags.ref ?? []))
     }
   }).catch(rethrowIfDeferred)
@@ -42,19 +44,24 @@ const listMachines = async (
 }
 
 /** Machines that were not found before come first. The others start at a random place, so that a tight rate budget starves none. */
-const machinesToRead = async ({ store }: EngineContext, checked: Checked, marked: string[], signal: AbortSignal): Promise<string[]> => {
-  const listings = new Map<string, Set<string>>()
+const machinesToRead = async (context: EngineContext, checked: Checked, marked: string[], signal: AbortSignal): Promise<string[]> => {
+  const listings = new Map<string, Map<string, ReadMember>>()
   const suspects: string[] = []
   const unlisted: string[] = []
   for (let after: string | undefined = ''; after !== undefined; await giveWay()) {
     const from: string = after
-    const page: LeasedMachine[] = await store.read((session) => leasedMachines(session, checked.backend, from, pageSize))
-    for (const { ref, location, immutable_id: id, not_found_since: since } of page) {
+    const page: LeasedMachine[] = await context.store.read((session) => leasedMachines(session, checked.backend, from, pageSize))
+    const shown = new Map<LeasedMachine, ReadMember>()
+    for (const row of page) {
+      const { ref, location, immutable_id: id, not_found_since: since } = row
       const listed = listings.get(location) ?? (await listMachines(checked, location, marked, signal))
       listings.set(location, listed)
+      const machine = listed.get(id ?? '')
+      if (machine) shown.set(row, machine)
       if (since !== null) suspects.push(ref)
-      else if (!listed.has(id ?? '')) unlisted.push(ref)
+      else if (!machine) unlisted.push(ref)
     }
+    await noticeListedSigns(context, checked, shown)
     after = page[pageSize - 1]?.ref
   }
   const start = Math.floor(Math.random() * unlisted.length)

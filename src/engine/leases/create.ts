@@ -1,6 +1,7 @@
 /** Reserves a lease. The lease, instance, ledger row and attempt are committed in one transaction before any provider call (I1). */
 import { createHash } from 'node:crypto'
 import { hex } from '../../lib/ids.ts'
+import { ineffectiveText, keepLikeLabels } from '../../model/keeping/ineffective.ts'
 import { admit, anyCap } from '../../model/lease/admission.ts'
 import { defaultIdleSeconds, defaultTtlSeconds, expiresAt, normaliseSeconds } from '../../model/lease/clocks.ts'
 import { capRefusal } from '../../model/cost.ts'
@@ -81,6 +82,8 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
   const idle = normaliseSeconds('idleTimeoutSeconds', input.idleTimeoutSeconds, defaultIdleSeconds)
   const slug = input.slug === undefined ? null : (slugify(input.slug) ?? bad(`slug: "${input.slug}" must contain a letter or digit`))
   const labels = checkUserLabels({ ...input.labels, ...(input.withholdToken ? tokenWithheld : {}) })
+  const keepLike = keepLikeLabels(labels)
+  const labelWarning = keepLike.length === 0 ? null : `the label ${ineffectiveText(keepLike)}`
   const keep = input.keep ?? false
   const sorted = Object.entries(labels).toSorted(([a], [b]) => (a < b ? -1 : 1))
   // A replay is compared by meaning, not by spelling.
@@ -102,7 +105,7 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
     ttlSeconds: ttl.seconds,
     idleSeconds: idle.seconds,
     hash: createHash('sha256').update(meaning).digest('hex'),
-    warnings: [ttl.warning, idle.warning].filter((warning) => warning !== null),
+    warnings: [ttl.warning, idle.warning, labelWarning].filter((warning) => warning !== null),
   }
 }
 

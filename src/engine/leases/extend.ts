@@ -65,7 +65,7 @@ const moveBackstop = async (
   const now = await context.store.now()
   const { attempt, backend, isHeld } = await context.store.read(async (session) => {
     const row = await attemptById(session, instance.attempt_id ?? '')
-    const onHold = row !== undefined && (await isOnHold(session, { lease, attempt: row }, now))
+    const onHold = row !== undefined && (row.kept_since !== null || (await isOnHold(session, { lease, attempt: row }, now)))
     return { attempt: row, backend: await findBackend(session, lease.project, lease.backend), isHeld: onHold }
   })
   const identity = attempt && identityOf(attempt)
@@ -84,7 +84,7 @@ const moveBackstop = async (
       table: 'instances',
       onError: (error) => (why = error),
     },
-    // A hold has postponed it further, and must not be undone.
+    // A sign has postponed it further, and must not be undone.
     isHeld ? holdBackstopSeconds(provider) : remaining + backstopSeconds(provider),
   )
   if (moved === 'stopped') return 'another copy of this database may be using the box; see "leasehold admin installation"'

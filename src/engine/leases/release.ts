@@ -27,6 +27,7 @@ import { beginReturn, stopReturn, wouldReturn } from '../fleet/return.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { openRemovals } from '../remove/open.ts'
 import { event, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
+import { reopenKept } from './reopen.ts'
 import { leaseViews, unfinishedOf } from './views.ts'
 import { leaseNotFound, requireManage, resolveEnding } from './find.ts'
 
@@ -104,7 +105,9 @@ const release = async (
   const open = removals.find((row) => !isOverRemoval(row.state))
   const others = all.filter((row) => row !== open)
   const fleetTakes = remove === undefined && lease.fleet !== null && (await wouldReturn(context, tx, lease))
-  const decision = decideRelease(leaseFacts(lease), open ? 'open' : removals.length > 0 ? 'gone' : 'none', remove, fleetTakes)
+  const isReopened = remove === false && (await reopenKept(tx, actor, lease, open))
+  const stage = open ? 'open' : removals.length > 0 ? 'gone' : 'none'
+  const decision = isReopened ? ({ kind: 'retain' } as const) : decideRelease(leaseFacts(lease), stage, remove, fleetTakes)
   const about = {
     project: lease.project,
     actor: actor.name,
@@ -127,12 +130,12 @@ const release = async (
       await beginReturn(tx, lease)
       return appendEvents(tx, [event(tx, 'lease.released', { retained: false, returned: true }, about)])
     case 'retain':
-      if ((await findProject(tx, lease.project))?.allow_retain === 0)
+      if (!isReopened && (await findProject(tx, lease.project))?.allow_retain === 0)
         throw new LeaseholdError('forbidden', retainRefusal(lease.project, `"leasehold stop ${lease.id}" deletes the box`))
       await change(tx, lease, {
         state: 'released',
-        released_at: tx.now,
-        ended_at: tx.now,
+        released_at: lease.released_at ?? tx.now,
+        ended_at: lease.ended_at ?? tx.now,
         release_deletes: 0,
         retained_at: tx.now,
         retain_until: tx.now + retainSeconds * 1000,
@@ -142,7 +145,9 @@ const release = async (
       await watchInstance(tx, lease.instance_id)
       // An update of the backstop to the lease's TTL may be in flight, and must not overwrite the one that retains the box.
       if (lease.fleet !== null) await recheckBox(tx, lease.instance_id)
-      return appendEvents(tx, [event(tx, 'lease.released', { retained: true }, about)])
+      return appendEvents(tx, [
+        isLive(lease.state) ? event(tx, 'lease.released', { retained: true }, about) : event(tx, 'lease.retained', {}, about),
+      ])
     case 'remove':
       await requireOwn(tx, lease)
       await change(tx, lease, {

@@ -45,7 +45,7 @@ type Ask = <T>(call: (context: CallContext) => Promise<T> | undefined) => Promis
 
 /**
  * The members that the launch created and set to be deleted with the box, even if someone has turned that off since. Their ids prove
- * ownership later, and explain their absence.
+ * ownership later, and explain their absence, so the box is not ready until they have been read.
  */
 const cascadesOf = async (
   ask: Ask,
@@ -53,14 +53,14 @@ const cascadesOf = async (
   { config }: ProvisionWork,
   { ref, location, token }: AttemptRow,
   machine: FoundResource,
-): Promise<ResourceIdentity[]> => {
+): Promise<ResourceIdentity[] | { why: string }> => {
   const kinds = provider.topology?.(config).cascadeKinds ?? []
-  if (kinds.length === 0 && !machine.takesAlong?.length) return []
+  if (provider.inspect === undefined || (kinds.length === 0 && !machine.takesAlong?.length)) return []
   const group = await ask((call) => provider.inspect?.({ ref, location, attemptToken: token, known: [machine.resource] }, config, call))
-  const members = group?.kind === 'complete' ? group.members : []
+  if (group?.kind !== 'complete') return { why: `its disks and addresses could not be read: ${group?.why ?? 'no answer'}` }
   const isLaunched = (one: FoundResource): boolean =>
     isLaunchedWith(machine, one, [], 'first-sight') || (one.fixedAttemptToken === token && kinds.includes(one.resource.kind))
-  return members.filter((one) => one.tags.attempt === token && isLaunched(one)).map((one) => one.resource)
+  return group.members.filter((one) => one.tags.attempt === token && isLaunched(one)).map((one) => one.resource)
 }
 
 export const pollBoot = async (context: EngineContext, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
@@ -75,14 +75,17 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
   const { operation: handle } = attempt
   const operation = handle === null ? undefined : await ask((call) => provider.poll?.(identity, handle, config, call))
   const pending = operationAs(operation)
-  const read = pending === null ? await ask((call) => provider.read(identity, config, call)) : undefined
+  const read = pending === null ? await ask((call) => provider.read(identity, config, { ...call, skipsDependents: true })) : undefined
   const seen = pending ?? readAs(provider, read)
   const verdict = classifyBoot(seen, ageMs, {
     visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,
     bootDeadlineMs: (provider.bootDeadlineSeconds ?? defaultBootDeadlineSeconds) * 1000,
   })
-  const ready = verdict.kind === 'ready' && read?.kind === 'present' ? read.found : null
-  const cascades = ready ? await cascadesOf(ask, provider, work, attempt, ready) : []
+  const booted = verdict.kind === 'ready' && read?.kind === 'present' ? read.found : null
+  const cascades = booted ? await cascadesOf(ask, provider, work, attempt, booted) : []
+  const ready = Array.isArray(cascades) ? booted : null
+  const starting = seen.kind === 'starting' ? seen : null
+  const waiting = Array.isArray(cascades) ? starting : cascades
   await context.store.write(async (tx) => {
     const fresh = await reload(tx, lock, work)
     if (!fresh?.attempt) return
@@ -98,15 +101,15 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
       const next = nextPlacement(await placementsOf(tx, provider, rejected, attempt), rejectedPlacements(rejected), [])
       return replaceBox(tx, rejected, next !== undefined, rejection, error)
     }
-    if (seen.kind === 'starting') {
-      const reason = seen.why ? redact(`${identity.kind} ${identity.nativeId} is not ready: ${seen.why}`) : null
+    if (waiting !== null) {
+      const reason = waiting.why ? redact(`${identity.kind} ${identity.nativeId} is not ready: ${waiting.why}`) : null
       if ((await showReason(tx, fresh, reason)) && reason !== null)
         await appendEvents(tx, [attemptEvent(tx, current, 'attempt.waiting', { number: attempt.number, reason })])
     }
     if (operation?.kind === 'done') await updateAttempt(tx, attempt.id, { operation: null })
     if (ready?.address)
       await updateAttempt(tx, attempt.id, { access: JSON.stringify(remoteAccess(context, provider.name, attempt, ready.address)) })
-    await recordMembers(tx, attempt.id, cascades, { cascade: true })
+    if (Array.isArray(cascades)) await recordMembers(tx, attempt.id, cascades, { cascade: true })
     await bind(tx, current, ready !== null)
   })
 }

@@ -14,7 +14,7 @@ import { rethrowIfDeferred, WaitsForBudget } from '../budget/deferral.ts'
 import { admit } from '../budget/admit.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { attemptFacts } from '../facts.ts'
-import { requestedFrom } from '../keeping/requested.ts'
+import { requestToRecord } from '../keeping/requested.ts'
 import { isLockValid, type RowLock, type PipelineSpec } from '../pipeline/index.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { createReach, type Reach, type Unreached } from '../backends/reachability.ts'
@@ -138,7 +138,7 @@ export const provisionPipeline = (
       installation: context.installation.installation_id,
       deadlineMs,
       writesMac: provider.writesMac === true,
-      requested: requestedFrom(provider, work.config, JSON.parse((work.fleet ?? work.lease)?.labels ?? '{}') as Record<string, string>),
+      requested: requestToRecord(provider, work.config, JSON.parse((work.fleet ?? work.lease)?.labels ?? '{}') as Record<string, string>),
     }
     const begun = await store.write(async (tx) => {
       await showReason(tx, work)

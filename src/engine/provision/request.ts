@@ -8,6 +8,7 @@ import { providerOf, type EngineContext } from '../context.ts'
 import { leaseToken } from '../identity/lease-token.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
 import { hostKeyOf, isRemote } from '../backends/remote-access.ts'
+import { requestedCountLabel } from '../keeping/requested.ts'
 import { lifetimeMs, type ProvisionWork } from './load.ts'
 
 /** A fleet's box has one holder after another, so its labels name none of them. */
@@ -41,6 +42,7 @@ export const requestOf = (
   const provider = providerOf(context, instance.provider)
   // User data and pod specifications can be read through a cloud's API, so the CLI passes the token when it enters a remote box.
   const hasToken = lease && !fleet && !isRemote(provider) && !withholdsToken(lease.labels)
+  const labels = labelsOf(work)
   return {
     ref: instance.ref,
     installation: context.installation.installation_id,
@@ -53,7 +55,7 @@ export const requestOf = (
     ...placementOf(attempt),
     machine: machineOf(instance),
     ...(instance.host_zone === null ? {} : { isHost: true }),
-    labels: labelsOf(work),
+    labels: provider.backstopReadsLabels ? { ...labels, ...requestedCountLabel(work.config, labels) } : labels,
     ...(instance.setup === null ? {} : { setup: setupOf(instance.setup, instance.ref) }),
     secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
     ...(provider.ssh ? { ssh: { hostKey: hostKeyOf(context, attempt), authorizedKey: lease?.ssh_key ?? null } } : {}),

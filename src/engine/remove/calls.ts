@@ -13,10 +13,12 @@ import type {
   Provider,
   RemoveOutcome,
   ResourceIdentity,
+  ReadOutcome,
 } from '../../providers/contract.ts'
 import { forRemoval } from '../budget/admit.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import { providerOf } from '../context.ts'
+import { withForeignDisks } from '../keeping/foreign-disks.ts'
 import type { Pass } from './pass.ts'
 
 const call = async <T>(
@@ -44,7 +46,11 @@ export const withSignature = async ({ context, attempt }: Pass, found: FoundReso
 })
 
 export const readMember = async (pass: Pass, member: ResourceIdentity): Promise<ReadResult> => {
-  const read = await call(pass, `reading ${member.nativeId}`, (provider, context) => provider.read(member, pass.config, context), unknown)
+  const send = async (provider: Provider, context: CallContext): Promise<ReadOutcome> => {
+    const answer = await provider.read(member, pass.config, context)
+    return answer.kind === 'present' ? { ...answer, found: await withForeignDisks({ ...pass, provider }, answer.found, context) } : answer
+  }
+  const read = await call(pass, `reading ${member.nativeId}`, send, unknown)
   return read.kind === 'present' ? { ...read, found: await withSignature(pass, read.found) } : read
 }
 
@@ -66,7 +72,11 @@ export const inspectGroup = (pass: Pass, known: readonly ResourceIdentity[]): Pr
   return call(
     pass,
     `inspecting the group of ${removal.ref}`,
-    async (provider, context) => provider.inspect?.(request, config, context),
+    async (provider, context) => {
+      const group = await provider.inspect?.(request, config, context)
+      if (group?.kind !== 'complete') return group
+      return { ...group, members: await Promise.all(group.members.map((found) => withForeignDisks({ ...pass, provider }, found, context))) }
+    },
     incomplete,
   )
 }

@@ -74,7 +74,8 @@ export const createDeleter = (
     if (intent.kind === 'blocked') return { kind: 'wait', reason: 'blocked', why: intent.by }
     // The commit of the intent may have outlasted the row lock (I3).
     if (intent.kind === 'lost' || !(await isLocked(pass.lock)) || !isLockValid(pass.lock)) return null
-    const { version } = read.found
+    const { version, unchecked } = read.found
+    if (unchecked !== undefined) pass.context.log.warn({ removal: pass.removal.id, unchecked: true }, unchecked)
     const answer = await callRemove(pass, member, {
       ...(version === undefined ? {} : { version }),
       ...(along.length === 0 ? {} : { along }),

@@ -1,4 +1,5 @@
 /** Loads what the state machine needs to know, for many removals at once. */
+import { scratchLabelOf } from '../../model/keeping/scratch.ts'
 import type { RemovalTarget } from '../../model/removal/blocks.ts'
 import { blockOf } from '../../model/removal/decide.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
@@ -107,6 +108,7 @@ export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
     installation: creator ?? context.installation.installation_id,
     isAdopted: creator !== null,
     machine: identityOf(attempt),
+    scratchLabel: scratchLabelOf(config),
     // A provider may reject the empty settings of a deleted backend.
     ...keepingRecordOf(attempt, () => requestedFrom(work.backendMissing ? undefined : provider, config, work.requestedLabels)),
   })

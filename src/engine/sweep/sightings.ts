@@ -2,7 +2,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import type { AttemptId, ScopeId } from '../../model/ids.ts'
-import { keptLookMs, nextLookAt, postponesBackstop } from '../../model/keeping/backstop.ts'
+import { keptLookMs, nextLookAt, keepsMachine } from '../../model/keeping/backstop.ts'
 import { hasSavedLabel } from '../../model/keeping/explicit-label.ts'
 import { nextPowerHistory, type Power, type PowerHistory } from '../../model/keeping/record.ts'
 import { isSameMember } from '../../model/removal/identity.ts'
@@ -13,7 +13,7 @@ import { signsOfGroup, type SignBasis } from '../../model/sweep/verdict-protecti
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { recordMembers, updateAttempt } from '../../store/attempts.ts'
 import type { Tx } from '../../store/store.ts'
-import { watchWithin } from '../../store/watch.ts'
+import { watchWithin, watchUnlessKept } from '../../store/watch.ts'
 import { undefinedUnlessDeferred } from '../budget/deferral.ts'
 import type { Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
@@ -49,10 +49,8 @@ export const powerHistoryOf = (one: Classified): PowerHistory =>
 
 const identityOf = ({ resource }: ObservedResource): ResourceIdentity => ({ facts: {}, ...resource, scope: resource.scope as ScopeId })
 
-const mayBePostponed = ({ group, evidence, verdict }: Classified, basis: SignBasis): boolean => {
-  const facts = { members: group.members, standing: 'orphan', isUnderReview: false } as const
-  return verdict.reason === 'protected.hold' || postponesBackstop(signsOfGroup(group, evidence, basis), facts)
-}
+const isKept = ({ group, evidence, verdict }: Classified, basis: SignBasis): boolean =>
+  verdict.reason === 'protected.hold' || keepsMachine(signsOfGroup(group, evidence, basis))
 
 /** A create whose response was lost recorded no members. Without a record, a disk that survives its machine would pass for a leftover. */
 const recordCascades = (tx: Tx, { group }: Classified, { id, keeping }: AttemptEvidence, { topology }: SignBasis): Promise<void> => {
@@ -75,7 +73,9 @@ const recordMachine = async (tx: Tx, one: Classified, attempt: AttemptEvidence, 
   }
   if (power !== (attempt.keeping?.power ?? null)) await updateAttempt(tx, id, { power })
   // The loop reads a machine only near its deadline, unless it is told that something keeps it.
-  if (power !== null || (one.verdict.kind === 'protected' && mayBePostponed(one, basis))) await watchWithin(tx, id, keptLookMs)
+  const hasSign = power === 'restarted' || (one.verdict.kind === 'protected' && isKept(one, basis))
+  if (hasSign) await watchUnlessKept(tx, id)
+  if (hasSign || power !== null) await watchWithin(tx, id, keptLookMs)
 }
 
 /** Once the label has been seen, removing it lifts the sign. */

@@ -51,7 +51,15 @@ export const verdictOf = (reason: CleanupReason, detail?: string): CleanupVerdic
   return { action, reason, why: detail === undefined ? text : `${text}: ${detail}` }
 }
 
-const ofLabels: ReadonlySet<SignCode> = new Set(['keep-label', 'possible-keep-label', 'expiry-label', 'labels-unreadable', 'protection'])
+const ofLabels: ReadonlySet<SignCode> = new Set([
+  'keep-label',
+  'keep-annotation',
+  'used-elsewhere',
+  'possible-keep-label',
+  'expiry-label',
+  'labels-unreadable',
+  'protection',
+])
 
 export interface UnclaimedGroup {
   /** The machine or, if that is gone, one of its remains. */

@@ -21,6 +21,8 @@ export const largestFleet = 1000
 const mostAtOnce = 20
 /** How long a surplus of returned boxes is kept, since they may be leased again soon. */
 const surplusRestMs = 600_000
+/** How many unleased boxes that signs keep are replaced. A job that labels every machine would otherwise grow the pool for ever. */
+export const keptLimit = 3
 const churnLimit = 3
 const churnMs = 1_800_000
 /** The delay after a box ended early: a provider that just failed is likely to fail again at once. */
@@ -50,6 +52,8 @@ export interface MemberFacts {
   served: number
   /** The box is idle or being wiped, and must not be leased (`set-aside.ts`). */
   aside: boolean
+  /** It left the pool unleased, and a sign at the provider keeps its machine (`kept`), or its removal has not read it yet (`unread`). */
+  keeping?: 'kept' | 'unread' | undefined
 }
 
 export type FleetRemovalCause = 'fleet-surplus' | 'fleet-deleted' | 'fleet-old'
@@ -115,7 +119,8 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
   const fresh = usable.filter((one) => !old.includes(one))
   // At most `size` set-aside boxes are replaced. Replacements may be set aside too, which must not cause endless creates.
   const excess = Math.max(0, living.filter((one) => one.aside).length - fleet.size)
-  const coming = excess + fresh.length + underWay.length + living.filter((one) => one.wiping && !one.aside).length
+  const unreplaced = Math.max(0, members.filter((one) => one.keeping !== undefined).length - keptLimit)
+  const coming = excess + unreplaced + fresh.length + underWay.length + living.filter((one) => one.wiping && !one.aside).length
   // A scale-down by a user takes effect at once. Any other surplus is kept for a while first.
   const isScaledDown = (one: MemberFacts): boolean =>
     one.changedAt < fleet.changedAt || (one.served === 0 && one.createdAt < fleet.changedAt)

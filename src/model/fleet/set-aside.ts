@@ -4,6 +4,8 @@ import { stopForPossibleCopy, type Stop } from '../installation/stop.ts'
 
 export interface WaitingBox {
   instanceId: string
+  /** The lease that returned it, until it is wiped. */
+  leaseId?: string | null
   /** The keys by which holds name its recorded members. */
   resourceKeys: readonly string[]
   /** Null: not known yet. */
@@ -26,7 +28,9 @@ export const setAsideBy = (box: WaitingBox, stops: readonly Stop[], holds: reado
   if (stop !== null) return stop
   const hold = holds.find(
     ({ targetType, targetId }) =>
-      (targetType === 'instance' && targetId === box.instanceId) || (targetType === 'resource' && box.resourceKeys.includes(targetId)),
+      (targetType === 'instance' && targetId === box.instanceId) ||
+      (targetType === 'lease' && targetId === box.leaseId) ||
+      (targetType === 'resource' && box.resourceKeys.includes(targetId)),
   )
   return hold ? `hold ${hold.id}` : null
 }

@@ -1,6 +1,11 @@
 /** When a machine's backstop is postponed, and when the coordinator looks for a reason to do that. */
-import type { KeepingFacts } from './rule.ts'
-import { signsWith, type Sign } from './signs.ts'
+import { sha256 } from '../../lib/sha256.ts'
+import type { ReadMember } from './member.ts'
+import type { KeepingRecord } from './record.ts'
+import { findSigns, type KeepingFacts } from './rule.ts'
+import { signsWith, signKey, type Sign } from './signs.ts'
+
+export const keepsMachine = (signs: readonly Sign[]): boolean => signsWith(signs, 'group', 'approval').length > 0
 
 /**
  * An outage or a missing permission postpones nothing, because the backstop exists for those. Nor does a doubt, or a saved member, which
@@ -10,10 +15,15 @@ import { signsWith, type Sign } from './signs.ts'
 export const postponesBackstop = (
   signs: readonly Sign[],
   { members, standing, isUnderReview }: Pick<KeepingFacts, 'members' | 'standing'> & { isUnderReview: boolean },
-): boolean =>
-  isUnderReview ||
-  signsWith(signs, 'group', 'approval').length > 0 ||
-  (standing !== 'own' && members.some(({ power }) => power === 'stopped'))
+): boolean => isUnderReview || keepsMachine(signs) || (standing !== 'own' && members.some(({ power }) => power === 'stopped'))
+
+/** A hash of the signs that a listing shows on a leased machine; null without any. When it changes, the whole group is read. */
+export const listedSigns = (machine: ReadMember, record: KeepingRecord, now: number): string | null => {
+  const goneIds = record.companions.map(({ resource }) => resource.nativeId)
+  const facts = { ...record, members: [machine], goneIds, ownerKind: machine.resource.kind, now }
+  const signs = findSigns({ ...facts, block: null, isRetained: false, standing: 'own' })
+  return signs.length === 0 ? null : sha256(signs.map(signKey).toSorted().join())
+}
 
 /** Half of the usual time between a lease's TTL and its backstop, so that a box that is deleted on time costs no read. */
 export const lookAheadMs = 150_000
@@ -23,6 +33,12 @@ export const lastLookMs = 30_000
 export const firesWithinMs = 600_000
 export const retryLookMs = 30_000
 export const keptLookMs = 3_600_000
+
+/**
+ * The backstop of a machine whose last sign was lifted. If the original one is past or near, it is set an hour ahead, so that the removal
+ * comes first and a sign that is only being replaced is seen.
+ */
+export const restoredDeadline = (original: number, now: number): number => (original > now + 2 * lookAheadMs ? original : now + keptLookMs)
 
 /** A failed postponement is retried sooner as the deadline nears. */
 export const retryLookAt = (deadline: number, now: number): number =>
@@ -48,3 +64,6 @@ export const isLaterThanRecorded = (deadline: number | undefined, recorded: numb
 /** How every view announces a backstop that nothing postpones. A stopped machine does not reach its backstop. */
 export const backstopText = (machine: string, at: string): string =>
   `the backstop is not being postponed: ${machine} and its disk will be destroyed at ${at}, if it keeps running`
+
+export const stopsText = (machine: string, at: string): string =>
+  `the backstop of ${machine} cannot be postponed, and stops it at ${at}; its disk stays, and you can start it again at the provider`

@@ -29,7 +29,7 @@ const explicitKey = /(donotdelete|dontdelete|keepfromleasehold)$/
 /** The same keys in a `key=value` line, for `grep -iE` on a machine. */
 export const explicitKeepPattern = '^[^=]*(do[^a-z=]*no?[^a-z=]*t[^a-z=]*delete|keep[^a-z=]*from[^a-z=]*leasehold)[^a-z0-9=]*='
 
-/** On a direct box whose create asked for explicit keep labels: their number. Its guard obeys only further ones. */
+/** On a box whose create asked for explicit keep labels: their number. Its guard or backstop obeys only further ones. */
 export const requestedKeepLabels = 'leasehold_requested'
 
 /** Any value keeps, also an empty one, except a word for no. */

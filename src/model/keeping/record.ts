@@ -8,6 +8,10 @@ export interface Requested {
   keepLabels: readonly string[] | 'all'
   /** The kinds of disks and addresses that were set to be deleted with the machine. */
   cascadeKinds: readonly string[]
+  /** The `plainKey` of each explicit keep annotation that the backend asked for. */
+  keepAnnotations?: readonly string[]
+  /** The machine's backstop reads its labels, and obeys an explicit keep label. */
+  obeysLabel?: true
 }
 
 export interface RequestFacts {
@@ -23,7 +27,14 @@ export const requestedOf = ({ labels, config, hasFixedLabels, cascadeKinds }: Re
   const tags = (config['tags'] ?? {}) as Record<string, string>
   // A lease's label replaces the backend's tag with the same key, whatever its case.
   const merged = [...Object.entries(tags), ...Object.entries(labels)].map(([key, value]): [string, string] => [key.toLowerCase(), value])
-  return { keepLabels: hasFixedLabels ? 'all' : explicitKeepLabels(Object.fromEntries(merged)).map(plainKey), cascadeKinds }
+  const overlay = config['podOverlay'] as { metadata?: { annotations?: Record<string, unknown> } } | null | undefined
+  const annotations = Object.entries(overlay?.metadata?.annotations ?? {}).map(([key, value]): [string, string] => [key, String(value)])
+  const keepAnnotations = explicitKeepLabels(Object.fromEntries(annotations)).map(plainKey)
+  return {
+    keepLabels: hasFixedLabels ? 'all' : explicitKeepLabels(Object.fromEntries(merged)).map(plainKey),
+    cascadeKinds,
+    ...(keepAnnotations.length === 0 ? {} : { keepAnnotations }),
+  }
 }
 
 /** A member other than the machine, whose id is recorded. */
@@ -61,6 +72,8 @@ export interface KeepingRecord {
   discard: Discard | null
   /** Its machine was seen ready. */
   hasBooted?: boolean
+  /** The backend's `scratchLabel`. */
+  scratchLabel?: string | undefined
 }
 
 /** The native ids of the companions that count as saved if they are found without their machine. */

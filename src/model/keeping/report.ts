@@ -28,9 +28,13 @@ export const costText = (attempt: PriceColumns, hasMachine: boolean): string => 
   return `Its machine costs ${moneyText({ amount: Math.round(price.perHour * 2400) / 100, currency: price.currency })} a day while it runs.`
 }
 
-/** @param id names the group in commands */
-export const remedyText = (signs: readonly SignCode[], id: string): string => {
+export const hostCostText = 'The host is billed until it is released.'
+
+/** @param id names the group in commands, which does not cover the foreign resources */
+export const remedyText = (signs: readonly SignCode[], id: string, foreignIds: readonly string[] = []): string => {
   const steps = signs.length === 0 ? [remedies.blocked] : [...new Set(signs.map((code) => remedies[code]))]
-  const canDiscard = signs.length > 0 && signs.every(isDiscardable)
-  return `To delete it, ${steps.join(' and ')}${canDiscard ? `, or run "leasehold discard ${id} --reason TEXT"` : ''}.`
+  const canDiscard = signs.length > 0 && signs.every(isDiscardable) && (foreignIds.length > 0 || !signs.includes('foreign-cascade'))
+  const ids = signs.every((code) => code === 'foreign-cascade') ? foreignIds : [...foreignIds, id]
+  const commands = ids.map((one) => `"leasehold discard ${one} --reason TEXT"`).join(' and ')
+  return `To delete it, ${steps.join(' and ')}${canDiscard ? `, or run ${commands}` : ''}.`
 }

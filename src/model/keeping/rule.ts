@@ -6,8 +6,9 @@ import { expiryLabel } from '../labels/expiry.ts'
 import { keepLabel } from '../labels/keep.ts'
 import { isSameMember } from '../removal/identity.ts'
 import { explicitKeepLabels, hasSavedLabel, plainKey, withoutSavedLabel } from './explicit-label.ts'
-import type { ReadMember } from './member.ts'
+import type { ReadMember, Dependent } from './member.ts'
 import { nextPowerHistory, type KeepingRecord, type RecordedCompanion } from './record.ts'
+import { hasScratchLabel } from './scratch.ts'
 import { isDiscardable, signKey, type Sign, type SignCode } from './signs.ts'
 
 export interface KeepingFacts extends KeepingRecord {
@@ -30,13 +31,16 @@ export interface KeepingFacts extends KeepingRecord {
 /** A stale read may lack a label that was just written, so its absence counts only after this long. */
 const labelSettleMs = 300_000
 
-const sign = (code: SignCode, { resource }: ReadMember, detail: string): Sign => ({
+type Carrier = { resource: { kind: string; nativeId: string } }
+type Labels = Readonly<Record<string, string>>
+
+const sign = (code: SignCode, { resource }: Carrier, detail: string): Sign => ({
   code,
   member: { kind: resource.kind, nativeId: resource.nativeId },
   detail,
 })
 
-const labelText = (labels: Readonly<Record<string, string>>, key: string): string => `label ${key}=${labels[key] ?? ''}`
+const labelText = (labels: Labels, key: string): string => `label ${key}=${labels[key] ?? ''}`
 
 const machineOf = ({ members, ownerKind }: KeepingFacts): ReadMember | undefined =>
   members.find(({ resource }) => resource.kind === ownerKind)
@@ -55,7 +59,7 @@ const hasOwnSavedLabel = (facts: KeepingFacts, member: ReadMember): boolean => {
 
 /** While the machine exists, the flag is the sign. It vanishes with the machine, and the saved label then takes its place. */
 const savedSign = (facts: KeepingFacts, member: ReadMember): Sign | null => {
-  if (member.existence !== 'exists' || isInCascade(facts, member)) return null
+  if (isInCascade(facts, member)) return null
   const saved = sign('saved', member, 'it was set not to be deleted with its machine')
   if (hasOwnSavedLabel(facts, member)) return saved
   if (!facts.requested.cascadeKinds.includes(member.resource.kind)) return null
@@ -67,38 +71,64 @@ const savedSign = (facts: KeepingFacts, member: ReadMember): Sign | null => {
   return (record?.cascade ?? facts.hasBooted) === true ? sign('survived', member, 'it was not deleted with its machine') : null
 }
 
+/** Each requested key accounts for one, so the same word in a second spelling is a sign. */
+const unrequested = (labels: Labels, requested: readonly string[] = []): string[] => {
+  const left = [...requested]
+  return explicitKeepLabels(labels).filter((key) => {
+    const at = left.indexOf(plainKey(key))
+    if (at >= 0) left.splice(at, 1)
+    return at < 0
+  })
+}
+
+const labelSigns = (carrier: Carrier, labels: Labels = {}, requested?: readonly string[]): Sign[] =>
+  unrequested(labels, requested).map((key) => sign('keep-label', carrier, labelText(labels, key)))
+
+const annotationSigns = (carrier: Carrier, annotations: Labels = {}, requested?: readonly string[]): Sign[] =>
+  unrequested(annotations, requested).map((key) => sign('keep-annotation', carrier, `annotation ${key}=${annotations[key]}`))
+
 const keepLabelSigns = (facts: KeepingFacts, member: ReadMember): Sign[] => {
   const { keepLabels } = facts.requested
   if (!member.labels || keepLabels === 'all') return []
-  const labels = hasOwnSavedLabel(facts, member) ? withoutSavedLabel(member.labels) : member.labels
-  const requested = [...keepLabels]
-  const signs: Sign[] = []
-  for (const key of explicitKeepLabels(labels)) {
-    // Each requested label accounts for one, so the same word in a second spelling is a sign.
-    const at = requested.indexOf(plainKey(key))
-    if (at >= 0) requested.splice(at, 1)
-    else signs.push(sign('keep-label', member, labelText(labels, key)))
-  }
-  return signs
+  return labelSigns(member, hasOwnSavedLabel(facts, member) ? withoutSavedLabel(member.labels) : member.labels, keepLabels)
 }
+
+const dependentSigns = (resource: Dependent): Sign[] => [
+  ...(resource.protection ? [sign('protection', { resource }, resource.protection)] : []),
+  ...labelSigns({ resource }, resource.labels),
+  ...annotationSigns({ resource }, resource.annotations),
+  ...(resource.usedBy ?? []).map((user) => sign('used-elsewhere', { resource }, `${user} uses it`)),
+]
 
 const foreignAmong = ({ members, goneIds }: KeepingFacts, ids: readonly string[] = []): string[] =>
   ids.filter((id) => !goneIds.includes(id) && !members.some(({ resource }) => resource.nativeId === id))
 
-const groupSigns = (facts: KeepingFacts, member: ReadMember): Sign[] => {
+/** A scratch disk ends with the box of a lease or pool, but never with an orphan. */
+const isScratch = ({ standing, scratchLabel }: KeepingFacts, { dependents = [] }: ReadMember, id: string): boolean =>
+  standing === 'own' && dependents.some((one) => one.nativeId === id && hasScratchLabel(one, scratchLabel))
+
+const cascadeSigns = (facts: KeepingFacts, member: ReadMember): Sign[] =>
+  foreignAmong(facts, member.takesAlong)
+    .filter((id) => !isScratch(facts, member, id))
+    .map((id) => ({
+      ...sign('foreign-cascade', member, `deleting it would also delete ${id}, which Leasehold did not create`),
+      foreignId: id,
+    }))
+
+const attachmentSigns = (facts: KeepingFacts, member: ReadMember): Sign[] => {
   const attachedTo = member.resource.kind === facts.ownerKind ? [] : foreignAmong(facts, member.attachedTo)
-  return [
-    ...(member.protection ? [sign('protection', member, member.protection)] : []),
-    ...keepLabelSigns(facts, member),
-    ...foreignAmong(facts, member.takesAlong).map((id) =>
-      sign('foreign-cascade', member, `deleting it would also delete ${id}, which Leasehold did not create`),
-    ),
-    ...attachedTo.map((id) => sign('attached-elsewhere', member, `it is attached to ${id}, which is outside its group`)),
-  ]
+  return attachedTo.map((id) => sign('attached-elsewhere', member, `it is attached to ${id}, which is outside its group`))
 }
 
+const groupSigns = (facts: KeepingFacts, member: ReadMember): Sign[] => [
+  ...(member.protection ? [sign('protection', member, member.protection)] : []),
+  ...keepLabelSigns(facts, member),
+  ...annotationSigns(member, member.annotations, facts.requested.keepAnnotations),
+  ...cascadeSigns(facts, member),
+]
+
 /** Finds every such label, so that discarding one does not uncover another. */
-const doubtsAmong = (member: ReadMember, labels: Readonly<Record<string, string>>, now: number): Sign[] => {
+const doubtsAmong = (member: ReadMember, labels: Labels, now: number): Sign[] => {
   const createdAt = member.createdAt ?? (Number(labels['created_at']) * 1000 || null)
   const keep = keepLabel(labels)
   const expiry = keep === null ? expiryLabel(labels, { createdAt, now }) : null
@@ -137,25 +167,33 @@ const restartSigns = (facts: KeepingFacts): Sign[] => {
 const isDiscarded = ({ discard, now }: KeepingFacts, one: Sign): boolean =>
   discard !== null && now < discard.until && isDiscardable(one.code) && discard.signs.includes(signKey(one))
 
+/**
+ * Why this member stays while the rest may end. A discard never deletes a member that is attached elsewhere: it leaves it there, unless the
+ * machine's deletion would destroy it.
+ */
+const stayingSign = (facts: KeepingFacts, member: ReadMember): Sign | null => {
+  const saved = savedSign(facts, member)
+  if (saved !== null && !isDiscarded(facts, saved)) return saved
+  const isLeft = !isInCascade(facts, member) && attachmentSigns(facts, member).some((one) => isDiscarded(facts, one))
+  return isLeft ? sign('saved', member, 'it was left to the resource that it is attached to') : null
+}
+
 /** The signs on a group, the strongest first. With none, all of it may end. */
 export const findSigns = (facts: KeepingFacts): Sign[] => {
   const existing = facts.members.filter(({ existence }) => existence === 'exists')
-  const saved = new Map(existing.map((member) => [member, savedSign(facts, member)]))
-  const stays = (member: ReadMember): boolean => {
-    const found = saved.get(member)
-    return found != null && !isDiscarded(facts, found)
-  }
-  // A saved member may be in use elsewhere, which is no reason to keep the rest. A label or protection on it still is.
-  const ofGroup = existing.flatMap((member) =>
-    groupSigns(facts, member).filter(({ code }) => code !== 'attached-elsewhere' || !stays(member)),
-  )
-  const signs: Sign[] = [
+  const staying = new Map(existing.map((member) => [member, stayingSign(facts, member)]))
+  const ending = existing.filter((member) => staying.get(member) === null)
+  const undiscarded = (signs: Sign[]): Sign[] => signs.filter((one) => !isDiscarded(facts, one))
+  return [
     ...(facts.block === null ? [] : [{ code: 'blocked', member: null, detail: facts.block } as const]),
     ...(facts.isRetained && existing.length > 0 ? [{ code: 'retained', member: null, detail: 'the retention of its lease' } as const] : []),
-    ...ofGroup,
-    ...(facts.standing === 'own' ? [] : existing.flatMap((member) => (stays(member) ? [] : doubts(facts, member)))),
+    ...undiscarded(existing.flatMap((member) => groupSigns(facts, member))),
+    // The volume of a container that has exited can still be in use.
+    ...undiscarded(facts.members.flatMap(({ dependents = [] }) => dependents.flatMap(dependentSigns))),
+    // A saved member may be in use elsewhere, which is no reason to keep the rest. A label or protection on it still is.
+    ...ending.flatMap((member) => attachmentSigns(facts, member)),
+    ...undiscarded(facts.standing === 'own' ? [] : ending.flatMap((member) => doubts(facts, member))),
     ...restartSigns(facts),
-    ...[...saved.values()].filter((one) => one !== null),
+    ...[...staying.values()].filter((one) => one !== null),
   ]
-  return signs.filter((one) => !isDiscarded(facts, one))
 }

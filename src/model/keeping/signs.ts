@@ -15,9 +15,12 @@ export const effects = {
   retained: 'group',
   protection: 'group',
   'keep-label': 'group',
+  'keep-annotation': 'group',
   'foreign-cascade': 'group',
   /** A disk or address is attached to something outside the group. */
   'attached-elsewhere': 'group',
+  /** A volume, network or claim that would be deleted with the group has another user. */
+  'used-elsewhere': 'group',
   /** Its delete-with-the-machine flag is off, or it has the label that records this. */
   saved: 'member',
   /** It was set to be deleted with its machine, and still exists without it. The flag was off, or the provider is slow. */
@@ -39,6 +42,8 @@ export interface Sign {
   member: { kind: string; nativeId: string } | null
   /** What was found, such as `label DoNotDelete=true`. */
   detail: string
+  /** Of `foreign-cascade`: the native id of the foreign resource. */
+  foreignId?: string
   /** When it ends by itself, in ms. */
   until?: number | null
 }
@@ -51,8 +56,21 @@ export const signText = ({ member, detail }: Sign): string => (member === null ?
 export const signKey = ({ code, member, detail }: Sign): string =>
   sha256(JSON.stringify([member?.kind, member?.nativeId, effects[code] === 'member' ? 'saved' : detail]))
 
-/** Leasehold cannot override the others: they are lifted where they were set, or deleting would destroy a foreign resource. */
-const discardable: ReadonlySet<SignCode> = new Set(['keep-label', 'saved', 'survived', 'possible-keep-label', 'expiry-label'])
+/** The native id by which a person names the sign's resource. */
+export const idOfSign = ({ foreignId, member }: Sign): string | undefined => foreignId ?? member?.nativeId
+
+/** The others are lifted where they were set. `discard.ts` decides which of these a given name covers. */
+const discardable: ReadonlySet<SignCode> = new Set([
+  'keep-label',
+  'keep-annotation',
+  'saved',
+  'survived',
+  'possible-keep-label',
+  'expiry-label',
+  'foreign-cascade',
+  'foreign-attachment',
+  'attached-elsewhere',
+])
 export const isDiscardable = (code: SignCode): boolean => discardable.has(code)
 
 const removeLabel = 'remove the label at the provider'
@@ -63,8 +81,10 @@ export const remedies: Record<SignCode, string> = {
   retained: 'release the lease with "leasehold stop"',
   protection: 'turn the protection off at the provider',
   'keep-label': removeLabel,
+  'keep-annotation': 'remove the annotation at the provider',
   'foreign-cascade': 'detach that resource, or turn off its delete-with-the-machine flag',
   'attached-elsewhere': 'detach it',
+  'used-elsewhere': 'remove or disconnect that user of it',
   saved: 'remove its label keep-from-leasehold at the provider',
   survived: 'delete it at the provider',
   restarted: 'approve its deletion with "leasehold plans"',

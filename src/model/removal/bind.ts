@@ -144,10 +144,10 @@ const checkShape = (facts: Facts, { topology, ownerKind }: ProviderFacts, survey
   const { removal } = facts
   const { group, earlier, absent, isNew } = survey
   const members = group.map((found): Shaped => {
-    const { resource, takesAlong = [], reportOnly = null } = found
+    const { resource, reportOnly = null } = found
     // A saved member is not deleted, so it may be attached to anything.
     const attachedTo = signOn(survey.signs, resource) ? [] : (found.attachedTo ?? [])
-    return { kind: resource.kind, nativeId: resource.nativeId, attachedTo, takesAlong, reportOnly, found }
+    return { kind: resource.kind, nativeId: resource.nativeId, attachedTo, reportOnly, found }
   })
   const continues = removal.onMissingMember === 'continue'
   const acknowledged = removal.acknowledged.filter(

@@ -65,6 +65,10 @@ export const blockingHold = (
   frozenScopes: readonly (string | Stop)[],
 ): HoldFacts | undefined => (blockedBy(target, [], frozenScopes) === null ? holdAmong(holds, target) : undefined)
 
+/** Leaves out the stops, under which no backstop can move. */
+export const isHeldOrFrozen = (target: RemovalTarget, holds: readonly HoldFacts[], frozenScopes: readonly (string | Stop)[]): boolean =>
+  frozenScopes.includes('*') || frozenScopes.includes(target.scope) || holdAmong(holds, target) !== undefined
+
 const freezeText = (scope: string): string => (scope === '*' ? 'freeze' : `freeze of ${scope}`)
 
 /**

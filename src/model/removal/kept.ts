@@ -11,7 +11,7 @@ import type { Facts, MemberStates, ProviderFacts, Step } from './steps.ts'
 const cascadePolls = 11
 
 /** These mean that the orphan is in use, so its removal is dropped and sweeps evaluate it again. */
-const ofUse: ReadonlySet<SignCode> = new Set(['foreign-cascade', 'attached-elsewhere', 'restarted'])
+const ofUse: ReadonlySet<SignCode> = new Set(['foreign-cascade', 'attached-elsewhere', 'used-elsewhere', 'restarted'])
 
 export const presentAmong = (states: MemberStates): Found[] =>
   states.flatMap(({ state }) => (state.kind === 'present' ? [state.found] : []))
@@ -51,7 +51,8 @@ export const stopIfKept = (facts: Facts, provider: ProviderFacts, present: reado
   const stopping = signsWith(signs, 'group', 'approval', 'doubt')
   const inUse = facts.removal.kind === 'orphan' ? stopping.find(({ code }) => ofUse.has(code)) : undefined
   if (inUse) return dropStep(provider, present, signText(inUse))
-  return stopping.length === 0 ? null : waitFor(stopping)
+  // A discard of the group also deletes its saved members, so the report names them.
+  return stopping.length === 0 ? null : waitFor([...stopping, ...signs.filter(({ code }) => code === 'saved')])
 }
 
 export const signOn = (signs: readonly Sign[], { kind, nativeId }: Member): Sign | undefined =>

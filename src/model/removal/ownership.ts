@@ -12,6 +12,7 @@ export interface Found extends ReadMember {
   launchedAt?: number | null
   attachedAt?: number | null
   version?: string
+  unchecked?: string
   /** Why its signed tag is not this installation's; null if it verifies or none is expected. */
   signatureError: string | null
 }

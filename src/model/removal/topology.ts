@@ -36,8 +36,6 @@ export interface ShapeMember {
   nativeId: string
   /** The native ids of the resources that it is attached to. */
   attachedTo: readonly string[]
-  /** The native ids of the resources that are deleted with it. */
-  takesAlong: readonly string[]
   reportOnly: string | null
 }
 
@@ -95,8 +93,6 @@ const whyRefused = (topology: Topology, member: ShapeMember, members: readonly S
   const ids = new Set(members.map((one) => one.nativeId))
   const gone = new Set(question.gone.flatMap((one) => one.nativeId ?? []))
   if (!topology.order.includes(member.kind)) return `${named(member)} is not a kind that a group can contain`
-  const along = member.takesAlong.find((id) => !ids.has(id) && !gone.has(id))
-  if (along !== undefined) return `deleting ${named(member)} also deletes ${along}, which is outside its group (cascade option)`
   if (question.entrance === 'found' && member.reportOnly !== null) return `${named(member)}: ${member.reportOnly}`
   // An ended lease's machine is deleted whatever it is attached to. A companion that is attached elsewhere is not.
   const outside = member.attachedTo.find((id) => !ids.has(id) && !gone.has(id))

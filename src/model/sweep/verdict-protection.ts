@@ -72,7 +72,6 @@ export const shapeOfGroup = (
     kind: seen.resource.kind,
     nativeId: seen.resource.nativeId,
     attachedTo: isSaved(signs, seen) ? [] : seen.attachedTo,
-    takesAlong: seen.takesAlong ?? [],
     reportOnly: seen.reportOnly,
     seen,
   }))
@@ -134,9 +133,11 @@ const classifyRecords = ({ group, evidence, listed }: Case): Verdict | null => {
 /** The verdict of each sign that has its own, in order. The others are reported with the group's shape. */
 const reasons: readonly (readonly [SignCode, Other])[] = [
   ['keep-label', 'protected.keep'],
+  ['keep-annotation', 'protected.keep'],
   ['possible-keep-label', 'protected.keep'],
   ['expiry-label', 'protected.expiry'],
   ['protection', 'protected.provider'],
+  ['used-elsewhere', 'protected.attached-outside'],
 ]
 
 /** The group's protection, if any. A group with a saved member is still an orphan if it has others, and its removal keeps that member. */

@@ -14,7 +14,7 @@ import { checkBackend } from './doctor.ts'
 import { dedicatedHosts, needsHost, onHosts } from './hosts.ts'
 import { policiesOf } from './policy.ts'
 import { priceOf } from './price.ts'
-import { findInstances, inspectGroup, listRegions, readProtection, readResource } from './read.ts'
+import { findInstances, inspectGroup, listRegions, readProtection, readResource, readDisk } from './read.ts'
 import { manualRemoval, removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
 import { addLabels, grant, rearm, refreshAccess, relabel } from './update.ts'
@@ -61,6 +61,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     kinds,
     locations: [fallbackRegion],
     backstop: 'destroys',
+    backstopReadsLabels: true,
     ssh: true,
     runsSetup: true,
     createIsRepeatable: true,
@@ -117,6 +118,7 @@ export const createAwsProvider = ({ installation, transport }: AwsProviderOption
     },
 
     refreshAccess: async (resource, given, context) => refreshAccess(await open(given, context), resource, context),
+    readDisk: async (machine, id, given, context) => readDisk(await open(given, context), machine, id, context),
     addLabels: async (resource, labels, given, context) => addLabels(await open(given, context), resource, labels, context),
     grant: async (resource, publicKey, given, context) => grant(await open(given, context), resource, publicKey, context),
     rearm: async (resource, seconds, given, context) => rearm(await open(given, context), resource, seconds, context),

@@ -54,6 +54,14 @@ export const readResource = async (account: Account, resource: ResourceIdentity,
   }
 }
 
+export const readDisk = async (
+  account: Account,
+  machine: ResourceIdentity,
+  id: string,
+  context: CallContext,
+): Promise<FoundResource | null> =>
+  kindOfId(id) === 'volume' ? ((await byId(locate(account, machine).ec2, 'volume', id, context))?.found ?? null) : null
+
 export const readProtection = async (account: Account, resource: ResourceIdentity, context: CallContext): Promise<string | null> => {
   const query = { InstanceId: resource.immutableId, Attribute: 'disableApiTermination' } as const
   const answer = await locate(account, resource).ec2.send('DescribeInstanceAttribute', query, context)

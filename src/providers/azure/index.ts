@@ -25,7 +25,7 @@ import { checkBackend } from './doctor.ts'
 import { policiesOf } from './policy.ts'
 import { priceOf } from './price.ts'
 import { usableTypesFirst } from './quota.ts'
-import { findVms, inspectGroup, listGroup, pollOperation, readResource } from './read.ts'
+import { findVms, inspectGroup, listGroup, pollOperation, readResource, readDisk } from './read.ts'
 import { removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
 import { grant, rearm, refreshAccess, relabel } from './update.ts'
@@ -100,6 +100,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
     kinds,
     locations: [defaultRegion],
     backstop: 'stops',
+    backstopReadsLabels: true,
     onMissingMember: 'stop',
     ssh: true,
     runsSetup: true,
@@ -149,6 +150,7 @@ export const createAzureProvider = (tokens: TokenSource = sdkToken): Provider =>
       contradictions: [],
     }),
     read: (resource, given, context) => readResource(open(given, context, resource), resource),
+    readDisk: (machine, id, given, context) => readDisk(open(given, context, machine), id),
     poll: (resource, operation, given, context) => pollOperation(open(given, context, resource), operation),
 
     topology: () => topology,

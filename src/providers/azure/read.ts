@@ -46,6 +46,13 @@ export const readExact = async (arm: Arm, identity: Contract.ResourceIdentity): 
   }
 }
 
+/** The backend's role covers only its own resource group. */
+export const readDisk = async (arm: Arm, id: string): Promise<Contract.FoundResource | null> => {
+  const disks = `${Resources.collectionOf(arm, 'disk')}/`
+  const disk = id.startsWith(disks.toLowerCase()) ? await getExact<ArmResource>(arm, disks + id.slice(disks.length)) : null
+  return disk && Resources.describe(arm, 'disk', disk)
+}
+
 export const addressOf = async (arm: Arm, base: string): Promise<Contract.SshAddress | undefined> => {
   const { privateAddress, user } = arm.config
   const { properties } = (await getExact<ArmResource>(arm, idOf(arm, privateAddress ? 'nic' : 'public-ip', base))) ?? {}

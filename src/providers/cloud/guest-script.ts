@@ -55,7 +55,16 @@ look() {
   [ "$id" = "$owner" ]
 }`
 
-const backstop = `
+/** `labelled` succeeds if the machine has an explicit keep label that its create did not ask for. */
+const labelled = `
+labelled() {
+  kept=$(printf '%s\\n' "$tags" | grep -iE '${explicitKeepPattern}' | grep -civE '^[^=]*= *(${[...denyingWords].join('|')}) *$')
+  asked=$(tag ${requestedKeepLabels})
+  case $asked in '' | *[!0-9]*) asked=0 ;; esac
+  [ "$kept" -gt "$asked" ]
+}`
+
+const backstop = `${labelled}
 due() {
   why='unarmed: there is no backstop tag'
   newest=$(printf '%s\\n' "$tags" | sed -n 's/^${guestTag.backstop}\\([0-9][0-9]*=\\)/\\1/p' | sort -n | tail -n 1)
@@ -64,14 +73,16 @@ due() {
   case $lifetime in '' | *[!0-9]* | ???????????*) return 1 ;; esac
   age_of "$newest"
   why=armed
-  [ "$age" -gt "$lifetime" ] && why='the backstop has expired'
+  [ "$age" -gt "$lifetime" ] || return 1
+  why='kept by a label'
+  ! labelled && why='the backstop has expired'
 }`
 
 /**
  * Gives the guard the tags as its labels file, so that every kind of box decides by the same code. An explicit keep label that the create
  * did not ask for counts as `keep=true`.
  */
-const guarded = (guard: string, provider: string): string => `${guard}
+const guarded = (guard: string, provider: string): string => `${guard}${labelled}
 due() {
   why='unarmed: there is no clock tag'
   clock=$(tag ${guestTag.clock})
@@ -81,10 +92,7 @@ due() {
   {
     printf 'clock %s %s\\n' "$boot" $((clock + age - up - 1))
     printf '%s\\n' "$tags" | grep -E '^(leasehold|provider|keep|state|expires_at)='
-    kept=$(printf '%s\\n' "$tags" | grep -iE '${explicitKeepPattern}' | grep -civE '^[^=]*= *(${[...denyingWords].join('|')}) *$')
-    asked=$(tag ${requestedKeepLabels})
-    case $asked in '' | *[!0-9]*) asked=0 ;; esac
-    [ "$kept" -le "$asked" ] || echo keep=true
+    ! labelled || echo keep=true
     echo end
   } > "$state/${guardFiles.labels}"
   lh_folder=$state lh_here=${provider}

@@ -1,10 +1,11 @@
 /** How a provider describes a resource, and what every call has in common. */
+import type { Dependent } from '../../model/keeping/member.ts'
 import type { BootFailure } from '../../model/provision/boot.ts'
 import type { OperationClass, RateReport } from '../../model/budget.ts'
 import type { GuardState } from '../../model/direct/guard-files.ts'
 import type { ScopeId } from '../../model/ids.ts'
 
-export type { BootFailure }
+export type { BootFailure, Dependent }
 
 /** A backend's configuration, as `parseConfig` returned it. */
 export type Config = Record<string, unknown>
@@ -12,6 +13,8 @@ export type Config = Record<string, unknown>
 export interface CallContext {
   /** Aborts at the call's deadline, or when the worker loses its lock. Pass it to every request. */
   signal: AbortSignal
+  /** Set on periodic reads and listings, which should not spend requests on `dependents`. */
+  skipsDependents?: boolean
   /**
    * For providers that set `countsRequests`: await this before each request to the service. It counts the request against the rate
    * budget of that location and delays it when the budget is used up.
@@ -105,6 +108,12 @@ export interface FoundResource {
   inUse?: string | null
   /** Every label or tag. Null means unreadable, which is different from none. */
   labels?: Record<string, string> | null
+  /** Metadata beside the labels that a person can edit. */
+  annotations?: Record<string, string>
+  /** What is deleted with it and is no member, such as a volume or claim. If that cannot be read, the whole read fails. */
+  dependents?: Dependent[]
+  /** A warning that the credentials lack an optional permission for `dependents`. */
+  unchecked?: string
   /** Of a direct box, whose reads must also include `labels`, even after it has stopped. */
   guard?: GuardState
   /** Why a sweep must not delete it, such as an attachment outside its group. */

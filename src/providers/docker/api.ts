@@ -16,6 +16,8 @@ export interface ListedContainer {
   Labels: Labels | null
   State: string
   HostConfig: { NetworkMode: string }
+  /** By the network's name or id. A container that has never run has no `NetworkID`. */
+  NetworkSettings?: { Networks: Record<string, { NetworkID: string }> | null } | null
   Mounts: { Type: string; Name?: string; Destination: string }[] | null
 }
 export interface Container {

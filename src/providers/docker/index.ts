@@ -19,6 +19,7 @@ import { type Api, type Container, createApis } from './api.ts'
 import { moveClock } from './clock.ts'
 import { type DockerConfig, addressOf, parseDockerConfig } from './config.ts'
 import { createBox } from './create.ts'
+import { readDependents } from './dependents.ts'
 import { directSight, relabelBox } from './direct.ts'
 import { checkEngine } from './doctor.ts'
 import { findBoxes, listBoxes } from './list.ts'
@@ -137,12 +138,13 @@ export const createDockerProvider = ({ installation, environment }: DockerProvid
         return { kind: 'incomplete', why: errorText(error) }
       }
     },
-    async read(resource, given, { signal }) {
+    async read(resource, given, { signal, skipsDependents }) {
       try {
         const { api } = open(given)
         const located = await locate(api, resource, signal)
         if (located.kind !== 'box') return located
-        const found = { ...foundOf(located.box, resource.scope), ...(await directSight(api, located.box, signal)) }
+        const dependents = skipsDependents ? [] : await readDependents(api, located.box, signal)
+        const found = { ...foundOf(located.box, resource.scope), dependents, ...(await directSight(api, located.box, signal)) }
         // Returns the requested identity, because a box without its container is known only by its record.
         return {
           kind: 'present',
@@ -166,7 +168,7 @@ export const createDockerProvider = ({ installation, environment }: DockerProvid
         return { kind: 'unknown', error: errorText(error) }
       }
     },
-    list: (_locations, given, { signal }) => listBoxes(open(given).api, installation, signal),
+    list: (_locations, given, context) => listBoxes(open(given).api, installation, context),
     async rearm(resource, lifetimeSeconds, given, rearming) {
       const { api } = open(given)
       const located = await locate(api, resource, rearming.signal)

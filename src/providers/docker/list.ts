@@ -4,8 +4,9 @@
  */
 import { errorText } from '../../lib/redact.ts'
 import { type ScopeId, isInstallationId } from '../../model/ids.ts'
-import type { Coverage, FindOutcome, ListingItem } from '../contract.ts'
+import type { Coverage, FindOutcome, ListingItem, CallContext } from '../contract.ts'
 import type { Api } from './api.ts'
+import { dependentsOf } from './dependents.ts'
 import { directSight } from './direct.ts'
 import { type Look, type Stray, contradictionOf, foundOf, listedOf, lookAt } from './look.ts'
 import { scopeNow } from './scope.ts'
@@ -33,12 +34,21 @@ const lookWhole = async (api: Api, ref: string | null, signal: AbortSignal): Pro
   return { look, scope }
 }
 
-export async function* listBoxes(api: Api, installation: string | undefined, signal: AbortSignal): AsyncGenerator<ListingItem> {
+export async function* listBoxes(
+  api: Api,
+  installation: string | undefined,
+  { signal, skipsDependents }: CallContext,
+): AsyncGenerator<ListingItem> {
   let items: ListingItem[]
   try {
     const { look, scope } = await lookWhole(api, null, signal)
+    const containers = skipsDependents || look.boxes.length === 0 ? [] : await api.containers({}, signal)
     const resources = await Promise.all(
-      look.boxes.map(async (box) => ({ ...listedOf(box, scope), ...(await directSight(api, box, signal)) })),
+      look.boxes.map(async (box) => ({
+        ...listedOf(box, scope),
+        dependents: dependentsOf(box, containers),
+        ...(await directSight(api, box, signal)),
+      })),
     )
     items = look.strays
       .filter((stray) => !isForeign(stray, installation))

@@ -34,7 +34,7 @@ export interface Look {
   strays: Stray[]
 }
 
-const volumesOf = ({ Mounts: mounts }: Pick<ListedContainer, 'Mounts'>): string[] =>
+export const volumesOf = ({ Mounts: mounts }: Pick<ListedContainer, 'Mounts'>): string[] =>
   (mounts ?? []).flatMap((mount) => (mount.Type === 'volume' && mount.Name !== undefined ? [mount.Name] : []))
 
 /** The name of the container's volume, if it was created with one box's volume and network and its labels agree. */
@@ -50,7 +50,7 @@ export const madeWith = (container: Pick<ListedContainer, 'Mounts' | 'HostConfig
 }
 
 const idText = (id: string): string => id.slice(0, 12)
-const nameOf = (container: ListedContainer): string => container.Names?.[0]?.replace(/^\//, '') ?? idText(container.Id)
+export const nameOf = (container: ListedContainer): string => container.Names?.[0]?.replace(/^\//, '') ?? idText(container.Id)
 
 interface Parts {
   name: PartName

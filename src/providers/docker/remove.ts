@@ -12,16 +12,6 @@ import { note } from './words.ts'
 
 type Ended = RemoveOutcome | null
 
-/** Other containers that use the box's network or volume. Checked before anything is deleted. */
-const usersOf = async (api: Api, box: Box, signal: AbortSignal): Promise<string[]> => {
-  const asked = await Promise.all([
-    ...box.networks.map((one) => api.containers({ network: [one.Id] }, signal)),
-    ...[box.volume, box.guardVolume].flatMap((one) => (one === null ? [] : [api.containers({ volume: [one.Name] }, signal)])),
-  ])
-  const others = asked.flat().filter((one) => one.Id !== box.container?.Id)
-  return [...new Set(others.map((one) => `container ${one.Names?.[0]?.replace(/^\//, '') ?? one.Id.slice(0, 12)}`))].toSorted()
-}
-
 const blocked = (by: string): RemoveOutcome => ({ kind: 'blocked', by })
 
 const removeContainer = async (api: Api, box: Box, graceSeconds: number, signal: AbortSignal): Promise<Ended> => {
@@ -81,8 +71,6 @@ const removeVolume = async (api: Api, box: Box, volume: string, signal: AbortSig
 /** `box` must have just been located by its identity. */
 export const removeBox = async (api: Api, box: Box, graceSeconds: number, signal: AbortSignal): Promise<RemoveOutcome> => {
   try {
-    const [user] = await usersOf(api, box, signal)
-    if (user !== undefined) return blocked(`${user}, which uses its network or volume`)
     const failed =
       (await removeContainer(api, box, graceSeconds, signal)) ??
       (box.guardVolume && (await removeVolume(api, box, box.guardVolume.Name, signal))) ??

@@ -11,7 +11,7 @@ import { checkBackend } from './doctor.ts'
 import { listRegions, listZones } from './list.ts'
 import { policiesOf } from './policy.ts'
 import { priceOf } from './price.ts'
-import { findInstances, inspectGroup, readResource } from './read.ts'
+import { findInstances, inspectGroup, readResource, readDisk } from './read.ts'
 import { manualRemoval, pollRemoval, removeResource } from './remove.ts'
 import { kinds, topology } from './resources.ts'
 import { addLabels, grant, refreshAccess, relabel } from './update.ts'
@@ -97,6 +97,7 @@ export const createGcpProvider = (): Provider => {
 
     refreshAccess: (resource, given, context) => refreshAccess(clientOf(given), resource, context),
     grant: (resource, publicKey, given, context) => grant(clientOf(given), resource, publicKey, context),
+    readDisk: (machine, name, given, context) => readDisk(clientOf(given), machine, name, context),
     addLabels: (resource, labels, given, context) => addLabels(clientOf(given), resource, labels, context),
     relabel: (resource, request, given, context) => relabel(clientOf(given), resource, request, context),
   })

@@ -48,6 +48,11 @@ export const readResource = async (gcp: Gcp, resource: ResourceIdentity, context
   return { kind: 'present', found: why === null ? found : { ...found, guard: { kind: 'unarmed', why } }, contradictions: [] }
 }
 
+export const readDisk = async (gcp: Gcp, machine: ResourceIdentity, name: string, context: CallContext): Promise<FoundResource | null> => {
+  const item = await get(gcp, placeOf(gcp, 'disk', locate(gcp, machine).zone, name), context)
+  return item && describe(gcp, 'disk', item)
+}
+
 type Attempt = Omit<InspectRequest, 'ref'>
 
 /** Finds an attempt's resource by its name, whatever its labels are. */

@@ -37,8 +37,8 @@ const checkPermissions = async (cluster: Cluster, config: KubernetesConfig): Pro
       if (!review.status.allowed) missing.push(`${verb} ${name}`)
     }
   if (missing.length === 0) return ok('permissions', 'every permission of the full Role is granted')
-  // A coordinator runs no commands, sweeps continue without a companion kind, and events only explain a wait.
-  const isOptional = missing.every((one) => /^list (?:secrets|services|events)$| pods\//.test(one))
+  // A coordinator runs no commands, sweeps and deletions continue without companions or claims, and events only explain a wait.
+  const isOptional = missing.every((one) => /^list (?:secrets|services|events)$|^get persistentvolumeclaims$| pods\//.test(one))
   return problem(isOptional ? 'warning' : 'error', 'permissions', `missing permissions: ${missing.join(', ')}`, roleAdvice)
 }
 

@@ -33,6 +33,7 @@ export const createKubernetesProvider = (): Provider => {
     kinds,
     locations: [location],
     backstop: 'destroys',
+    backstopReadsLabels: true,
     exec: true,
     runsSetup: true,
     createIsRepeatable: true,
@@ -72,7 +73,7 @@ export const createKubernetesProvider = (): Provider => {
       found: await findPods(open(given, context), ref, attempt?.attemptToken),
       contradictions: [],
     }),
-    read: (resource, given, context) => readResource(open(given, context), configOf(given), resource),
+    read: (resource, given, context) => readResource(open(given, context), configOf(given), resource, context),
 
     topology: () => topology,
     inspect: async (group, given, context) => ({
@@ -85,7 +86,7 @@ export const createKubernetesProvider = (): Provider => {
       const { context, namespace } = configOf(given)
       return `kubectl delete ${kind} ${nativeId} --namespace ${namespace}${context === null ? '' : ` --context ${quote(context)}`}`
     },
-    list: (_locations, given, context) => listNamespace(open(given, context)),
+    list: (_locations, given, context) => listNamespace(open(given, context), context),
     async mayList(_location, kind, given, context) {
       try {
         await listPage(open(given, context), kind as Kind, { limit: '1' })

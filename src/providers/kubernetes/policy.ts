@@ -1,22 +1,24 @@
 /** Least-privilege Roles for one backend. None needs a cluster-wide permission. */
 import type { AccessPolicy } from '../contract.ts'
+import { claimsResource, ephemeralVolumes } from './claims.ts'
 import type { KubernetesConfig } from './config.ts'
 import { companionsOf, kinds } from './resources.ts'
 
 type Rules = Record<string, string[]>
 
 /** A Role that allows `get` on namespaces covers only its own. */
-const reportRules: Rules = {
+const reportRules = ({ podOverlay }: KubernetesConfig): Rules => ({
   namespaces: ['get'],
   ...Object.fromEntries(kinds.map((kind) => [`${kind}s`, ['list']])),
   pods: ['get', 'list'],
-}
+  ...(ephemeralVolumes(podOverlay).length > 0 ? { [claimsResource]: ['get'] } : {}),
+})
 
 /** Verbs by resource. A WebSocket exec needs `get`, and on newer clusters also `create`. */
 export const fullRules = (config: KubernetesConfig): Rules => {
   const companions = companionsOf(config)
   return {
-    ...reportRules,
+    ...reportRules(config),
     ...Object.fromEntries(['pod', ...companions].map((kind) => [`${kind}s`, ['get', 'list', 'create', 'patch', 'delete']])),
     events: ['list'],
     'pods/exec': ['get', 'create'],
@@ -37,7 +39,7 @@ export const policiesOf = (config: KubernetesConfig): AccessPolicy[] => {
     },
   })
   return [
-    role('report', 'Read-only: sweeps report orphans, and nothing can be created or deleted.', reportRules),
+    role('report', 'Read-only: sweeps report orphans, and nothing can be created or deleted.', reportRules(config)),
     role('full', 'Also creates, enters and deletes pods in the namespace.', fullRules(config)),
   ]
 }

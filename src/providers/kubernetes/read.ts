@@ -1,12 +1,14 @@
 /** Reads of one object, of an attempt's group, and of the whole namespace. */
+import { eachBounded } from '../../lib/bounded.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { CloudError, hasCode, listingFailure } from '../cloud/errors.ts'
 import { allPages, listCell, listUnreferenced, pagesOf } from '../cloud/pages.ts'
 import { ownerTag, productLabel } from '../cloud/tags.ts'
 import type * as Contract from '../contract.ts'
+import { claimReader, type ClaimReader } from './claims.ts'
 import type { Cluster } from './client.ts'
 import { location, type KubernetesConfig } from './config.ts'
-import { companionsOf, container, describe, kinds, nameOf, parseName, type Kind, type KubeObject } from './resources.ts'
+import { companionsOf, container, describe, kinds, nameOf, parseName, type Kind, type KubeObject, type KubeList } from './resources.ts'
 import { boxState, readinessOf, type PodEvent, type Readiness } from './status.ts'
 
 const pageSize = 250
@@ -67,6 +69,7 @@ export const readResource = async (
   cluster: Cluster,
   config: KubernetesConfig,
   identity: Contract.ResourceIdentity,
+  { skipsDependents }: Contract.CallContext,
 ): Promise<Contract.ReadOutcome> => {
   const exact = await readExact(cluster, identity)
   if (exact.is === 'replaced') return { kind: 'replaced', why: exact.why }
@@ -75,24 +78,29 @@ export const readResource = async (
   const { kind, object } = exact
   const boot = kind === 'pod' ? await readReadiness(cluster, object) : {}
   const address = boot.readiness === 'ready' ? { address: await addressOf(cluster, config, identity.scope, object) } : {}
-  return { kind: 'present', found: { ...describe(identity.scope, kind, object), ...boot, ...address }, contradictions: [] }
+  const claims = skipsDependents ? {} : await claimReader(cluster)(object)
+  return { kind: 'present', found: { ...describe(identity.scope, kind, object), ...boot, ...address, ...claims }, contradictions: [] }
 }
 
-interface List {
-  items: KubeObject[] | null
-  metadata: { continue?: string }
-}
-
-export const listPage = (cluster: Cluster, kind: Kind, query: Record<string, string>): Promise<List> =>
+export const listPage = (cluster: Cluster, kind: Kind, query: Record<string, string>): Promise<KubeList> =>
   cluster.send({ verb: 'list', resource: `${kind}s`, query })
 
 /** If its continue token expires, the listing starts again once, and pages may repeat. It ends only if the namespace is still the same. */
-async function* labelled(cluster: Cluster, kind: Kind, labelSelector: string): AsyncGenerator<Contract.ListedResource[]> {
+async function* labelled(
+  cluster: Cluster,
+  kind: Kind,
+  labelSelector: string,
+  claimsOf?: ClaimReader,
+): AsyncGenerator<Contract.ListedResource[]> {
   const scope = await cluster.identify()
   const pages = (): AsyncGenerator<Contract.ListedResource[]> =>
     pagesOf(async (token) => {
       const { items, metadata } = await listPage(cluster, kind, { labelSelector, limit: String(pageSize), continue: token ?? '' })
-      return { items: (items ?? []).map((object) => describe(scope, kind, object)), next: metadata.continue }
+      const described = await eachBounded(items ?? [], 8, async (object) => ({
+        ...describe(scope, kind, object),
+        ...(await claimsOf?.(object)),
+      }))
+      return { items: described, next: metadata.continue }
     })
   try {
     yield* pages()
@@ -126,10 +134,18 @@ export const inspectGroup = async (
   const members = read.flatMap(({ kind, object }) => (object ? [{ kind, object }] : []))
   const dependentsOf = ({ metadata: { uid } }: KubeObject): string[] =>
     members.flatMap(({ object: { metadata } }) => (metadata.ownerReferences?.some((owner) => owner.uid === uid) ? [metadata.name] : []))
-  return members.map(({ kind, object }) => ({ ...describe(scope, kind, object), takesAlong: dependentsOf(object) }))
+  const claimsOf = claimReader(cluster)
+  return Promise.all(
+    members.map(async ({ kind, object }) => ({
+      ...describe(scope, kind, object),
+      takesAlong: dependentsOf(object),
+      ...(await claimsOf(object)),
+    })),
+  )
 }
 
-export async function* listNamespace(cluster: Cluster): AsyncGenerator<Contract.ListingItem> {
-  for (const kind of kinds) yield* listCell({ location, kind }, labelled(cluster, kind, ownerTag.ref), listingFailure)
+export async function* listNamespace(cluster: Cluster, { skipsDependents }: Contract.CallContext): AsyncGenerator<Contract.ListingItem> {
+  const claimsOf = skipsDependents ? undefined : claimReader(cluster)
+  for (const kind of kinds) yield* listCell({ location, kind }, labelled(cluster, kind, ownerTag.ref, claimsOf), listingFailure)
   yield await listUnreferenced(() => allPages(labelled(cluster, 'pod', `${productLabel},!${ownerTag.ref}`)))
 }

@@ -2,6 +2,7 @@
 import { sha256 } from '../../lib/sha256.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
+import { explicitKeepLabels } from '../../model/keeping/explicit-label.ts'
 import type { Topology } from '../../model/removal/topology.ts'
 import { backstopOf } from '../cloud/guest-tags.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
@@ -40,6 +41,12 @@ export const parseName = (kind: Kind, name: string): { pod: string; token: strin
   return pod && token && suffix === suffixes[kind] ? { pod, token } : null
 }
 
+export interface Volume {
+  name: string
+  persistentVolumeClaim?: { claimName: string }
+  ephemeral?: { volumeClaimTemplate?: { metadata?: { labels?: Tags; annotations?: Tags } } }
+}
+
 /** The fields that Leasehold reads, of all kinds. */
 export interface KubeObject extends PodState {
   metadata: {
@@ -54,6 +61,12 @@ export interface KubeObject extends PodState {
     finalizers?: string[]
     ownerReferences?: { kind: string; name: string; uid: string }[]
   }
+  spec?: NonNullable<PodState['spec']> & { volumes?: Volume[] }
+}
+
+export interface KubeList {
+  items: KubeObject[] | null
+  metadata: { continue?: string }
 }
 
 export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): ListedResource & { version: string } => {
@@ -63,11 +76,14 @@ export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): Listed
   const attachedTo = ownerReferences.map((owner) =>
     kind !== 'pod' && owner.kind === 'Pod' && owner.name === parsed?.pod ? owner.name : `${owner.kind}/${owner.name}`,
   )
+  // The others hold the pod's scripts, and controllers keep changing theirs.
+  const keepAnnotations = Object.fromEntries(explicitKeepLabels(annotations ?? {}).map((key) => [key, annotations?.[key] ?? '']))
   const down = kind === 'pod' ? whyDown(object) : null
   return {
     resource: { scope, location, kind, nativeId: name, immutableId: uid, facts: {} },
     tags: ownershipOf(tags),
     labels,
+    annotations: keepAnnotations,
     name: annotations?.[nameAnnotation] ?? name,
     createdAt: Date.parse(creationTimestamp ?? '') || null,
     backstopAt: backstopOf(tags, Date.parse(creationTimestamp ?? '') || null),
@@ -77,7 +93,10 @@ export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): Listed
     attachedTo,
     reportOnly: null,
     // Not the resourceVersion, which also changes with each status report.
-    version: sha256(JSON.stringify([Object.entries(labels).map(String).toSorted(), attachedTo])).slice(0, 16),
+    version: sha256(JSON.stringify([Object.entries(labels).map(String).toSorted(), attachedTo, ...Object.keys(keepAnnotations)])).slice(
+      0,
+      16,
+    ),
     ...(kind === 'pod' && isDirect(tags) ? { guard: down === null ? { kind: 'armed' } : { kind: 'ended', why: down } } : {}),
   }
 }

@@ -14,12 +14,12 @@
 import { errorText } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Provider } from '../contract.ts'
-import { type Client, type Sleep, realSleep, request } from './api.ts'
+import { realSleep, request, type Client, type Sleep } from './api.ts'
 import { type SimulatedConfig, parseSimulatedConfig, storedSimulatedConfig } from './config.ts'
 import { createGroup } from './create.ts'
 import { relabelMachine } from './direct.ts'
 import { checkCloud } from './doctor.ts'
-import { scopeOf } from './found.ts'
+import { scopeOf, listedOf } from './found.ts'
 import { inspectGroup, topologyOf } from './inspect.ts'
 import { findMachines, listResources, mayListCell } from './list.ts'
 import { createOpener } from './opener.ts'
@@ -148,6 +148,11 @@ export const createSimulatedProvider = ({ dataFolder, now, sleep = realSleep }: 
       } catch (error) {
         return { kind: 'unknown', error: errorText(error) }
       }
+    },
+    async readDisk({ location }, id, given, { signal }) {
+      const { client, scope, config } = open(given)
+      const look = await request(client, { operation: 'get', location, kind: 'disk', page: null }, signal, () => client.cloud.look(id))
+      return look?.resource.kind === 'disk' ? listedOf(look, scope, config) : null
     },
     async addLabels(resource, labels, given, { signal }) {
       const { client, scope } = open(given)

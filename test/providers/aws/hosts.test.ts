@@ -240,6 +240,18 @@ withAws('Mac hosts', () => {
     expect((await one.view()).state).toBe('released')
   })
 
+  it('keeps a labelled host available for leases, and releases it once the label is removed', async () => {
+    const one = await open()
+    await one.allocate()
+    one.hosts[0].tags.DoNotDelete = 'true'
+    await one.age()
+    expect(await one.view()).toMatchObject({ state: 'available', releaseAt: null, detail: expect.stringContaining('DoNotDelete') })
+    expect(await one.findings()).toMatchObject([{ code: 'kept', message: expect.stringContaining('The host is billed') }])
+    delete one.hosts[0].tags.DoNotDelete
+    await one.pass(6, 2)
+    expect([(await one.view()).state, await one.findings()]).toEqual(['released', []])
+  })
+
   it('ends the record of a host that someone else released', async () => {
     const one = await open({})
     await one.allocate()

@@ -61,6 +61,14 @@ describe('the backstop of a cloud machine', () => {
     expect(await start(hour, { age: aged(hour, seconds) }).ends()).toBe(ends)
   })
 
+  it.each([
+    [{ DoNotDelete: 'true' }, false],
+    [{ DoNotDelete: 'false' }, true],
+    [{ DoNotDelete: 'true', leasehold_requested: '1' }, true],
+  ])('when it is due, with the labels %j, ends the machine: %s', async (labels, ends) => {
+    expect(await start({ ...hour, ...labels }, { age: aged(hour, 3601) }).ends()).toBe(ends)
+  })
+
   it('obeys the highest order, compared as a number', async () => {
     const [late, current] = [backstopTags(60, 9), backstopTags(3600, 10)]
     expect(await start({ ...current, ...late }, { age: aged(late, 100) }).ends()).toBe(false)

@@ -3,6 +3,8 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { CreateOutcome, CreateRequest, ResourceIdentity } from '../../../src/providers/contract.ts'
 import { partName } from '../../../src/providers/docker/identity.ts'
 import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
+import { answer } from '../../keeping/support.ts'
+import { cloudEngine } from '../../support/cloud-engine.ts'
 import { withDocker } from '../../support/services/docker-suite.ts'
 import { patience } from '../../support/until.ts'
 import { until } from '../process/support.ts'
@@ -92,19 +94,26 @@ withDocker('a box on an Engine', () => {
     }
   })
 
-  it('is left untouched while an unmanaged container uses its network or volume', async () => {
-    const { resource, container, request } = await boxes.make()
-    const guest = await boxes.stranger({ HostConfig: { NetworkMode: resource.immutableId } })
+  it('is kept, in every view, while an unmanaged container uses its network or volume', async () => {
+    const e = await cloudEngine(boxes.provider, 'engine', boxes.config)
+    const { id, ref, cloudImmutableID } = await e.lease()
+    const [container] = (await boxes.ofRef(ref)).containers
+    const guest = await boxes.stranger({ HostConfig: { NetworkMode: cloudImmutableID } })
     const reader = await boxes.stranger({ HostConfig: { NetworkMode: 'none', VolumesFrom: [container] } })
-    expect(await remove(resource)).toMatchObject({ kind: 'blocked', by: expect.stringContaining('container') })
+    const pages = await Array.fromAsync(boxes.provider.list([], boxes.config, context()))
+    const listed = pages.flatMap(({ resources = [] }) => resources).find(({ tags }) => tags.ref === ref)
+    expect(listed.dependents.map(({ usedBy }) => usedBy.length)).toEqual([1, 1])
+    expect(await answer(e, id)).toEqual([expect.stringContaining('Will not be deleted')])
+    await e.end(id)
+    await e.when(id, ({ cleanup }) => cleanup.heldBy?.includes('network'))
     await boxes.call('DELETE', `/containers/${guest}?force=1`)
-    expect((await remove(resource)).kind).toBe('blocked')
-    expect((await stateOf(container)).State.Status).toBe('running')
-    expect(await boxes.exists(reader)).toBe(true)
+    await boxes.call('POST', `/containers/${container}/kill`)
+    await e.when(id, ({ cleanup }) => /^volume [^;]*$/.test(cleanup.heldBy))
+    expect((await boxes.ofRef(ref)).containers).toEqual([container])
     // Control: without them it is deleted.
     await boxes.call('DELETE', `/containers/${reader}?force=1`)
-    expect((await remove(resource)).kind).toBe('gone')
-    expect(await boxes.ofRef(request.ref)).toEqual(none)
+    await e.when(id, ({ cleanup }) => cleanup.state === 'gone')
+    expect(await boxes.ofRef(ref)).toEqual(none)
   })
 
   it('is identified by its ids: it survives a rename, and a container with its name or labels is unmanaged and kept', async () => {

@@ -22,6 +22,9 @@ rules:
   - { apiGroups: [''], resources: [pods/exec], verbs: [get, create] }
   - { apiGroups: [''], resources: [services], verbs: {{ if .ports }}{{ toJson $manage }}{{ else }}[list]{{ end }} }
   - { apiGroups: [''], resources: [secrets], verbs: {{ if .registryAuth }}{{ toJson $manage }}{{ else }}[list]{{ end }} }
+  {{- if .claims }}
+  - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [get] }
+  {{- end }}
   {{- if or .ports .registryAuth }}
   - { apiGroups: [''], resources: [pods/finalizers], verbs: [update] }
   {{- end }}

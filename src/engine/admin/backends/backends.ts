@@ -4,6 +4,7 @@ import { parsePriceTable } from '../../../model/cost.ts'
 import { isMapping } from '../../../lib/mapping.ts'
 import { errorText } from '../../../lib/redact.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
+import { isScratchLabel } from '../../../model/keeping/scratch.ts'
 import { keepTagWarnings } from '../../../model/labels/keep.ts'
 import { missingMemberPolicies } from '../../../model/removal/missing-member.ts'
 import { masked } from '../../../model/settings/shown.ts'
@@ -70,6 +71,14 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
   const onMissingMember = config['onMissingMember'] ?? provider.onMissingMember
   if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
     throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
+  const { scratchLabel } = config
+  if (scratchLabel != null && !isScratchLabel(scratchLabel))
+    throw new LeaseholdError('bad_request', `config: scratchLabel must be KEY=VALUE, not ${JSON.stringify(scratchLabel)}`)
+  if (scratchLabel != null && provider.readDisk === undefined)
+    throw new LeaseholdError(
+      'bad_request',
+      `config: provider ${provider.name} deletes no attached disk with a machine; remove scratchLabel`,
+    )
   const table = parsePriceTable(config)
   const setup = checkSetup(config['setup'], provider)
   try {
@@ -78,6 +87,7 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
     return {
       ...(completed ?? parsed),
       ...table,
+      ...(scratchLabel == null ? {} : { scratchLabel }),
       ...(setup === null ? {} : { setup }),
       ...(onMissingMember == null ? {} : { onMissingMember }),
     }

@@ -2,15 +2,15 @@
 import { redact } from '../../../lib/redact.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
+import { planDiscard, withDiscarded } from '../../../model/keeping/discard.ts'
 import type { Discard } from '../../../model/keeping/record.ts'
-import { findSigns } from '../../../model/keeping/rule.ts'
-import { isDiscardable, remedies, signKey, signText, type Sign } from '../../../model/keeping/signs.ts'
+import { remedies, signKey, signText, type Sign } from '../../../model/keeping/signs.ts'
 import { identityKey, named } from '../../../model/removal/identity.ts'
-import { approvalMs } from '../../../model/sweep/plans.ts'
-import { discardRefusal, type KeepingView } from '../../../model/wire/keeping.ts'
+import { discardRefusal, type KeepingView, type SignView } from '../../../model/wire/keeping.ts'
 import { updateAttempt } from '../../../store/attempts.ts'
 import { wakeRow } from '../../../store/due.ts'
 import { appendEvents } from '../../../store/events.ts'
+import { attemptsKeptBy, recordKeptIds } from '../../../store/watch.ts'
 import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveEndedSlug, resolveKey, type Named } from '../../explain/resolve.ts'
@@ -26,40 +26,71 @@ const refOf = (found: Named): { ref: string | undefined; attemptId: string | nul
   return { ref: found.row.ref ?? (JSON.parse(found.row.evidence) as { ref?: string }).ref, attemptId: found.row.attempt_id }
 }
 
-const resolveGroup = async (context: EngineContext, actor: Actor, key: string): Promise<Watched> => {
+interface Subject {
+  group: Watched
+  /** The resource that the key names; null if it names the group. */
+  nativeId: string | null
+}
+
+const resolveGroup = async (context: EngineContext, actor: Actor, key: string): Promise<Subject> => {
   const now = await context.store.now()
-  const { ref, attemptId } = await context.store.read(async (session) => {
-    const found = await resolveKey(session, actor, key, now)
-    return refOf(found.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : found)
+  const [, location, id = key] = /^[^/\s]+\/([^/\s]+)\/(\S+)$/.exec(key) ?? []
+  const { ref, attemptId, isResource } = await context.store.read(async (session) => {
+    const live = await resolveKey(session, actor, key, now)
+    const found = live.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : live
+    const namesGroup = found.kind === 'owner' ? found.type !== 'resource' : found.kind === 'finding' && found.row.id === key
+    if (found.kind !== 'nothing') return { ...refOf(found), isResource: !namesGroup }
+    // No record has a foreign disk or a claim, and a removal that is kept may not have bound its members.
+    const kept = (await attemptsKeptBy(session, id)).filter(
+      (row) => seesProject(actor, row.project) && row.location === (location ?? row.location),
+    )
+    if (kept.length > 1)
+      throw new LeaseholdError(
+        'bad_request',
+        `"${key}" keeps several boxes (${kept.map((row) => row.instance_id).join(', ')}); detach it at the provider`,
+      )
+    return { ref: kept[0]?.ref, attemptId: kept[0]?.id ?? null, isResource: true }
   })
   const group = ref === undefined ? undefined : await findGroup(context, ref, attemptId)
-  if (group && seesProject(actor, group.attempt.project)) return group
+  if (group && seesProject(actor, group.attempt.project)) return { group, nativeId: isResource ? id : null }
   throw new LeaseholdError('not_found', `"${key}" names no box or resource that still exists; "leasehold findings" lists what is kept`)
 }
 
-const readSigns = async (context: EngineContext, group: Watched, signal: AbortSignal): Promise<{ signs: Sign[]; view: KeepingView }> => {
-  const { attempt, instance, standing } = group
-  const keeping = await readKeeping(context, { ...group, readsProtection: true }, signal)
+const signView = (sign: Sign, discardable: boolean): SignView => ({
+  code: sign.code,
+  text: redact(signText(sign)),
+  remedy:
+    remedies[sign.code] +
+    (sign.foreignId === undefined ? '' : `, or delete it too with "leasehold discard ${sign.foreignId} --reason TEXT"`),
+  discardable,
+})
+
+/** @returns also the discard's signs */
+const readSigns = async (
+  context: EngineContext,
+  { group, nativeId }: Subject,
+  signal: AbortSignal,
+): Promise<{ signs: Sign[]; view: KeepingView }> => {
+  const { attempt, lease, standing } = group
+  const keeping = await readKeeping(context, { ...group, readsProtection: true, isDiscarding: true }, signal)
   if ('error' in keeping) throw new LeaseholdError('backend_unavailable', `could not read ${attempt.ref} at its provider: ${keeping.error}`)
-  const shown = findSigns({ ...keeping, discard: null })
-  // A saved member has further signs once it is to be deleted, such as its attachment to another machine.
-  const uncovered = findSigns({ ...keeping, discard: { signs: shown.map(signKey), until: Infinity } })
-  const signs = [...new Map([...shown, ...uncovered].map((sign) => [`${sign.code} ${signKey(sign)}`, sign])).values()]
+  const { covered, firm, remaining, deletes } = planDiscard(keeping, nativeId)
+  // The answer may name a resource for the next discard.
+  await context.store.write((tx) => recordKeptIds(tx, attempt, [...covered, ...firm, ...remaining]))
   const resources = keeping.members.map(({ resource }) => resource)
   const view = {
     instanceID: attempt.instance_id,
-    name: instance?.name ?? attempt.ref,
+    name: lease?.id ?? attempt.instance_id,
     members: resources.map(named),
-    signs: signs.map((sign) => ({
-      code: sign.code,
-      text: redact(signText(sign)),
-      remedy: remedies[sign.code],
-      discardable: isDiscardable(sign.code),
-    })),
-    fingerprint: sha256(JSON.stringify([attempt.id, resources.map(identityKey).toSorted(), signs.map(signKey).toSorted()])),
+    signs: [...firm.map((sign) => signView(sign, false)), ...covered.map((sign) => signView(sign, true))],
+    remaining: remaining.map((sign) => signView(sign, false)),
+    deletes,
+    fingerprint: sha256(
+      JSON.stringify([attempt.id, resources.map(identityKey).toSorted(), covered.map(signKey).toSorted(), deletes.toSorted()]),
+    ),
     isOrphan: standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up'),
   }
-  return { signs, view }
+  return { signs: covered, view }
 }
 
 /** @throws LeaseholdError forbidden, not_found, backend_unavailable */
@@ -82,11 +113,12 @@ export const discardKept = async (
   requireApprover(actor)
   const reason = input.reason.trim()
   if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
-  const group = await resolveGroup(context, actor, key)
+  const subject = await resolveGroup(context, actor, key)
+  const { group } = subject
   const { attempt, lease, removal } = group
   if (lease && !removal && isInUse(group))
     throw new LeaseholdError('bad_request', `lease ${lease.id} still has this box; end it first with "leasehold stop ${lease.id}"`)
-  const { signs, view } = await readSigns(context, group, signal)
+  const { signs, view } = await readSigns(context, subject, signal)
   const refusal = discardRefusal(view)
   if (refusal !== null) throw new LeaseholdError('bad_request', refusal)
   if (input.fingerprint !== view.fingerprint)
@@ -96,7 +128,7 @@ export const discardKept = async (
     )
   const texts = view.signs.map(({ text }) => text)
   await context.store.write(async (tx) => {
-    const discard: Discard = { signs: signs.map(signKey), until: tx.now + approvalMs }
+    const discard = withDiscarded(JSON.parse(attempt.discard ?? 'null') as Discard | null, signs, tx.now)
     await updateAttempt(tx, attempt.id, { discard: JSON.stringify(discard) })
     if (removal) await wakeRow(tx, 'removals', removal.row.id)
     const about = { project: attempt.project, scope: attempt.scope, ref: attempt.ref, ...(removal ? { removalId: removal.row.id } : {}) }

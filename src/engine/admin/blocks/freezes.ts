@@ -7,7 +7,7 @@ import { everyScope, freeze, listFreezes as list, unfreeze, type FreezeRow } fro
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Session } from '../../../store/store.ts'
 import { requireFull, requireOperator, type Actor } from '../../actor.ts'
-import { postponeForFreeze } from '../../backstop/warnings.ts'
+import { postponeForFreeze, restoreAfterFreeze } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { event } from '../../record.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -91,5 +91,6 @@ export const removeFreeze = async (context: EngineContext, actor: Actor, scope: 
     return frozen
   })
   context.signals.wake('remove')
+  await restoreAfterFreeze(context, scope)
   return freezeView(row)
 }

@@ -11,10 +11,11 @@ import { findProject } from '../../../store/projects.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Tx } from '../../../store/store.ts'
 import { requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
-import { postponeForHold } from '../../backstop/warnings.ts'
+import { postponeForHold, restoreAfterHold } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveLease } from '../../leases/index.ts'
 import { event, type Target } from '../../record.ts'
+import { tooLateWarning } from './hold-late.ts'
 import { ownersOf } from './hold-owner.ts'
 import { parseResourceName, requireLocation, wasSeen } from './hold-target.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -93,7 +94,8 @@ const notSeenYet = (target: string): string =>
   `${target} has never been seen: the hold will apply if it appears, but protects nothing if the name is wrong`
 
 /**
- * A resource that was never seen can be held by name. The answer warns of that, and of a backstop that could not be postponed.
+ * A resource that was never seen can be held by name. The answer warns of that, of a deletion that has begun, and of a backstop that
+ * could not be postponed.
  * @throws LeaseholdError forbidden, not_found, bad_request
  */
 export const addHold = async (context: EngineContext, actor: Actor, input: HoldInput): Promise<HoldView> => {
@@ -134,8 +136,11 @@ export const addHold = async (context: EngineContext, actor: Actor, input: HoldI
     )
     return { row: hold, seen: name === null || exists || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
   })
-  const warning = seen ? await postponeForHold(context, holdView(row)) : notSeenYet(row.target_id)
-  return { ...holdView(row), ...(warning === null ? {} : { warning }) }
+  const hold = holdView(row)
+  const unmoved = seen ? await postponeForHold(context, hold) : notSeenYet(row.target_id)
+  const late = await context.store.read((session) => tooLateWarning(session, hold))
+  const warning = [late, unmoved].filter((one) => one !== null).join('; ')
+  return warning === '' ? hold : { ...hold, warning }
 }
 
 /** @param all include removed and expired holds */
@@ -173,5 +178,6 @@ export const removeHold = async (context: EngineContext, actor: Actor, id: strin
   })
   context.signals.wake('remove')
   context.signals.wake('sweep')
+  await restoreAfterHold(context, holdView(row))
   return holdView(row)
 }
