@@ -1,9 +1,10 @@
 /** Installs a repository's dependencies after a sync, unless the box already has them. */
 import { join } from 'node:path'
-import { Writable } from 'node:stream'
+import { Writable, Readable } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { sha256 } from '../lib/sha256.ts'
+import { shellScript } from '../lib/shell-script.ts'
 import type { Install } from '../model/repo/defaults.ts'
 import { startCommand } from './command.ts'
 import type { Connection } from './connection.ts'
@@ -17,33 +18,7 @@ import { turnFunctions } from './turns.ts'
 const recordFolder = '.leasehold-install'
 const mostOutputBytes = 16_000
 
-/**
- * `$1`: the record's folder. `$2`: a digest of the command. `$3`: the files or patterns, one on a line. Then the command. The files are
- * read in the box and under the lock, because another client may have synced since. The background loop keeps the lock from being taken
- * over. Only the script writes to stdout, once, before it runs the command.
- */
-const installScript = `${turnFunctions}
-_lh_record=$1 _lh_digest=$2 _lh_files=$3
-shift 3
-_lh_state() (
-  echo "$_lh_digest"
-  IFS='
-'
-  for file in $_lh_files; do
-    [ -f "$file" ] || { echo "install.files: $file is not a file in the box; correct the name, or check that it is synced" >&2; exit 1; }
-    echo "$file"
-    { sha256sum || cksum || cat; } < "$file" 2> /dev/null || exit
-  done
-)
-[ -f "$_lh_record/.gitignore" ] || { mkdir -p "$_lh_record" && echo '*' > "$_lh_record/.gitignore"; } || exit
-_lh_take_turn "$_lh_record/turn" || exit
-_lh_wanted=$(_lh_state) || exit
-[ "$_lh_wanted" != "$(cat "$_lh_record/done" 2> /dev/null)" ] || exit 0
-rm -f "$_lh_record/done" || exit
-while kill -0 $$ && echo >> "$_lh_turn/alive"; do sleep 2; done > /dev/null 2>&1 &
-echo installing
-"$@" >&2 || exit
-mkdir -p "$_lh_record" && printf '%s\\n' "$_lh_wanted" > "$_lh_record/done"`
+const installScript = `${turnFunctions}\n${shellScript('./install.sh', import.meta.url)}`
 
 /**
  * Runs at the repository's root. Parallel callers wait for one install.
@@ -69,10 +44,10 @@ export const installIfChanged = async (
     },
   })
   const { result } = startCommand(connection, {
-    words: ['/bin/sh', '-c', installScript, 'install', record, sha256(JSON.stringify(command)), files.join('\n'), ...command],
+    words: ['/bin/sh', '-c', installScript, 'install', record, sha256(JSON.stringify(command)), ...command],
     variables,
     subfolder: isProcessBox(access) ? repositoryRoot(folder) : '',
-    stdio: { stdin: null, stdout, stderr: output.stream },
+    stdio: { stdin: Readable.from([Buffer.from(files.join('\n'))]), stdout, stderr: output.stream },
     signal,
   })
   connection.prepareCommand()

@@ -43,7 +43,7 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
   const { signal, isNew = false, connectTimeoutMs = defaultConnectMs } = options
   const privateFolder = claims.privateFiles(lease.id).folder
   // The caller releases a lease that it created.
-  const advice = isNew ? '' : `; release the lease with "leasehold stop ${lease.slug}"`
+  const advice = isNew ? '' : `; release the lease with "leasehold stop ${lease.id}"`
   const failure = (why: string, code: 'login_failed' | 'box_dead' = 'login_failed'): BoxError =>
     new BoxError(code, cannotEnterText(lease, why) + advice, { why })
 

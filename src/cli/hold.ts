@@ -1,12 +1,11 @@
 /** `leasehold hold add|list|remove`: protects resources from deletion, with a reason and an end time. */
 import type { Command } from 'commander'
+import { claimedLease } from '../box/lease/get.ts'
 import type { HoldView } from '../model/wire/index.ts'
-import { isLeaseId } from '../model/ids.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
-import { getLease } from '../box/lease/get.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
 import { guardNotHeld, relative } from './output/text.ts'
 
@@ -41,7 +40,12 @@ export const define = (command: Command, cli: Cli): void => {
     )
   })
 
-  const remove = command.command('remove').alias('delete').summary('Remove a hold').description('Remove a hold.').argument('<id>')
+  const remove = command
+    .command('remove')
+    .alias('delete')
+    .summary('Remove a hold')
+    .description('Remove a hold.')
+    .argument('<id>', "the hold's ID, or the name of a lease or resource with only one hold")
   withJson(withConnection(remove))
   examples(remove, 'hold remove hd_0190f3c2a1b47d4c8e5f60718293a4b5')
   act(remove, async (flags, id = '') => {
@@ -50,7 +54,7 @@ export const define = (command: Command, cli: Cli): void => {
     const before = flags.json ? undefined : await findHold(client, id)
     const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
     cli.show(flags, body.hold ?? body, () =>
-      before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.\n` : `Removed hold ${id}.\n`,
+      before?.removedAt ? `Hold ${id} was already removed at ${before.removedAt}.\n` : `Removed hold ${body.hold?.id ?? id}.\n`,
     )
   })
 }
@@ -90,10 +94,17 @@ const defineAdd = (command: Command, cli: Cli): void => {
     const session = await cli.session(flags)
     const { client, direct } = session
     const targetType = typeOf(target, flags['type'])
-    const targetID =
-      targetType === 'lease' && !isLeaseId(target) ? (await getLease(client, target, keepClaims(cli, session).store)).id : target
-    const body = { targetType, targetID, reason: flags['reason'], ...(flags['for'] === undefined ? {} : { durationSeconds: flags['for'] }) }
-    const { hold } = (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body })).body
+    const body = {
+      targetType,
+      reason: flags['reason'],
+      ...(flags['for'] === undefined ? {} : { durationSeconds: flags['for'] }),
+    }
+    const add = async (targetID: string): Promise<HoldView> =>
+      (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body: { ...body, targetID } })).body.hold
+    const hold = await add(target).catch(async (error: unknown) => {
+      if (targetType !== 'lease') throw error
+      return add((await claimedLease(error, client, target, keepClaims(cli, session).store)).id)
+    })
     if (direct) cli.warn(guardNotHeld)
     if (hold.warning !== undefined) cli.warn(hold.warning)
     cli.show(

@@ -6,7 +6,7 @@ import { act, type Cli } from './support/cli.ts'
 import { patiently } from './support/http.ts'
 import { defineCreate, defineHeartbeat, defineList, showLease } from './leasing/lease-actions.ts'
 import { describeLease } from './output/lease-text.ts'
-import { getLease, leasePath } from '../box/lease/get.ts'
+import { leasePath, getLeaseToStop } from '../box/lease/get.ts'
 import { examples, withConnection, withDelete, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -46,7 +46,7 @@ const defineRelease = (command: Command, cli: Cli): void => {
   act(command, async (flags, identifier = '') => {
     const session = await cli.session(flags)
     const keeper = keepClaims(cli, session)
-    const id = identifier.startsWith('lh_') ? identifier : (await getLease(session.client, identifier, keeper.store)).id
+    const id = identifier.startsWith('lh_') ? identifier : (await getLeaseToStop(session.client, identifier, keeper.store, cli.warn)).id
     const body = typeof flags['delete'] === 'boolean' ? { delete: flags['delete'] } : {}
     const { lease } = (await session.client.call<{ lease: LeaseView }>('POST', `${leasePath(id)}/release`, { ...patiently, body })).body
     cli.show(flags, lease, () => describeLease(cli, lease))

@@ -50,13 +50,16 @@ const checkBackend = async (client: Client, name: string, project: string | unde
 
 const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<MachineView>[] => [
   { title: 'NAME', cell: (one) => one.name },
+  ...(machines.some(({ name, title = name }) => title !== name)
+    ? [{ title: 'CREATED AS', cell: (one: MachineView) => one.title ?? one.name }]
+    : []),
   { title: 'KIND', cell: (one) => machineKinds[one.kind] },
   { title: 'OWNER', cell: (one) => one.ownerName ?? one.owner },
   ...(machines.some(({ project }) => project !== 'default') ? [{ title: 'PROJECT', cell: (one: MachineView) => one.project }] : []),
   { title: 'BACKEND', cell: (one) => one.backend },
   { title: 'AGE', cell: (one) => briefDuration(Math.max(0, nowMs - Date.parse(one.createdAt))) },
   { title: 'COST/H', cell: (one) => hourlyCell(one.price) ?? 'unknown', align: 'right' },
-  { title: 'ENDED BY', cell: (one) => machineEnds[one.kind] },
+  { title: 'ENDED BY', cell: (one) => one.endedBy ?? machineEnds[one.kind] },
 ]
 
 export const define = (command: Command, cli: Cli): void => {

@@ -168,7 +168,7 @@ const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prep
     ...underInterrupts(interrupts, handle.holder.reporter),
     stdio: cli.io.stdio ?? 'inherit',
     timeoutMs: timeout,
-    download: paths.length === 0 ? null : { paths, to, isNewFolder: downloadTo === null, missing },
+    download: paths.length === 0 ? null : { paths, to, isNewFolder: downloadTo === null, missing, confinement: options.confinement },
   })
   const { downloaded } = result
   if (result.endedBy === 'timeout') cli.say(`the command timed out after ${formatDuration(timeout ?? 0)}`)

@@ -11,7 +11,7 @@ import { CliError, exitCodes } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
 import { backstopWarning, blockedText, describeLease, directRetry, personText, remainingText, retryText } from './output/lease-text.ts'
-import { getLease, hasFailed, waitForRemoval } from '../box/lease/get.ts'
+import { hasFailed, waitForRemoval, getLeaseToStop } from '../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs, releaseOptions } from '../leasing/release.ts'
 
@@ -45,7 +45,7 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   let before: LeaseView
   let released: LeaseView
   try {
-    before = await getLease(client, identifier, keeper.store)
+    before = await getLeaseToStop(client, identifier, keeper.store, cli.warn)
     id = before.id
     const answer = await releaseLease(client, id, body, releaseOptions(before, flags['wait'] !== false && !flags['waitTimeout']))
     for (const warning of answer.warnings ?? []) cli.warn(warning)

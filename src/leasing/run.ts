@@ -8,6 +8,7 @@ import { installIfChanged } from '../box/install.ts'
 import { explainEnd } from '../box/lease/explain-end.ts'
 import { checkAccess, isGone } from '../box/lease/get.ts'
 import { programName, recordRun } from '../box/lease/record-run.ts'
+import type { Confinement } from '../box/transfer/confine.ts'
 import { download, hideFromGit } from '../box/transfer/download.ts'
 import { reportTransfer } from '../box/transfer/report.ts'
 import type { SyncOptions } from '../box/transfer/sync-options.ts'
@@ -35,6 +36,7 @@ export interface DownloadOptions {
   to: string
   /** The folder is new and this run's own, so git should ignore it. */
   isNewFolder: boolean
+  confinement?: Confinement | undefined
   missing: 'fail' | 'skip'
 }
 
@@ -71,11 +73,14 @@ const syncOrCheck = async (context: BoxContext, connection: Connection, options:
 const downloadResults = async (
   { reporter }: BoxContext,
   connection: Connection,
-  { paths, to, isNewFolder, missing: ifMissing }: DownloadOptions,
+  { paths, to, isNewFolder, confinement, missing: ifMissing }: DownloadOptions,
   { subfolder, signal }: { subfolder: string; signal: AbortSignal },
 ): Promise<Downloaded> => {
   try {
-    const downloading = download(connection.shell(signal, subfolder), paths, to, { sharesFiles: isProcessBox(connection.access) })
+    const downloading = download(connection.shell(signal, subfolder), paths, to, {
+      sharesFiles: isProcessBox(connection.access),
+      confinement,
+    })
     const result = await reporter.during('download', downloading)
     if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
     if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }

@@ -1,6 +1,6 @@
 /** Instances: the records of boxes and hosts. A row outlives its resource, until it is compacted. */
 import type { MachineSpec } from '../model/provision/machine.ts'
-import type { Selectable } from 'kysely'
+import { sql, type Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'
 import type { InstanceId, Ref } from '../model/ids.ts'
@@ -60,3 +60,17 @@ export const listInstances = (session: Session, filter: InstanceFilter): Promise
 export const machineOf = ({ machine }: { machine: string | null }): MachineSpec => JSON.parse(machine ?? '{}') as MachineSpec
 
 export const machineColumn = (machine: MachineSpec): string | null => (Object.keys(machine).length === 0 ? null : JSON.stringify(machine))
+
+/** The only existing pool box or host with this name. A box that was created for a lease has its slug as a name, and is not found. */
+export const unleasedByName = async ({ db }: Session, name: string, project: string | null): Promise<InstanceRow | undefined> => {
+  if (!/-[0-9a-f]{6}$/.test(name)) return undefined
+  const rows = await db
+    .selectFrom('instances')
+    .selectAll()
+    .where('name', '=', name)
+    .where(sql<boolean>`state <> 'terminated' and (fleet = ${name.slice(0, -7)} or host_zone is not null)`)
+    .where(sql<boolean>`not exists (select 1 from leases where slug = ${name})`)
+    .$if(project !== null, (query) => query.where('project', '=', project as string))
+    .execute()
+  return rows.length === 1 ? rows[0] : undefined
+}

@@ -23,54 +23,8 @@ export const leaseById = (session: Session, id: string): Promise<LeaseRow | unde
     .where('id', '=', id as LeaseId)
     .executeTakeFirst()
 
-/** Only live, unexpired leases, because a slug can be reused once its lease ends. */
-export const liveLeasesBySlug = (session: Session, slug: string, project: string | null, now: number): Promise<LeaseRow[]> =>
-  session.db
-    .selectFrom('leases')
-    .selectAll()
-    .where('slug', '=', slug)
-    .where('state', 'in', ['provisioning', 'active'])
-    .where('expires_at', '>', now)
-    .$if(project !== null, (query) => query.where('project', '=', project as string))
-    .execute()
-
 /** A literal, to match the partial index. With parameters, SQLite would scan all leases of the project. */
 const isLiveText = sql<boolean>`state in ('provisioning', 'active')`
-
-/** The newest lease that ever had the slug. */
-export const newestLeaseBySlug = (session: Session, slug: string, project: string | null): Promise<LeaseRow | undefined> =>
-  session.db
-    .selectFrom('leases')
-    .selectAll()
-    .where('slug', '=', slug)
-    .$if(project !== null, (query) => query.where('project', '=', project as string))
-    .orderBy('created_at', 'desc')
-    .orderBy('id', 'desc')
-    .limit(1)
-    .executeTakeFirst()
-
-/** The ended or expired leases with this slug whose box is retained, or was ordered deleted and may still exist. Newest first. */
-export const lingeringLeasesBySlug = (session: Session, slug: string, project: string | null, now: number): Promise<LeaseRow[]> =>
-  session.db
-    .selectFrom('leases')
-    .innerJoin('instances', (join) => join.onRef('instances.id', '=', 'leases.instance_id').onRef('instances.lease_id', '=', 'leases.id'))
-    .selectAll('leases')
-    .where('leases.slug', '=', slug)
-    .$if(project !== null, (query) => query.where('leases.project', '=', project as string))
-    .where(sql<boolean>`(leases.state not in ('provisioning', 'active') or leases.expires_at <= ${now})`)
-    .where(sql<boolean>`(instances.state = 'terminating' or (leases.release_deletes is not null and instances.state <> 'terminated'))`)
-    .orderBy('leases.created_at', 'desc')
-    .orderBy('leases.id', 'desc')
-    .execute()
-
-export const slugIsLive = async (session: Session, project: string, slug: string): Promise<boolean> =>
-  (await session.db
-    .selectFrom('leases')
-    .select('id')
-    .where('project', '=', project)
-    .where('slug', '=', slug)
-    .where(isLiveText)
-    .executeTakeFirst()) !== undefined
 
 export const liveLeases = (session: Session, project: string): Promise<Pick<LeaseRow, 'owner' | 'state' | 'expires_at'>[]> =>
   session.db.selectFrom('leases').select(['owner', 'state', 'expires_at']).where('project', '=', project).where(isLiveText).execute()

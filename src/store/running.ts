@@ -72,6 +72,9 @@ export interface MachineRow extends PriceColumns {
   subject: string
   subject_type: 'lease' | 'instance' | 'resource'
   started_at: number
+  attempt_id: string
+  /** The resource key of a machine that is not its instance's current one. */
+  stray_key: string | null
 }
 
 export interface MachineFilter {
@@ -95,7 +98,7 @@ const sortColumns: Record<Exclude<MachineSort, 'owner'>, string> = {
 }
 
 export const listMachineRows = async ({ db }: Session, project: string | null, filter: MachineFilter): Promise<MachineRow[]> => {
-  const common = sql`a.project, a.backend, a.price_micros, a.price_currency, a.price_source`
+  const common = sql`a.id as attempt_id, a.project, a.backend, a.price_micros, a.price_currency, a.price_source`
   const pattern = `%${filter.search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
   const conditions = [
     sql`1 = 1`,
@@ -110,9 +113,10 @@ export const listMachineRows = async ({ db }: Session, project: string | null, f
   const query = sql<MachineRow>`select * from (
       select ${common}, ${kind} as kind, ${owner} as owner, case when ${ofLease} then s.slug else i.name end as name, a.location, a.native_id,
         case when ${ofLease} then s.id else i.id end as subject, case when ${ofLease} then 'lease' else 'instance' end as subject_type,
-        coalesce(a.called_at, a.opened_at) as started_at
+        coalesce(a.called_at, a.opened_at) as started_at,
+        case when a.id <> i.attempt_id then i.provider || '/' || a.location || '/' || a.native_id end as stray_key
       from ${bound(project)} and ${exists}
-      union all select ${common}, 'orphan', o.owner, o.name, o.location, o.native_id, o.target, 'resource', coalesce(a.called_at, a.opened_at)
+      union all select ${common}, 'orphan', o.owner, o.name, o.location, o.native_id, o.target, 'resource', coalesce(a.called_at, a.opened_at), null
       from ${orphaned(project)}
     ) machines where ${sql.join(conditions, sql` and `)}
     order by ${filter.sort === 'owner' ? ownerName : sql.ref(sortColumns[filter.sort])} ${filter.order === 'asc' ? sql`asc` : sql`desc`} nulls last, native_id, subject

@@ -143,6 +143,25 @@ describe('a direct lease', slow, () => {
     expect([(await world.cleanup()).reasons, world.cloud.all()]).toEqual([['create_interrupted'], []])
   })
 
+  it('cedes its slug once it has expired, and a repeated stop does not reach it', async () => {
+    const world = directWorld()
+    const first = await world.warmup('--slug same --ttl 10m')
+    world.sql('update clock set offset_ms = 3600000')
+    expect(JSON.parse((await world.run('warmup --provider simulated --slug same --json')).out).slug).toBe('same')
+    expect(await world.run('stop same')).toMatchObject(says(0, first.id))
+    expect(await world.run('stop same')).toMatchObject(says(4, first.id))
+    expect(world.machines()).toContain(first.cloudID)
+  })
+
+  it('can be retained after a hold has blocked its deletion', async () => {
+    const world = directWorld()
+    const { id, cloudID } = await world.warmup()
+    await world.run(`hold add ${id} --reason evidence`)
+    await world.run(`stop ${id} --no-wait`)
+    expect(await world.json(`stop ${id} --retain`)).toMatchObject({ releaseDeletesServer: false })
+    expect(world.cloud.get(cloudID).tags.keep).toBe('true')
+  })
+
   it('is not resolved by a slug that two claims share', async () => {
     const world = directWorld()
     const first = await world.warmup('--slug same --keep')

@@ -130,6 +130,7 @@ eachStore('the short answer', (open) => {
     expect([...text.matchAll(/^(?:Result|Then): +(.*)/gm)].map(([, line]) => line).join(' ')).toMatch(result)
     const steps = /^Next:(.*)^Evidence:/ms.exec(text)?.[1] ?? ''
     expect(steps).toMatch(next)
+    expect(steps).not.toContain('#')
     expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(10)
     const coordinator = await startCoordinator()
     const box = sandbox(coordinator.url)
@@ -138,7 +139,7 @@ eachStore('the short answer', (open) => {
       await coordinator.close()
     })
     // The empty coordinator knows none of the IDs, but each command must parse.
-    for (const [, line = ''] of steps.matchAll(/^ +leasehold (.*?) +#/gm)) expect((await box.run(line.split(' '))).status, line).not.toBe(2)
+    for (const [, line = ''] of steps.matchAll(/: {2}leasehold (.*)$/gm)) expect((await box.run(line.split(' '))).status, line).not.toBe(2)
     expect(explanationText(cli, view, true)).toMatch(/^TIME +SOURCE +EVIDENCE\n\d{4}-/m)
   })
 
@@ -171,7 +172,7 @@ eachStore('the short answer', (open) => {
       const w = await world()
       const text = async (id: string): Promise<string> => shortReceiptText(cli, await readReceipt(w.engine.context, root, id))
       const lease = await leaseOn(w.engine, long)
-      expect(await text(lease.id)).toMatch(/^Result: +nothing was deleted.*\nNext: +leasehold explain lh_/m)
+      expect(await text(lease.id)).toMatch(/^Result: +nothing was deleted.*\nNext: .*: +leasehold explain lh_/m)
       const done = await text(await released(w, lease, 'gone'))
       expect(done).toMatch(/^Result: +Deleted by Leasehold.*12:00:00.*^Reason: .*\[released\].*^Next: +No action.*--verbose$/ms)
       expect(done.split('\n').length).toBeLessThanOrEqual(10)

@@ -250,6 +250,6 @@ describe('the slug of a lease that has failed', () => {
     Object.assign(coordinator.leases.get(id), { state: 'failed', endedAt: '2030-01-01T00:00:00.000Z' })
     expect((await box.run(['heartbeat', 'lost'])).err).toContain('the lease has ended')
     await box.run(['hold', 'add', 'lost', '--reason', 'rescue the disk'])
-    expect(coordinator.calls('POST', /holds/)).toMatchObject([{ body: { targetType: 'lease', targetID: id } }])
+    expect(coordinator.calls('POST', /holds/)).toMatchObject(['lost', id].map((targetID) => ({ body: { targetType: 'lease', targetID } })))
   })
 })

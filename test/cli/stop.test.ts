@@ -39,6 +39,13 @@ describe('lease release and stop', () => {
     expect(coordinator.calls('POST', /\/release$/).map((seen) => seen.body)).toEqual([body])
   })
 
+  it.each([true, false])('takes an ended slug from its claim only if that lease is the newest (%s)', async (isNewest) => {
+    const { id } = await warm('--slug', 'exp')
+    const body = { error: 'not_found', message: 'ended', newestLeaseID: isNewest ? id : 'lh_000000000002' }
+    coordinator.override = ({ path }) => (path === '/v1/leases/exp' ? { status: 404, body } : null)
+    expect([(await box.run(['stop', 'exp'])).status, coordinator.calls('POST', /release$/).length]).toEqual(isNewest ? [0, 1] : [4, 0])
+  })
+
   it.each(['lease', 'admin'])('%s release refuses --no-delete with --delete, and sends nothing', async (group) => {
     const { status, err } = await box.run([group, 'release', (await warm()).id, '--no-delete', '--delete'])
     expect([status, err, coordinator.calls('POST', /\/release$/)]).toEqual([2, expect.stringContaining('--delete and --no-delete'), []])

@@ -188,7 +188,13 @@ eachStore('event retention', (open) => {
     await advance(store, dayMs)
     const end = await expireEvents({ store }, 0)
     expect(end).not.toBe('')
+    // The kept events become deletable, but lie before the cursor.
+    await store.write(({ db }) => db.updateTable('events').set({ code: 'lease.cancelled' }).execute())
+    const kept = (await codes(store)).length
     expect(await expireEvents({ store }, 0, end, never)).toBe(end)
+    expect(await codes(store)).toHaveLength(kept)
+    await expireEvents({ store }, 0, '', never)
+    expect((await codes(store)).length).toBeLessThan(kept)
     // A pass that is asked to stop reads nothing.
     expect(await expireEvents({ store }, 0, '', () => true)).toBe('')
   })

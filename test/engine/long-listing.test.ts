@@ -42,7 +42,7 @@ eachStore('a listing of very many resources', (open) => {
       reportOnly: null,
     }))
     let reading = 0
-    let longest = 0
+    let processed = 0
     const slow: typeof store = {
       dialect: store.dialect,
       description: store.description,
@@ -60,12 +60,19 @@ eachStore('a listing of very many resources', (open) => {
       },
     }
     const underWay: number[] = []
+    const processedBefore: number[] = []
     provider.locationsOf = () => ['local']
     provider.list = async function* () {
       for (let page = 0; page < pages; page++) {
         underWay.push(reading)
-        const resources = listed.slice(page * pageSize, (page + 1) * pageSize)
-        longest = Math.max(longest, resources.length)
+        processedBefore.push(processed)
+        const resources = listed.slice(page * pageSize, (page + 1) * pageSize).map((one) => ({
+          ...one,
+          get tags() {
+            processed = Math.max(processed, page + 1)
+            return one.tags
+          },
+        }))
         yield { type: 'page', location: 'local', kind: 'box', resources }
       }
       yield { type: 'coverage', coverage: { location: 'local', kind: 'box', state: { kind: 'complete' }, pages } }
@@ -76,7 +83,7 @@ eachStore('a listing of very many resources', (open) => {
     const inspection = await inspect(context, work, new AbortController().signal)
     expect(inspection).toMatchObject({ kind: 'inspected', seen: pages * pageSize })
     expect(underWay).toEqual(Array.from({ length: pages }, () => 0))
-    expect(longest).toBe(pageSize)
+    expect(processedBefore).toEqual(Array.from({ length: pages }, (_, page) => page))
     // Clearly tracked resources are discarded page by page.
     expect(inspection.kind === 'inspected' && inspection.listing.kept).toEqual([])
   })

@@ -38,9 +38,17 @@ describe('settings', () => {
 
   it('prefer flags to the environment, the environment to the file, the file to the default, and report the origin', () => {
     const environment = { LEASEHOLD_PORT: '2' }
-    expect(resolve({ flags: { port: '1' }, environment, file: file('port', 3, 9) }).port).toEqual({ value: 1, origin: 'flag --port' })
-    expect(resolve({ environment, file: file('port', 3, 9) }).port).toEqual({ value: 2, origin: 'environment LEASEHOLD_PORT' })
-    expect(resolve({ file: file('port', 3, 9) }).port).toEqual({ value: 3, origin: 'file /etc/leasehold.yml:9' })
+    expect(resolve({ flags: { port: '1' }, environment, file: file('port', 3, 9) }).port).toEqual({
+      value: 1,
+      from: 'flag',
+      origin: 'flag --port',
+    })
+    expect(resolve({ environment, file: file('port', 3, 9) }).port).toEqual({
+      value: 2,
+      from: 'environment',
+      origin: 'environment LEASEHOLD_PORT',
+    })
+    expect(resolve({ file: file('port', 3, 9) }).port).toEqual({ value: 3, from: 'file', origin: 'file /etc/leasehold.yml:9' })
   })
 
   it('treat an empty environment variable as unset', () => {
@@ -105,10 +113,10 @@ describe('the settings of applications', () => {
   it('come from the file, the environment and flags like all others, and paths are relative to where they were set', () => {
     const environment = { LEASEHOLD_APPSET_REPO: 'https://git.example.org/ops', LEASEHOLD_CONTROLLER_ID: 'prod' }
     const settings = resolve({ environment, flags: { appsetIntervalSeconds: '5m' }, file: file('appsetFile', 'apps.yaml', 3) })
-    expect(settings.appsetFile).toEqual({ value: '/file/apps.yaml', origin: 'file /etc/leasehold.yml:3' })
+    expect(settings.appsetFile).toEqual({ value: '/file/apps.yaml', from: 'file', origin: 'file /etc/leasehold.yml:3' })
     expect(settings.appsetRepo.value).toBe('https://git.example.org/ops')
-    expect(settings.controllerId).toEqual({ value: 'prod', origin: 'environment LEASEHOLD_CONTROLLER_ID' })
-    expect(settings.appsetIntervalSeconds).toEqual({ value: 300, origin: 'flag --appset-interval' })
+    expect(settings.controllerId).toEqual({ value: 'prod', from: 'environment', origin: 'environment LEASEHOLD_CONTROLLER_ID' })
+    expect(settings.appsetIntervalSeconds).toEqual({ value: 300, from: 'flag', origin: 'flag --appset-interval' })
     expect(resolve().controllerId.value).toBe('default')
   })
 

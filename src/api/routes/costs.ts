@@ -41,7 +41,9 @@ const row = closed({
 })
 const machine = closed({
   kind: machineKind,
-  name: text(),
+  name: text({ description: 'Resolves to this machine: an unambiguous slug, or else an id.' }),
+  title: Type.Optional(text({ description: 'Its slug or box name, which may mean another machine by now.' })),
+  endedBy: Type.Optional(text()),
   project: text(),
   owner: textOrNull(),
   ownerName: ownerName(),

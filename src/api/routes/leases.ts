@@ -15,6 +15,7 @@ import {
   putLease,
   releaseLease,
   settledLease,
+  resolveForStop,
   type Created,
 } from '../../engine/leases/index.ts'
 import { inHaste } from '../../lib/turns.ts'
@@ -208,11 +209,16 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         summary: 'Read a lease',
         tags,
         params: leaseKey,
-        querystring: nothing,
-        response: answers({ 200: oneLease('The lease.') }),
+        querystring: closed({
+          for: may(Type.Enum(['stop'], { description: 'Resolves a slug as a release would, with its refusals and warnings.' })),
+        }),
+        response: answers({ 200: answer('The lease.', { lease: ref(Lease), warnings: may(Type.Array(text())) }) }),
       },
     },
-    async (request) => ({ lease: await getLease(context, request.actor, request.params.id) }),
+    async ({ actor, params, query }) => {
+      const { id, warnings } = query.for ? await resolveForStop(context, actor, params.id) : { id: params.id, warnings: [] }
+      return { lease: await getLease(context, actor, id), ...(warnings.length > 0 && { warnings }) }
+    },
   )
 
   app.post(
@@ -284,11 +290,13 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
       },
     },
     async (request, reply) => {
-      const released = await releaseLease(context, request.actor, request.params.id, withoutNulls(request.body))
+      const { id, warnings } = await resolveForStop(context, request.actor, request.params.id)
+      const released = await releaseLease(context, request.actor, id, withoutNulls(request.body))
       const warning = await postponeForRetention(context, released)
       const ms = Math.min(waitMs, preferredWaitMs(request.headers['prefer']))
       const lease = await settled(wiring, reply, released, ms, ({ cleanup }) => !isCleaningUp(cleanup.state))
-      return { lease, ...(warning === null ? {} : { warnings: [warning] }) }
+      if (warning !== null) warnings.push(warning)
+      return { lease, ...(warnings.length > 0 && { warnings }) }
     },
   )
 

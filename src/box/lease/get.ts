@@ -13,32 +13,66 @@ export { hasFailed, removalIsFinal, waitForRemoval } from '../../client/removal.
 const slugAdvice = '("leasehold list --all" shows the ids)'
 
 /**
- * By id or slug. The API resolves the slug of a lease that is live or being deleted, and a local claim may know the id of another. An id is
- * never looked up as a slug.
+ * After a 404, a local claim may stand for an ended lease, but only for the one that the coordinator says the slug means.
+ * @throws `error`, or a clearer one, if none does
  */
-export const getLease = async (client: Client, identifier: string, claims?: ClaimStore, signal?: AbortSignal): Promise<LeaseView> => {
-  const options = { ...patiently, signal }
-  try {
-    return (await client.get<{ lease: LeaseView }>(leasePath(identifier), options)).lease
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404 || client.url === directAddress) throw error
-    const known = claims?.list().claims.filter((claim) => claim.slug === identifier || claim.leaseID === identifier) ?? []
-    if (known.length > 0 && known.every(isDirectClaim))
-      throw new ApiError(404, {
-        ...error.answer,
-        message: `"${identifier}" is a direct lease, unknown to the coordinator: add --direct`,
-      })
-    if (isLeaseId(identifier)) throw error
-    const unknown = new ApiError(404, { ...error.answer, message: `${error.answer.message} ${slugAdvice}` })
-    const here = known.filter((claim) => claim.coordinator === client.url)
-    // Another address may be another replica of the same database.
-    const [claim, ...more] = here.length > 0 ? here : known.filter((one) => !isDirectClaim(one))
-    if (claim === undefined || more.length > 0) throw unknown
-    const { lease } = await client.get<{ lease: LeaseView }>(leasePath(claim.leaseID), options).catch((second: unknown) => {
-      throw second instanceof ApiError && second.status === 404 && here.length === 0 ? unknown : second
+export const claimedLease = async (
+  error: unknown,
+  client: Client,
+  identifier: string,
+  claims?: ClaimStore,
+  signal?: AbortSignal,
+): Promise<LeaseView> => {
+  if (!(error instanceof ApiError) || error.status !== 404 || client.url === directAddress) throw error
+  const known = claims?.list().claims.filter((claim) => claim.slug === identifier || claim.leaseID === identifier) ?? []
+  if (known.length > 0 && known.every(isDirectClaim))
+    throw new ApiError(404, {
+      ...error.answer,
+      message: `"${identifier}" is a direct lease, unknown to the coordinator: add --direct`,
     })
-    if (lease.slug !== identifier) throw unknown
+  if (isLeaseId(identifier)) throw error
+  const unknown = new ApiError(404, { ...error.answer, message: `${error.answer.message} ${slugAdvice}` })
+  const here = known.filter((claim) => claim.coordinator === client.url)
+  // Another address may be another replica of the same database.
+  const [claim, ...more] = here.length > 0 ? here : known.filter((one) => !isDirectClaim(one))
+  // Older coordinators do not say.
+  const { newestLeaseID = claim?.leaseID } = error.answer
+  if (claim === undefined || more.length > 0 || claim.leaseID !== newestLeaseID) throw unknown
+  const { lease } = await client.get<{ lease: LeaseView }>(leasePath(claim.leaseID), { ...patiently, signal }).catch((second: unknown) => {
+    throw second instanceof ApiError && second.status === 404 && here.length === 0 ? unknown : second
+  })
+  if (lease.slug !== identifier) throw unknown
+  return lease
+}
+
+/** By id or slug. */
+export const getLease = async (client: Client, identifier: string, claims?: ClaimStore, signal?: AbortSignal): Promise<LeaseView> => {
+  try {
+    return (await client.get<{ lease: LeaseView }>(leasePath(identifier), { ...patiently, signal })).lease
+  } catch (error) {
+    return claimedLease(error, client, identifier, claims, signal)
+  }
+}
+
+/** The lease that a release of this name ends. Release it by its id, so that a retry cannot reach another. */
+export const getLeaseToStop = async (
+  client: Client,
+  identifier: string,
+  claims: ClaimStore,
+  warn: (text: string) => void,
+): Promise<LeaseView> => {
+  if (isLeaseId(identifier)) return getLease(client, identifier, claims)
+  try {
+    const { lease, warnings = [] } = await client.get<{ lease: LeaseView; warnings?: string[] }>(leasePath(identifier), {
+      ...patiently,
+      query: { for: 'stop' },
+    })
+    for (const warning of warnings) warn(warning)
     return lease
+  } catch (error) {
+    // An older coordinator refuses the query.
+    const isRefused = error instanceof ApiError && error.code === 'bad_request'
+    return isRefused ? getLease(client, identifier, claims) : claimedLease(error, client, identifier, claims)
   }
 }
 

@@ -4,6 +4,7 @@ import { join, posix } from 'node:path'
 import type { ReadEntry } from 'tar'
 import { counted } from '../../lib/counted.ts'
 import { parentOf } from '../../model/repo/sync.ts'
+import { checkDestination, confinedAdvice, isInGitFolder, isInWorkTree, type Confinement } from './confine.ts'
 import { findOnBox, type Found, packOnBox } from './download-steps.ts'
 import type { Shell } from '../script.ts'
 import { isStaged } from './merge.ts'
@@ -51,7 +52,7 @@ interface Saved {
 
 /** Nothing reaches `folder` unless the whole archive has arrived. @returns the links that the archive listed */
 const extractInto = async (
-  { folder, stage }: { folder: string; stage: string },
+  { folder, stage, isConfined }: { folder: string; stage: string; isConfined: boolean },
   input: AsyncIterable<Uint8Array>,
   tops: ReadonlySet<string>,
   saved: Saved,
@@ -66,6 +67,10 @@ const extractInto = async (
     const path = wanted(name)
     if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
     if (isStaged(path)) return false
+    if (isConfined && isInGitFolder(path)) {
+      saved.skipped.set(path, `inside .git; ${confinedAdvice}`)
+      return false
+    }
     // Build tools make their outputs read-only, which would block the next download and the deletion of this one.
     if (entry.mode !== undefined) entry.mode = (entry.mode & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
     const isFile = entry.type === 'File' || (entry.type === 'Link' && files.has(wanted(entry.linkpath ?? '') ?? ''))
@@ -93,12 +98,19 @@ export const download = async (
   box: Shell,
   requests: readonly string[],
   folder: string,
-  { caller = '--download', sharesFiles = false }: { caller?: '--download' | 'cp'; sharesFiles?: boolean } = {},
+  {
+    caller = '--download',
+    sharesFiles = false,
+    confinement,
+  }: { caller?: '--download' | 'cp'; sharesFiles?: boolean; confinement?: Confinement | undefined } = {},
 ): Promise<Transferred & { files: number; missing: string[]; unsaved: string[]; hasMatch: boolean }> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
   const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map() }
   const packed: string[] = []
+  if (confinement) checkDestination(folder, confinement)
+  const isOutside = (path: string): boolean =>
+    sharesFiles && confinement?.reads === 'work-tree' && !isInWorkTree(join(home, path), confinement)
   mkdirSync(folder, { recursive: true })
   // Extracting a file onto itself would corrupt it.
   const inPlace = new Set(requested.map(({ path }) => path).filter((path) => sharesFiles && isSame(join(home, path), join(folder, path))))
@@ -109,6 +121,7 @@ export const download = async (
     for (const { path, kind, real } of next) {
       if (kind === 'dangling') saved.skipped.set(path, 'a link without a target')
       else if (kind === 'special') saved.skipped.set(path, 'a special file')
+      else if (isOutside(path)) saved.skipped.set(path, `outside the work tree; ${confinedAdvice}`)
       else if (isCovered(path, folders)) continue
       else if (kind === 'file') files.add(path)
       else if (isFirst || requested.some((one) => isWithin(one.path, path))) packed.push((folders.add(path), real))
@@ -124,7 +137,8 @@ export const download = async (
     for (const [tops, paths, mode] of archives) {
       const fetch = (stage: string) =>
         packOnBox(box, paths, { compression, links: mode }, async (input) => {
-          for (const link of await extractInto({ folder, stage }, input, tops, saved)) links.push(link)
+          for (const link of await extractInto({ folder, stage, isConfined: confinement !== undefined }, input, tops, saved))
+            links.push(link)
         })
       for (const [name, why] of paths.length === 0 ? [] : await withStage(folder, fetch)) {
         const path = relativePath(name) ?? name

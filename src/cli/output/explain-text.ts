@@ -1,4 +1,5 @@
 /** An explanation as text: the result, the reason and the next commands; with --verbose also the evidence. */
+import { stepLine } from '../../model/explain/next-step.ts'
 import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import { labelled, printable, readableTimes } from './text.ts'
@@ -27,7 +28,7 @@ export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: Explan
       tree.fact.replace(/^([\w-]+)(?: \(([^)]+)\))?: (.*)$/s, (_, verdict, code, text) => `${text} [${code ?? verdict}]`),
     ]),
     ...labelled('Blocked by:', more > 0 ? [...blockers, `and ${more} more`] : blockers),
-    ...labelled('Next:', next),
+    ...labelled('Next:', next.map(stepLine)),
     ...labelled(note === change ? 'Changes with:' : 'Note:', verbose || next.length === 0 ? [note] : []),
     ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose`]),
   ]

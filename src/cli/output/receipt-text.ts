@@ -1,5 +1,6 @@
 /** A receipt as text: a short answer, or the full audit trail. Times are the coordinator's, as recorded. */
 import { counted } from '../../lib/counted.ts'
+import { stepLine } from '../../model/explain/next-step.ts'
 import { responseText } from '../../model/removal/state.ts'
 import type {
   ReceiptCallView,
@@ -183,7 +184,7 @@ export const shortReceiptText = (cli: Pick<Cli, 'fields'>, receipt: ReceiptView)
     ),
     ...(newest ? removalFields(newest) : []),
     ...labelled('Discarded:', (receipt.discards ?? []).map(discardText)),
-    ['Next:', nextStep(receipt)],
+    ['Next:', stepLine(nextStep(receipt))],
     ...labelled('Evidence:', newest ? [`leasehold receipt ${receipt.key} --verbose`] : []),
   ]
   const subject = `${receipt.subject}${older.length > 0 ? ' (details of the newest removal)' : ''}`

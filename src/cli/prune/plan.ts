@@ -18,7 +18,7 @@ const planText = (plan: ApplicationPlanView): string => {
     plan.refused.length > 0
       ? 'a sync would be refused and would change nothing\n'
       : plan.changes
-        ? `leasehold swarm apply ${plan.application} --approve ${plan.hash}  # applies exactly this plan\n`
+        ? `To apply exactly this plan:\nleasehold swarm apply ${plan.application} --approve ${plan.hash}\n`
         : 'no changes\n'
   return `${printable(head.trimEnd())}\n${printableLines(plan.text)}${next}`
 }

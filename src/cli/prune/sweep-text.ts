@@ -25,9 +25,9 @@ export const explainedText = (item: PruneItemView): string =>
     ...itemLines(item),
     ...item.proof.map((one) => `  because ${one}`),
     ...(['quarantine', 'waiting', 'begun', 'scaled'].includes(item.stage)
-      ? [`leasehold hold add ${item.target} --reason TEXT  # protects it from deletion`]
+      ? ['To protect it from deletion:', `leasehold hold add ${item.target} --reason TEXT`]
       : []),
-    ...(item.removal === null ? [] : [`leasehold receipt ${item.removal}  # shows the audit trail`]),
+    ...(item.removal === null ? [] : ['To see the audit trail:', `leasehold receipt ${item.removal}`]),
   ])
 
 export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => {
@@ -38,6 +38,6 @@ export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => 
     ...items.flatMap(itemLines).map((line) => `  ${line}`),
     ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
     ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),
-    ...(plan === null ? [] : [`A plan needs approval: ${plan.why}`, `${plan.command} --reason TEXT  # approves exactly this plan`]),
+    ...(plan === null ? [] : [`A plan needs approval: ${plan.why}`, 'To approve exactly this plan:', `${plan.command} --reason TEXT`]),
   ])
 }

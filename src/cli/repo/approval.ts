@@ -1,5 +1,6 @@
 /** Asks before `.leasehold.yml` forwards variables or runs code on this machine. Approvals are stored outside the repository. */
-import { namesPlace, toApprove, type RepoOptions, type RunsIn } from '../../model/repo/defaults.ts'
+import { namesPlace, type RepoOptions } from '../../model/repo/defaults.ts'
+import { toApprove, type RunsIn } from '../../model/repo/trust.ts'
 import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import { openClaims } from '../../store/claims.ts'

@@ -1,9 +1,11 @@
 /** Fills in the flags of `run` and `warmup` from `.leasehold.yml`. */
 import type { Command } from 'commander'
+import type { Confinement } from '../../box/transfer/confine.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { withArguments } from '../../model/repo/job-command.ts'
 import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo/defaults.ts'
 import { findYamlFile } from '../../leasing/settings/config-file.ts'
+import { runsCode } from '../../model/repo/trust.ts'
 import { idleSeconds } from '../leasing/request.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
@@ -27,6 +29,8 @@ export interface Defaulted {
   startFolder?: string
   /** The downloads are defaults. They apply to every command, and most commands do not produce these files. */
   downloadsAreOptional?: boolean
+  /** Set if the downloads are the file's, and it is not trusted. */
+  confinement?: Confinement | undefined
   /** A job's downloads, which `--detach` cannot fetch. */
   skippedDownloads?: string[] | undefined
   install?: Install | undefined
@@ -94,6 +98,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
       env: Object.entries(env).map(([one, value]) => (value === null ? one : `${one}=${value}`)),
     },
     downloadsAreOptional: applied.download !== undefined && job.download === undefined,
+    confinement: applied.download && !flags['trust'] ? { workTree: root, reads: runsCode(applied) ? 'anywhere' : 'work-tree' } : undefined,
     skippedDownloads: flags['detach'] ? job.download : undefined,
     install: install || undefined,
     jobs: [...content.jobs.keys()],

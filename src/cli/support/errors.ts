@@ -38,7 +38,7 @@ export class CliError extends Error {
 export const usageError = (message: string): CliError => new CliError(message, exitCodes.usage)
 
 const exitCodeOf = ({ status, code }: ApiError): number => {
-  if (code === 'claim_refused' || [400, 413, 422].includes(status)) return exitCodes.usage
+  if (code === 'claim_refused' || code === 'ambiguous_name' || [400, 413, 422].includes(status)) return exitCodes.usage
   return status === 403 || status === 404 ? exitCodes.notFound : exitCodes.failure
 }
 

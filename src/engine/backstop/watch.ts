@@ -7,6 +7,7 @@ import { errorText } from '../../lib/redact.ts'
 import { keptLookMs, lastLookMs, lookAheadMs, nextLookAt, retryLookMs } from '../../model/keeping/backstop.ts'
 import { isUnderReview } from '../../model/removal/backstop.ts'
 import { blockedBy, isHeldOrFrozen } from '../../model/removal/blocks.ts'
+import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import { claimWatches, dueWatches, rescheduleWatches, watchOlderAttempts } from '../../store/watch.ts'
 import { admit } from '../budget/admit.ts'
@@ -90,7 +91,11 @@ export const createBackstopLoop = (context: EngineContext): BackstopLoop => {
     const obstacles = await store.read((session) => readObstacles(session, now))
     // An attempt without a backend or provider is considered again in case that returns.
     const next = new Map<string, number | null>(attempts.map(({ id }) => [id, now + keptLookMs]))
-    await eachBounded(byDeadline(watched), concurrentLooks, async (one) => next.set(one.attempt.id, await consider(one, obstacles, now)))
+    // What was created before a fork belongs to the other installation.
+    const installation = await store.read(readInstallation)
+    for (const { id, opened_at: at } of attempts) if (leftByFork(installation, at) !== null) next.set(id, null)
+    const own = watched.filter(({ attempt }) => next.get(attempt.id) !== null)
+    await eachBounded(byDeadline(own), concurrentLooks, async (one) => next.set(one.attempt.id, await consider(one, obstacles, now)))
     await store.write((tx) => rescheduleWatches(tx, next, now + claimMs))
     return due.length
   }

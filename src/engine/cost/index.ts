@@ -1,16 +1,18 @@
 /** What machines cost now and in a period. Only stored prices are read. */
 import { steadyNow } from '../../lib/clock.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { machineKinds, monthStart, storedPrice, sumByCurrency, usageRows } from '../../model/cost.ts'
+import { machineKinds, monthStart, sumByCurrency, usageRows } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import type { Costs, CostTotal, MachineKind, MachineView, RunningTotal, UsageView } from '../../model/wire/index.ts'
+import type { Costs, CostTotal, MachineKind, RunningTotal, UsageView } from '../../model/wire/index.ts'
 import { machineTimes, orphanSums, type HourlySum } from '../../store/costs.ts'
-import { countLiveLeases, listMachineRows, machineSums, type MachineFilter, type MachineSum } from '../../store/running.ts'
+import { countLiveLeases, machineSums, type MachineSum } from '../../store/running.ts'
 import type { Store } from '../../store/store.ts'
 import { listOwnersCalled, withOwnerNames } from '../../store/owner-names.ts'
 import { listedProject, requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown, unknownOwner } from '../reports/validate-filters.ts'
+
+export { listMachines } from './machines.ts'
 
 const countOf = (sums: readonly HourlySum[]): number => sums.reduce((all, { count }) => all + count, 0)
 
@@ -59,31 +61,6 @@ export const readCosts = async ({ store }: EngineContext, actor: Actor): Promise
   if (Math.max(costs.leases.count, costs.running.count) >= reuse.fromCount)
     recent.set(store, new Map(recent.get(store)).set(actor.project, { costs, until: steadyNow() + reuse.forMs }))
   return costs
-}
-
-/** The machines that `costs.running` counts. @throws LeaseholdError forbidden, not_found */
-export const listMachines = async (
-  context: EngineContext,
-  actor: Actor,
-  { project, ...filter }: MachineFilter & { project?: string },
-): Promise<MachineView[]> => {
-  requireFull(actor)
-  const rows = await context.store.read(async (session) =>
-    withOwnerNames(session, await listMachineRows(session, await requireKnown(context, session, actor, { project }), filter)),
-  )
-  return rows.map((row) => ({
-    kind: row.kind,
-    name: row.name,
-    project: row.project,
-    owner: row.owner,
-    ...(row.ownerName ? { ownerName: row.ownerName } : {}),
-    backend: row.backend,
-    location: row.location,
-    cloudID: row.native_id,
-    subject: { type: row.subject_type, id: row.subject },
-    createdAt: iso(row.started_at),
-    price: storedPrice(row),
-  }))
 }
 
 const dayMs = 86_400_000

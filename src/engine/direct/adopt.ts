@@ -14,7 +14,7 @@ import { wasInCascade } from '../../model/keeping/launch.ts'
 import type { ResourceIdentity } from '../../providers/contract.ts'
 import { remainsFact } from '../../model/removal/parse.ts'
 import { adoptedFact, identityColumns, recordMembers, updateAttempt } from '../../store/attempts.ts'
-import { slugIsLive } from '../../store/leases.ts'
+import { takeSlug } from '../../store/slugs.ts'
 import type { Tx } from '../../store/store.ts'
 import { defaultProject } from '../admin/access/bootstrap.ts'
 import { auditOperator } from '../operator-audit.ts'
@@ -158,7 +158,7 @@ const insertAdopted = async (
   unrecorded: UnrecordedBox,
 ): Promise<void> => {
   const { ref, slug, clocks, resource } = unrecorded
-  if (await slugIsLive(tx, defaultProject, slug))
+  if (!(await takeSlug(tx, defaultProject, slug)))
     throw refusal(leaseID, `another local lease has the slug "${slug}"; stop that lease first`)
   if (await tx.db.selectFrom('ledger').select('ref').where('ref', '=', ref).executeTakeFirst())
     throw refusal(leaseID, `its ref ${ref} belongs to another lease of this database`)

@@ -1,8 +1,9 @@
 /** The database records of one direct lease, and the claim that must match them. */
-import { claimTime, directAddress, isDirectClaim, isReady, sharedSlug, type Claim } from '../../model/direct/claim-file.ts'
+import { claimTime, directAddress, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRef } from '../../model/ids.ts'
+import type { NameUse } from '../../model/lease/name.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
@@ -16,6 +17,7 @@ import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { getLease } from '../leases/find.ts'
+import { resolveSlug } from '../leases/name.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 export interface LeaseRecord {
@@ -105,16 +107,21 @@ export const requireClaim = (file: LockedClaim, record: LeaseRecord): Claim => {
 }
 
 /**
- * Resolves an id or slug. Claims come first, because a direct box keeps its slug while it outlives its expiry.
- * @throws LeaseholdError not_found, bad_request for a slug that several claims have
+ * A lease whose box is gone keeps its slug until its claim is dropped.
+ * @throws LeaseholdError not_found, ambiguous_name
  */
-export const resolveDirect = async (runtime: DirectRuntime, key: string): Promise<string> => {
-  if (isLeaseId(key)) return key
-  const claimed = runtime.claims.list().claims.filter((claim) => isDirectClaim(claim) && claim.slug === key)
-  if (claimed.length > 1) throw new LeaseholdError('bad_request', sharedSlug(key, claimed))
-  const id = claimed[0]?.leaseID ?? (await unfinishedLeases(runtime)).find((lease) => lease.slug === key)?.id
-  if (id === undefined) throw notFound(key)
-  return id
+export const resolveDirect = async (
+  runtime: DirectRuntime,
+  key: string,
+  use: NameUse = 'read',
+): Promise<{ id: string; warning: string | null }> => {
+  if (isLeaseId(key)) return { id: key, warning: null }
+  const { store } = runtime.context
+  const now = await store.now()
+  const found = await store.read((session) => resolveSlug(session, runtime.actor, key, { use, now, isDirect: true }))
+  if (found.kind === 'lease') return found
+  if (found.newestId !== null && runtime.claims.read(found.newestId).kind === 'claim') return { id: found.newestId, warning: null }
+  throw found.message === null ? notFound(key) : new LeaseholdError('not_found', found.message)
 }
 
 /** Leases that may still have a box, newest first. */

@@ -62,7 +62,11 @@ const exhausted = (scene: Scene, row: RemovalRow, removal: Removal, blocks: read
       : ['First fix the cause of the deletion error above.', ...retryNow(scene, row, removal), inspect(row)]
   const bySweeps: Outlook =
     mode === 'delete'
-      ? { result: 'Will be deleted once sweeps have found it as an orphan and its waiting period (quarantine) has ended.', next }
+      ? {
+          result: 'Will be deleted once sweeps have found it as an orphan and its waiting period (quarantine) has ended.',
+          next,
+          isScheduled: true,
+        }
       : { ...reportOnly(mode), next: [...next, enableDeleteMode] }
   return {
     verdict: 'orphan',

@@ -21,7 +21,7 @@ import { readLive } from './live-read.ts'
 import { leftoverNode, showsRecorded, withLeftovers, withUnswept } from './leftovers.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
-import { resolveEndedSlug, resolveKey, type Named } from './resolve.ts'
+import { resolveKeyOrEnded, type Named } from './resolve.ts'
 import { explainProject, explainScope } from './project-scope.ts'
 import { ownerSeenNode } from './coverage.ts'
 import { explainBackend, explainEvent, explainHold, explainSweep } from './records.ts'
@@ -159,8 +159,7 @@ export const explainKey = async (context: EngineContext, actor: Actor, key: stri
   requireFull(actor)
   const now = await context.store.now()
   const { named, explained } = await context.store.read(async (session) => {
-    const live = await resolveKey(session, actor, key, now)
-    const found = live.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : live
+    const found = await resolveKeyOrEnded(session, actor, key, now, 'explain')
     return { named: found, explained: await explainNamed(session, context, actor, found, now) }
   })
   if (explained) {

@@ -15,15 +15,17 @@ import { planById } from '../../store/plans.ts'
 import { findingById, findingsAbout, type FindingRow } from '../../store/findings.ts'
 import { fleetById, listFleets, type FleetRow } from '../../store/fleets.ts'
 import { holdById, type HoldRow } from '../../store/holds.ts'
-import { findInstance } from '../../store/instances.ts'
-import { leaseById, lingeringLeasesBySlug, liveLeasesBySlug, newestLeaseBySlug, type LeaseRow } from '../../store/leases.ts'
+import { findInstance, unleasedByName } from '../../store/instances.ts'
+import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { ledgerByRef } from '../../store/ledger.ts'
 import { findProject, type ProjectRow } from '../../store/projects.ts'
 import { isInState, type RemovalRow } from '../../store/removals.ts'
+import { liveBearers } from '../../store/slugs.ts'
 import { sweepById, type SweepRow } from '../../store/sweeps.ts'
 import { compare } from '../../model/sweep/group.ts'
 import type { Session } from '../../store/store.ts'
 import { seesProject, type Actor } from '../actor.ts'
+import { resolveSlug } from '../leases/name.ts'
 import { keyOfAttempt } from './owner.ts'
 import type { EventFacts } from './records.ts'
 
@@ -261,29 +263,33 @@ const ofFleetName = async (session: Session, actor: Actor, name: string): Promis
   return rows.length === 1 ? { kind: 'fleet', row: rows[0] as FleetRow } : nothing
 }
 
-/** Live leases only: a slug can be reused once its lease ends, and all other names take precedence over an ended lease. */
-const ofSlug = async (session: Session, actor: Actor, slug: string, now: number): Promise<Named> => {
-  const leases = await liveLeasesBySlug(session, slug, actor.project, now)
-  if (leases.length > 1)
-    throw new LeaseholdError(
-      'not_found',
-      `the slug "${slug}" is used in projects ${leases.map((row) => row.project).join(' and ')}: specify the lease ID`,
-    )
-  return leases[0] ? ofLease(session, leases[0]) : nothing
+const ofLeaseId = async (session: Session, id: string): Promise<Named> => {
+  const lease = await leaseById(session, id)
+  return lease ? ofLease(session, lease) : ofCompacted(await compactedByLease(session, id))
 }
 
-/** The last resort: the newest lease with this slug that may still have a box, or else the newest. Receipts do not use it, because they cover all such leases. */
-export const resolveEndedSlug = async (session: Session, actor: Actor, slug: string, now: number): Promise<Named> => {
-  const [lingering] = await lingeringLeasesBySlug(session, slug, actor.project, now)
-  const ended = lingering ?? (await newestLeaseBySlug(session, slug, actor.project))
-  return ended ? ofLease(session, ended) : ofCompacted(await compactedBySlug(session, actor.project, slug))
+type Use = 'explain' | 'discard'
+
+const ofSlug = async (session: Session, actor: Actor, slug: string, now: number, use: Use): Promise<Named> => {
+  const found = await resolveSlug(session, actor, slug, { use, now }).catch((error: unknown) => {
+    // These routes have always answered 404 for a slug that two projects use.
+    throw error instanceof LeaseholdError && error.code === 'bad_request' ? new LeaseholdError('not_found', error.message) : error
+  })
+  if (found.kind === 'lease') return ofLeaseId(session, found.id)
+  if (found.message !== null) throw new LeaseholdError('not_found', found.message)
+  if (found.newestId !== null) return nothing
+  const box = await unleasedByName(session, slug, actor.project)
+  return box ? ofInstance(session, box.id) : ofCompacted(await compactedBySlug(session, actor.project, slug))
 }
 
-export const resolveKey = async (session: Session, actor: Actor, key: string, now: number): Promise<Named> => {
-  if (isLeaseId(key)) {
-    const lease = await leaseById(session, key)
-    return lease ? ofLease(session, lease) : ofCompacted(await compactedByLease(session, key))
-  }
+/** Also finds an ended lease, which all other names take precedence over. Receipts do not use it, because they cover all such leases. */
+export const resolveKeyOrEnded = async (session: Session, actor: Actor, key: string, now: number, use: Use): Promise<Named> => {
+  const named = await resolveKey(session, actor, key, now, use)
+  return named.kind === 'nothing' ? ofSlug(session, actor, key, now, use) : named
+}
+
+export const resolveKey = async (session: Session, actor: Actor, key: string, now: number, use: Use = 'explain'): Promise<Named> => {
+  if (isLeaseId(key)) return ofLeaseId(session, key)
   const maker = byPrefix[/^([a-z]{2})_[0-9a-f]{10,}$/.exec(key)?.[1] ?? '']
   if (maker) return maker(session, key)
   if (isRef(key) && (await ledgerByRef(session, key))) return { kind: 'owner', type: 'ref', ref: key, subject: `ref ${key}` }
@@ -297,8 +303,7 @@ export const resolveKey = async (session: Session, actor: Actor, key: string, no
   }
   // Only scopes contain a colon.
   if (/^[^:/\s]+:\S+$/.test(key)) return { kind: 'scope', scope: key }
-  const slug = await ofSlug(session, actor, key, now)
-  if (slug.kind !== 'nothing') return slug
+  if ((await liveBearers(session, key, { project: actor.project, now })).length > 0) return ofSlug(session, actor, key, now, use)
   const named = await ofBackendName(session, actor, key)
   if (named.kind !== 'nothing') return named
   const fleet = await ofFleetName(session, actor, key)

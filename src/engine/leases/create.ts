@@ -16,8 +16,9 @@ import { slugify, withSuffix } from '../../model/lease/slug.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
-import { createRequest, leaseById, claimCreateRequest, liveLeases, slugIsLive, type LeaseRow } from '../../store/leases.ts'
+import { createRequest, leaseById, claimCreateRequest, liveLeases, type LeaseRow } from '../../store/leases.ts'
 import type { ProjectRow } from '../../store/projects.ts'
+import { takeSlug } from '../../store/slugs.ts'
 import type { Tx } from '../../store/store.ts'
 import { ownerNameOf } from '../../store/owner-names.ts'
 import { providerOf, type EngineContext } from '../context.ts'
@@ -111,7 +112,7 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
 
 const freeSlug = async (tx: Tx, project: string, wanted: string): Promise<string> => {
   let slug = wanted
-  while (await slugIsLive(tx, project, slug)) slug = withSuffix(wanted, hex(2))
+  while (!(await takeSlug(tx, project, slug))) slug = withSuffix(wanted, hex(2))
   return slug
 }
 

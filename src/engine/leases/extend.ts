@@ -21,7 +21,8 @@ import { auditOperator } from '../operator-audit.ts'
 import { lockMs } from '../pipeline/index.ts'
 import { backstopSeconds, rearm } from '../backends/rearm.ts'
 import { event, leaseTarget } from '../record.ts'
-import { getLease, leaseNotFound, requireManage, resolveLease } from './find.ts'
+import { getLease, requireManage } from './find.ts'
+import { leaseNotFound, resolveLease } from './name.ts'
 
 export const cannotExtend = ({ id }: LeaseRow, why: string): LeaseholdError =>
   new LeaseholdError('cannot_extend', `${id} was not extended: ${why}`)

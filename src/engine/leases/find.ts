@@ -10,17 +10,9 @@ import { leaseStates, type AccessAnswer, type LeaseState, type LeaseView } from 
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
-import {
-  leaseById,
-  lingeringLeasesBySlug,
-  listLeaseColumns,
-  listLeases as list,
-  liveLeasesBySlug,
-  type LeaseFilter,
-  type LeaseRow,
-} from '../../store/leases.ts'
+import { leaseById, listLeaseColumns, listLeases as list, type LeaseFilter, type LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
-import { mayManageLease, maySeeLease, notManageable, ownerOf, requireFull, type Actor } from '../actor.ts'
+import { mayManageLease, notManageable, ownerOf, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../reports/validate-filters.ts'
 import { isRemote } from '../backends/remote-access.ts'
@@ -29,53 +21,8 @@ import { checkIfWarned } from './check-machine.ts'
 import { columnsFor, fieldsOfRow, fieldsOfView, type LeaseField } from './fields.ts'
 import { leaseToken } from '../identity/lease-token.ts'
 import { companionsOf, conditionsOf, marked } from '../reports/marks.ts'
+import { leaseNotFound, resolveLease, resolveName } from './name.ts'
 import { leaseViews } from './views.ts'
-
-export const leaseNotFound = (key: string): LeaseholdError =>
-  new LeaseholdError(
-    'not_found',
-    `lease "${key}" was not found, or this token cannot read it; see "leasehold list", and use the id for a lease that has ended`,
-  )
-
-/**
- * An id is never tried as a slug, and a slug matches only a live, unexpired lease.
- * @throws LeaseholdError not_found, also for leases of other projects; bad_request for a slug that two projects use
- */
-export const resolveLease = async (session: Session, actor: Actor, key: string, now: number): Promise<LeaseRow> => {
-  if (isLeaseId(key)) {
-    const row = await leaseById(session, key)
-    if (!row || !maySeeLease(actor, row)) throw leaseNotFound(key)
-    return row
-  }
-  const rows = (await liveLeasesBySlug(session, key, actor.project, now)).filter((row) => maySeeLease(actor, row))
-  if (rows.length > 1)
-    throw new LeaseholdError(
-      'bad_request',
-      `the slug "${key}" is used in ${rows.map((row) => row.project).join(' and ')}: specify the lease by id`,
-    )
-  return (
-    rows[0] ??
-    (() => {
-      throw leaseNotFound(key)
-    })()
-  )
-}
-
-/**
- * As `resolveLease`. Without a live lease, a slug also matches the only lease whose deletion was requested and is not finished. It never
- * matches a retained box, which a script that reuses the slug must not delete.
- * @throws LeaseholdError not_found, with the ids of the leases that the slug may mean
- */
-export const resolveEnding = (session: Session, actor: Actor, key: string, now: number): Promise<LeaseRow> =>
-  resolveLease(session, actor, key, now).catch(async (error: unknown) => {
-    if (isLeaseId(key) || !(error instanceof LeaseholdError) || error.code !== 'not_found') throw error
-    const rows = (await lingeringLeasesBySlug(session, key, actor.project, now)).filter((row) => maySeeLease(actor, row))
-    const [only] = rows
-    if (only === undefined) throw error
-    if (rows.length === 1 && only.release_deletes !== 0) return only
-    const ids = rows.map((row) => `${row.id} (${row.release_deletes === 0 ? 'retained' : 'being deleted'})`)
-    throw new LeaseholdError('not_found', `no live lease has the slug "${key}"; specify one of these by id: ${ids.join(', ')}`)
-  })
 
 /** @throws LeaseholdError forbidden */
 export const requireManage = (actor: Actor, lease: LeaseRow): void => {
@@ -89,11 +36,19 @@ export const getLease = async (context: EngineContext, actor: Actor, key: string
   const now = await context.store.now()
   return context.store.read(async (session) => {
     for (let read = 1; ; read++) {
-      const row = await resolveEnding(session, actor, key, now)
+      const row = await resolveLease(session, actor, key, now, 'read')
       const [view] = await leaseViews(session, [row])
       if (read === mostReads || (await leaseById(session, row.id))?.state === row.state) return view as LeaseView
     }
   })
+}
+
+/** The id of the lease that a release of this key would end, and a warning of any older box that it would leave. */
+export const resolveForStop = async ({ store }: EngineContext, actor: Actor, key: string): Promise<{ id: string; warnings: string[] }> => {
+  if (isLeaseId(key)) return { id: key, warnings: [] }
+  const now = await store.now()
+  const { lease, warning } = await store.read((session) => resolveName(session, actor, key, { use: 'stop', now }))
+  return { id: lease.id, warnings: warning === null ? [] : [warning] }
 }
 
 export interface ListInput extends ReportFilter {
@@ -224,7 +179,7 @@ export const accessTo = async (
   if (!attempt || !identity || !(isLive(lease.state) || retained))
     throw new LeaseholdError(
       'lease_not_ready',
-      `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : 'create a new lease'}`,
+      `${lease.id} is ${lease.state} and has no box to connect to: ${lease.state === 'provisioning' ? 'wait until it is active' : `create a new lease or, if its box is kept, run "leasehold stop ${lease.id} --retain"`}`,
     )
   const known = storedAccess(attempt)
   const expiring = known?.kind === 'exec' && Date.parse(known.expiresAt ?? '') < now + renewEarlyMs

@@ -12,7 +12,7 @@ import { timeNow } from '../../store/time.ts'
 import type { Tx } from '../../store/store.ts'
 import { mayManageLease, maySeeLease, notManageable, type Actor } from '../actor.ts'
 import { leaseFacts } from '../facts.ts'
-import { leaseNotFound } from './find.ts'
+import { leaseNotFound } from './name.ts'
 
 export interface HeartbeatInput {
   idleTimeoutSeconds?: number | null

@@ -8,10 +8,10 @@ import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
+import { resolveLease } from './name.ts'
 import { leaseView } from './views.ts'
 import { createAccessRefresh } from './access.ts'
 import { applyHeartbeats, applyToKnown, type Heartbeat, type HeartbeatResult, type HeartbeatInput } from './heartbeat-batch.ts'
-import { resolveLease } from './find.ts'
 
 interface InstanceRecords {
   instance: InstanceRow | undefined

@@ -6,7 +6,8 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { lockLeases } from '../../store/leases.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
-import { getLease, leaseNotFound, requireManage, resolveLease } from './find.ts'
+import { getLease, requireManage } from './find.ts'
+import { leaseNotFound, resolveLease } from './name.ts'
 
 /**
  * An existing label never changes, because it may protect the box. An ended lease takes labels too: its usage is reported later.

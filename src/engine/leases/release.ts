@@ -27,9 +27,10 @@ import { beginReturn, stopReturn, wouldReturn } from '../fleet/return.ts'
 import { wakeFleet } from '../fleet/wake.ts'
 import { openRemovals } from '../remove/open.ts'
 import { event, instanceTarget, leaseTarget, resolveAbout } from '../record.ts'
+import { leaseNotFound, resolveLease } from './name.ts'
 import { reopenKept } from './reopen.ts'
 import { leaseViews, unfinishedOf } from './views.ts'
-import { leaseNotFound, requireManage, resolveEnding } from './find.ts'
+import { requireManage } from './find.ts'
 
 const locked = async (tx: Tx, id: LeaseId): Promise<LeaseRow> => {
   const [lease] = await lockLeases(tx, [id])
@@ -182,7 +183,7 @@ const wakeAll = (context: EngineContext, leaseId: string): void => {
  */
 export const releaseLease = async (context: EngineContext, actor: Actor, key: string, input: ReleaseInput): Promise<LeaseView> => {
   const now = await context.store.now()
-  const { id } = await context.store.read((session) => resolveEnding(session, actor, key, now))
+  const { id } = await context.store.read((session) => resolveLease(session, actor, key, now, 'stop'))
   const view = await context.store.write(async (tx) => {
     const lease = await locked(tx, id)
     requireManage(actor, lease)

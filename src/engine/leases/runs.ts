@@ -5,7 +5,8 @@ import { appendEvents } from '../../store/events.ts'
 import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { event, leaseTarget } from '../record.ts'
-import { requireManage, resolveLease } from './find.ts'
+import { requireManage } from './find.ts'
+import { resolveLease } from './name.ts'
 
 /** The end of a lease also ends its command, which is reported just afterwards. A lease token must not write events forever. */
 const lateMs = 3_600_000

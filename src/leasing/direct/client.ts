@@ -60,7 +60,7 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
   /** Nothing else works on their removals, so this command does while it waits for the proof. */
   const released = new Set<string>()
 
-  const ofLease = async (id: string, action: string | undefined, { body = {}, query }: CallOptions): Promise<unknown> => {
+  const ofLease = async (id: string, action: string | undefined, { body = {}, query }: CallOptions): Promise<object> => {
     // No server would accept the lease's token.
     if (action === 'access')
       return {
@@ -82,8 +82,11 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
   const route = async (method: Method, path: string, options: CallOptions): Promise<Answer<unknown>> => {
     if (method === 'GET' && path === '/v1/leases') return { status: 200, body: { leases: await list(runtime, options) } }
     const [, key, action] = /^\/v1\/leases\/([^/]+)(?:\/(access|extend|heartbeat|release|runs))?$/.exec(path) ?? []
-    if (key !== undefined)
-      return { status: 200, body: await ofLease(await resolveDirect(runtime, decodeURIComponent(key)), action, options) }
+    if (key !== undefined) {
+      const stops = action === 'release' || options.query?.['for'] === 'stop'
+      const { id, warning } = await resolveDirect(runtime, decodeURIComponent(key), stops ? 'stop' : 'read')
+      return { status: 200, body: { ...(warning === null ? {} : { warnings: [warning] }), ...(await ofLease(id, action, options)) } }
+    }
     if (method !== 'GET' && !switches.test(path)) throw invalidInput('this command needs a coordinator: start one with "leasehold serve"')
     return (await (routes ??= openRoutes(runtime)))(method, path, options)
   }

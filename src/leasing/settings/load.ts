@@ -79,7 +79,7 @@ const chosenKeys = (wanted: Settings, own: Settings, folder: string): SettingNam
 
 const isBareCiJob = (own: Settings, { environment, ask }: Surroundings): boolean => {
   const isCi = Boolean(environment['CI']) && switchOf(environment['CI'] ?? '') !== false
-  return isCi && ask === undefined && own.token.origin.startsWith('environment ') && own.url.value === null && findCoordinator(own) === null
+  return isCi && ask === undefined && own.token.from === 'environment' && own.url.value === null && findCoordinator(own) === null
 }
 
 const describe = (name: SettingName, settings: Settings): string => {

@@ -46,6 +46,8 @@ export interface Outlook {
   next: readonly string[]
   /** When the deletion starts, in ms; missing if that is unknown or it never does. */
   at?: number | undefined
+  /** Without `at`: the deletion follows by itself, and needs no one's action. */
+  isScheduled?: true
   /** The deletion has failed before, or its account has a problem. */
   mayFail?: boolean | undefined
 }
@@ -85,7 +87,7 @@ export const whileBlocked = (blocks: readonly Blocker[], then: Outlook, now: num
  * @param holdTarget given if a hold on it would postpone the backstop
  */
 export const withBackstop = (outlook: Outlook, at: number, now: number, holdTarget?: string): Outlook => {
-  const isEarlier = outlook.at === undefined ? /^Will be deleted (?!only)/.test(outlook.result) : outlook.at <= at
+  const isEarlier = outlook.at === undefined ? outlook.isScheduled === true : outlook.at <= at
   if (isEarlier && outlook.at !== undefined && !outlook.mayFail) return outlook
   if (at <= now)
     return {
@@ -131,6 +133,7 @@ const afterQuarantine = (input: ExplainInput): Outlook =>
     ? {
         result: `Will be deleted after a waiting period (quarantine) of ${briefDuration(input.graceMs)}, which the next complete sweep starts.${nextSweep(input)}`,
         next: [step('sweep', 'sweep now'), keep(input.target)],
+        isScheduled: true,
       }
     : reportOnly(input.mode)
 
@@ -161,13 +164,19 @@ const orphanOutlook = (input: ExplainInput): Outlook => {
     return {
       result: `Will be deleted by a later sweep than ${sweep}, for the cause below.${nextSweep(input)}`,
       next,
+      isScheduled: true,
     }
   const at = sweeps?.nextAt ?? null
   const then = at === null ? null : advance(quarantine, { kind: 'orphan', fingerprint: quarantine.fingerprint, at, complete: true })
   if (at !== null && then?.kind === 'again' && isEligible(then.quarantine, graceMs, at))
     return { result: `Will be deleted at ${stamp(at)} by the sweep that is due then, if it is unchanged.`, next, at }
   const every = sweeps ? ` Sweeps run about every ${briefDuration(sweeps.intervalMs)}.` : ''
-  return { result: `Will be deleted by ${sweep}, if unchanged.${every}`, next, at: sweeps && Math.max(end, now) + 1.2 * sweeps.intervalMs }
+  return {
+    result: `Will be deleted by ${sweep}, if unchanged.${every}`,
+    next,
+    isScheduled: true,
+    at: sweeps && Math.max(end, now) + 1.2 * sweeps.intervalMs,
+  }
 }
 
 const undecided: Outlook = {

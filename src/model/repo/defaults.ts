@@ -60,26 +60,3 @@ export const layered = (base: RepoOptions, over: RepoOptions): RepoOptions => ({
 })
 
 export const forwardedBy = ({ env = {} }: RepoOptions): string[] => Object.keys(env).filter((name) => env[name] === null)
-
-/** `local`: a process box, which runs as the user. `moved-here`: the same, although the user's default backend is another. */
-export type RunsIn = 'box' | 'local' | 'moved-here'
-
-/**
- * What the file does that needs approval. In a process box a variable such as PATH can run code just as a job can.
- * @returns also the entries whose change needs a new approval: those that decide which code gets the variables
- */
-export const toApprove = (applied: RepoOptions, runsIn: RunsIn): { actions: string[]; entries: unknown[] } => {
-  const { env = {}, run, install, backend, provider, fleet, image } = applied
-  const forwarded = forwardedBy(applied)
-  const set = Object.entries(without(env, forwarded)).map((entry) => entry.join('='))
-  const isLocal = runsIn !== 'box'
-  const actions = [
-    ...(forwarded.length > 0 ? [`forwards your ${forwarded.join(', ')} to the box`] : []),
-    ...(runsIn === 'moved-here' ? ['chooses a process backend, which runs commands on this machine'] : []),
-    ...(isLocal && install ? [`installs dependencies with ${JSON.stringify(install.run)} on this machine, without a sandbox`] : []),
-    ...(isLocal && run !== undefined ? [`runs ${JSON.stringify(run)} on this machine, without a sandbox`] : []),
-    ...(isLocal && set.length > 0 ? [`sets ${set.join(', ')} for a command on this machine`] : []),
-  ]
-  const entries = [isLocal, forwarded.toSorted(), set.toSorted(), run, backend, provider, fleet, image]
-  return { actions, entries: install ? [...entries, install.run] : entries }
-}

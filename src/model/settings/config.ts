@@ -116,7 +116,7 @@ export const resolveConfig = (sources: ConfigSources): ConfigResult => {
       return { ok: false, problem: `${place}: ${name} ${read.problem}${shown}` }
     }
     const lines = given.from === 'file' ? entries.get(name)?.lines : undefined
-    settings[name] = { value: read.value, origin: given.origin, ...(lines ? { lines } : {}) }
+    settings[name] = { value: read.value, origin: given.origin, from: given.from, ...(lines ? { lines } : {}) }
   }
   return { ok: true, settings: settings as unknown as Settings }
 }

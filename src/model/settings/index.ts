@@ -7,6 +7,8 @@ export interface Setting<T> {
   value: T
   /** `flag --port`, `environment LEASEHOLD_PORT`, `file /path:line` or `default`. */
   origin: string
+  /** Missing for a default. */
+  from?: 'flag' | 'environment' | 'file'
   /** Of a mapping in the file: the line of each of its keys. */
   lines?: Readonly<Record<string, number>>
 }

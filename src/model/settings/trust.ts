@@ -63,7 +63,7 @@ export const keyTrust: Record<SettingName, 'harmless' | 'approval'> = {
 }
 
 /** The keys whose value in effect is the file's. */
-export const keysFromFile = (settings: Settings): SettingName[] => settingNames.filter((name) => settings[name].origin.startsWith('file '))
+export const keysFromFile = (settings: Settings): SettingName[] => settingNames.filter((name) => settings[name].from === 'file')
 
 export interface FolderFileFacts {
   /** The settings with the folder's file. */
@@ -83,7 +83,7 @@ export type FolderFileUse =
 /** For a file that has no approval. */
 export const folderFileUse = ({ wanted, own, chosen, isBareCiJob }: FolderFileFacts): FolderFileUse => {
   const changed = keysFromFile(wanted).filter((name) => wanted[name].value !== own[name].value)
-  const usable = changed.filter((name) => (keyTrust[name] === 'harmless' ? own[name].origin === 'default' : chosen.includes(name)))
+  const usable = changed.filter((name) => (keyTrust[name] === 'harmless' ? own[name].from === undefined : chosen.includes(name)))
   const open = changed.filter((name) => keyTrust[name] === 'approval' && !usable.includes(name))
   if (open.length === 0) return { kind: 'use', keys: usable }
   if (isBareCiJob && open.includes('url') && wanted.url.value !== 'none')

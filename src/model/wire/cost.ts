@@ -41,7 +41,11 @@ export interface Costs {
 
 export interface MachineView {
   kind: MachineKind
+  /** Resolves to this machine: the slug of a live lease, if no other machine has had it, or else an id. */
   name: string
+  /** Its slug or box name, which may mean another machine by now. Older coordinators send neither this nor `endedBy`. */
+  title?: string
+  endedBy?: string
   project: string
   owner: string | null
   ownerName?: string

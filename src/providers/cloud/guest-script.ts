@@ -55,13 +55,13 @@ look() {
   [ "$id" = "$owner" ]
 }`
 
-/** `labelled` succeeds if the machine has an explicit keep label that its create did not ask for. */
+/** `labelled` succeeds if the machine has an explicit keep label that its create did not ask for, or if counting them fails. */
 const labelled = `
 labelled() {
   kept=$(printf '%s\\n' "$tags" | grep -iE '${explicitKeepPattern}' | grep -civE '^[^=]*= *(${[...denyingWords].join('|')}) *$')
   asked=$(tag ${requestedKeepLabels})
   case $asked in '' | *[!0-9]*) asked=0 ;; esac
-  [ "$kept" -gt "$asked" ]
+  ! [ "$kept" -le "$asked" ]
 }`
 
 const backstop = `${labelled}

@@ -10,7 +10,7 @@ import { appendEvents } from '../../store/events.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
-import { obstacleTo, Paused, StartOver, type Sweep } from './context.ts'
+import { Paused, StartOver, blockOn, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { aboutRemoval, noteWanted, save, type Journal } from './journal.ts'
 import { inspect } from './member.ts'
@@ -53,7 +53,7 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
     declaredBy:
       sweep.declared.applications.find((one) => one.clusterId === sweep.clusterId && declaresAgain(one.releases, removal))?.application ??
       null,
-    blockedBy: obstacleTo(removal, body, await loop.store.read((session) => readObstacles(session, now))),
+    ...blockOn(removal, body, await loop.store.read((session) => readObstacles(session, now))),
     now: unitNow(survey, body.uid),
     others,
   })

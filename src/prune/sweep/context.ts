@@ -83,3 +83,9 @@ export const obstacleTo = (
   // Holds come first, so that a hold can still restore a release during a freeze.
   return blockedBy(target, obstacles.holds, []) ?? blockedBy(target, [], obstacles.frozenScopes)
 }
+
+/** `obstacleTo`, and whether that is a hold. */
+export const blockOn = (...[place, unit, obstacles]: Parameters<typeof obstacleTo>): { blockedBy: string | null; isHeld: boolean } => ({
+  blockedBy: obstacleTo(place, unit, obstacles),
+  isHeld: obstacleTo(place, unit, { ...obstacles, frozenScopes: [] }) !== null,
+})

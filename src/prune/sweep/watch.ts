@@ -18,7 +18,7 @@ import { pruneRemovalsBegun, recentPruneRemovals, savePruneRemoval, type PrunePl
 import { lockScope } from '../../store/scopes.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { applicationTarget } from '../loop/status-events.ts'
-import { obstacleTo, type Sweep } from './context.ts'
+import { blockOn, type Sweep } from './context.ts'
 import { aboutRemoval } from './journal.ts'
 import type { Survey } from './survey.ts'
 
@@ -179,10 +179,10 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
   const watched = units.flatMap((unit): Watched[] => {
     const row = findings.get(releaseKey(unit))
     const quarantine = quarantineOf(row)
-    const blockedBy = obstacleTo(unit, { ...unit, members: unit.objects }, obstacles)
+    const block = blockOn(unit, { ...unit, members: unit.objects }, obstacles)
     return row === undefined || quarantine === null
       ? []
-      : [{ ...entryOf(unit, row.id), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, blockedBy }]
+      : [{ ...entryOf(unit, row.id), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, ...block }]
   })
   const owner = { backend: backendOf(sweep) }
   const admitted = admit({

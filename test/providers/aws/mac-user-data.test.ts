@@ -19,7 +19,7 @@ const shutdownOf = async (age, tags) => {
   const bin = join(root, 'bin')
   for (const folder of ['bin', 'Library/LaunchDaemons']) mkdirSync(join(root, folder), { recursive: true })
   // The PATH has only commands that macOS has too.
-  for (const name of ['sh', 'cat', 'mkdir', 'sed', 'sort', 'head', 'tail', 'sleep', 'curl', 'perl'])
+  for (const name of ['sh', 'cat', 'mkdir', 'grep', 'sed', 'sort', 'head', 'tail', 'sleep', 'curl', 'perl'])
     symlinkSync(execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim(), join(bin, name))
   for (const name of ['launchctl', 'shutdown'])
     writeFileSync(join(bin, name), `#!/bin/sh\nprintf %s "$*" > ${root}/${name}.new\n/bin/mv ${root}/${name}.new ${root}/${name}\n`, {

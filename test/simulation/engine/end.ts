@@ -30,10 +30,12 @@ const told = (target: string): string =>
   `exists (select 1 from removals h where h.ref = ${target}.ref and h.held_by is not null and h.state <> 'gone')
   or exists (select 1 from findings f where f.state = 'open' and f.code in ('contradiction', 'removal-needs-person') and f.evidence like '%' || ${target}.ref || '%'
     and json_extract(f.evidence, '$.refusal') is null)`
+/** An orphan whose tags now name another installation stays reported, and must not be deleted. */
+const retagged = "exists (select 1 from findings u where u.state = 'open' and u.code = 'untracked' and u.target_id = o.target_id)"
 const openRows = `select
   (select count(*) from instances i where (state in ('pending', 'provisioning') or (state = 'terminating' and gave_up_at is null)) and not (${told('i')})) as instances,
   (select count(*) from removals r where state not in ('gone', 'gave-up', 'closed') and not (${told('r')})) as removals,
-  (select count(*) from findings o where state = 'open' and code = 'orphan' and not (${told('o')})) as orphans`
+  (select count(*) from findings o where state = 'open' and code = 'orphan' and not (${told('o')} or ${retagged})) as orphans`
 /**
  * Sweeps count by the start of their listing: a stalled process writes its row late and saw nothing newer. Clean here means that everything
  * was listed, which excludes a sweep that is clean despite a reported denied kind.
@@ -107,8 +109,8 @@ const wrongTimesIn = (database: World['database']): string =>
     .filter(({ field }) => field !== 'held_since' && /(?:^|_)(?:at|since|until)$/.test(field))
     .map(({ name, field }) => {
       const latest = /due|until|expires|retry|deadline|backstop|watch/.test(field) ? '?3' : '?2'
-      // A price that is due at once has the time 0.
-      const value = field === 'price_due_at' ? `nullif(${field}, 0)` : field
+      // A price that is due at once has the time 0, and so has a slug that was not ceded.
+      const value = field === 'price_due_at' || field === 'slug_ceded_at' ? `nullif(${field}, 0)` : field
       return `select '${name}.${field}' as field, ${field} as at from ${name} where ${value} not between ?1 and ${latest}`
     })
     .join(' union all ')
@@ -194,7 +196,7 @@ export const judgeEnd = async (world: World): Promise<void> => {
       `select id, state from instances i where (state in ('pending', 'provisioning') or (state = 'terminating' and gave_up_at is null)) and not (${told('i')}) limit 1`,
     )[0]
     const orphan = database.rows<{ id: string; message: string }>(
-      `select target_id as id, message from findings o where state = 'open' and code = 'orphan' and not (${told('o')}) limit 1`,
+      `select target_id as id, message from findings o where state = 'open' and code = 'orphan' and not (${told('o')} or ${retagged}) limit 1`,
     )[0]
     if (world.routine && hasLeaseWithoutMachine(world)) says('liveness', 'a lease is active, and its machine is gone')
     else if (stuck) says('rest', `removal ${stuck.id} is ${stuck.state}: ${stuck.error}`)

@@ -13,7 +13,7 @@ import { appendEvents } from '../../../store/events.ts'
 import { attemptsKeptBy, recordKeptIds } from '../../../store/watch.ts'
 import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
-import { resolveEndedSlug, resolveKey, type Named } from '../../explain/resolve.ts'
+import { resolveKeyOrEnded, type Named } from '../../explain/resolve.ts'
 import { readKeeping } from '../../keeping/read.ts'
 import { findGroup } from '../../groups/subject.ts'
 import { isInUse, type Watched } from '../../groups/watched.ts'
@@ -36,8 +36,7 @@ const resolveGroup = async (context: EngineContext, actor: Actor, key: string): 
   const now = await context.store.now()
   const [, location, id = key] = /^[^/\s]+\/([^/\s]+)\/(\S+)$/.exec(key) ?? []
   const { ref, attemptId, isResource } = await context.store.read(async (session) => {
-    const live = await resolveKey(session, actor, key, now)
-    const found = live.kind === 'nothing' ? await resolveEndedSlug(session, actor, key, now) : live
+    const found = await resolveKeyOrEnded(session, actor, key, now, 'discard')
     const namesGroup = found.kind === 'owner' ? found.type !== 'resource' : found.kind === 'finding' && found.row.id === key
     if (found.kind !== 'nothing') return { ...refOf(found), isResource: !namesGroup }
     // No record has a foreign disk or a claim, and a removal that is kept may not have bound its members.

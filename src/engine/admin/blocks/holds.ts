@@ -6,7 +6,7 @@ import type { HoldView } from '../../../model/wire/index.ts'
 import { wakeCleanupsOfHold } from '../../../store/cleanups.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { holdById, insertHold, listHolds as list, removeHold as remove, type HoldRow } from '../../../store/holds.ts'
-import { findInstance } from '../../../store/instances.ts'
+import { findInstance, unleasedByName } from '../../../store/instances.ts'
 import { findProject } from '../../../store/projects.ts'
 import { wakeBlockedRemovals } from '../../../store/removal-writes.ts'
 import type { Tx } from '../../../store/store.ts'
@@ -14,6 +14,7 @@ import { requireFull, requireOperator, seesProject, type Actor } from '../../act
 import { postponeForHold, restoreAfterHold } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveLease } from '../../leases/index.ts'
+import { resolveSlug } from '../../leases/name.ts'
 import { event, type Target } from '../../record.ts'
 import { tooLateWarning } from './hold-late.ts'
 import { ownersOf } from './hold-owner.ts'
@@ -64,7 +65,7 @@ const resourceOf = (actor: Actor, input: HoldInput, owners: readonly string[]): 
 const targetOf = async (tx: Tx, actor: Actor, input: HoldInput, owners: readonly string[]): Promise<Found> => {
   switch (input.targetType) {
     case 'lease': {
-      const lease = await resolveLease(tx, actor, input.targetID, tx.now)
+      const lease = await resolveLease(tx, actor, input.targetID, tx.now, 'hold')
       return { id: lease.id, name: lease.slug, project: lease.project }
     }
     case 'instance': {
@@ -98,8 +99,12 @@ const notSeenYet = (target: string): string =>
  * could not be postponed.
  * @throws LeaseholdError forbidden, not_found, bad_request
  */
-export const addHold = async (context: EngineContext, actor: Actor, input: HoldInput): Promise<HoldView> => {
+export const addHold = async (context: EngineContext, actor: Actor, given: HoldInput): Promise<HoldView> => {
   requireOperator(actor)
+  // The name of a pool's box looks like a slug.
+  const box =
+    given.targetType === 'lease' && (await context.store.read((session) => unleasedByName(session, given.targetID, actor.project)))
+  const input: HoldInput = box ? { ...given, targetType: 'instance', targetID: box.id } : given
   const reason = input.reason.trim()
   if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is shown wherever the hold blocks a removal')
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
@@ -150,13 +155,25 @@ export const listHolds = async (context: EngineContext, actor: Actor, all = fals
   return (await context.store.read((session) => list(session, { project: actor.project, all, now }))).map(holdView)
 }
 
+/** The key is a hold's id, or the name of a lease, box record or resource that has exactly one hold. */
+const holdIdOf = async (tx: Tx, actor: Actor, key: string): Promise<string> => {
+  if (key.startsWith('hd_')) return key
+  const slug = await resolveSlug(tx, actor, key, { use: 'hold', now: tx.now })
+  const targetId = slug.kind === 'lease' ? slug.id : ((await unleasedByName(tx, key, actor.project))?.id ?? key)
+  const holds = await list(tx, { project: actor.project, all: false, now: tx.now })
+  const ids = holds.filter((row) => row.target_id === targetId && row.target_type !== 'project').map((row) => row.id)
+  if (ids.length > 1) throw new LeaseholdError('bad_request', `"${key}" has several holds; specify one by id: ${ids.join(', ')}`)
+  return ids[0] ?? key
+}
+
 /**
  * Blocked removals are retried at once, and protected resources are classified again. Idempotent.
  * @throws LeaseholdError forbidden, not_found
  */
-export const removeHold = async (context: EngineContext, actor: Actor, id: string, reason?: string): Promise<HoldView> => {
+export const removeHold = async (context: EngineContext, actor: Actor, key: string, reason?: string): Promise<HoldView> => {
   requireOperator(actor)
   const row = await context.store.write(async (tx) => {
+    const id = await holdIdOf(tx, actor, key)
     const hold = await holdById(tx, id)
     const visible = hold !== undefined && (actor.project === null || hold.project === actor.project)
     if (!visible)

@@ -4,7 +4,7 @@ import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { mostApprovable, planId, type PlanEntry } from '../../../model/sweep/limits.ts'
-import { blockedBy } from '../../../model/removal/blocks.ts'
+import { blockedBy, blockingHold } from '../../../model/removal/blocks.ts'
 import type { PlanView } from '../../../model/wire/index.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { listPlans as list, lockPlan, planById, plansByPrefix, type PlanRow } from '../../../store/plans.ts'
@@ -144,18 +144,20 @@ const stoppedText = async (context: EngineContext, row: PlanRow): Promise<string
   const by = entriesOf(row).flatMap(({ target }) => {
     const about = { resourceKeys: [target], instanceId: '', leaseId: null, project: row.project, scope: row.scope }
     const stop = blockedBy(about, holds, frozenScopes)
-    return stop === null ? [] : [{ target, stop }]
+    return stop === null ? [] : [{ target, stop, isHold: blockingHold(about, holds, frozenScopes) !== undefined }]
   })
   if (by.length === 0) return null
   const describe = (some: typeof by, what: string): string[] => {
     const which = [...new Set(some.map((one) => one.stop))].join(', ')
     return some.length === 0 ? [] : [`${some.length} of ${counted(entriesOf(row).length, 'removal')} ${what} ${which}`]
   }
-  const isHold = (one: { stop: string }): boolean => one.stop.startsWith('hold ')
-  const kept = describe(by.filter(isHold), 'will be dropped from the plan if the requested sweep still finds')
+  const kept = describe(
+    by.filter((one) => one.isHold),
+    'will be dropped from the plan if the requested sweep still finds',
+  )
   return [
     ...describe(
-      by.filter((one) => !isHold(one)),
+      by.filter((one) => !one.isHold),
       'cannot start yet: blocked by',
     ),
     ...kept,

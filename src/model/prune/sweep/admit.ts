@@ -24,6 +24,8 @@ export interface Watched extends PlanEntry {
   quarantine: Quarantine
   /** The hold, freeze or stop that blocks it; null if there is none. */
   blockedBy: string | null
+  /** A hold excludes a unit from deletion. A freeze or a stop only postpones it. */
+  isHeld: boolean
 }
 
 const kindOf = (rule: PruneRule) => ({ provider: swarmProvider, kind: rule === 'undeclared' ? 'objects' : 'release', rule })
@@ -34,9 +36,6 @@ export const entryOf = (unit: Unit, finding: string): PlanEntry => ({
   fingerprint: unit.fingerprint,
   states: `undeclared (${finding})`,
 })
-
-/** A hold excludes a unit from deletion. A freeze or a stop only postpones it. */
-export const isHold = (blockedBy: string | null): boolean => blockedBy?.startsWith('hold ') === true
 
 export interface AdmitInput extends Omit<PlanContext, 'canaries'> {
   /** In deletion order. */
@@ -92,7 +91,7 @@ const limitsFor = (plan: readonly Watched[], input: AdmitInput): LimitPolicy =>
 export const admit = (input: AdmitInput): Admitted => {
   const { watched, approved, limits, graceMs, now } = input
   const context = { ...input, canaries: canariesAfter(input) }
-  const wanted = watched.filter((one) => one.unit.mode === 'delete' && !isHold(one.blockedBy))
+  const wanted = watched.filter((one) => one.unit.mode === 'delete' && !one.isHeld)
   const isDue = (one: Watched): boolean => one.blockedBy === null && !one.unit.settling && isEligible(one.quarantine, graceMs, now)
   const hasChanged = (shown: PlanEntry): boolean => input.complete && !wanted.some((one) => isAsShown(shown, one))
   const { granted } = planWith(wanted.filter(isReady).filter(isDue), approved, hasChanged, now, context, limits)

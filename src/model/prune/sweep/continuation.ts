@@ -2,7 +2,6 @@
  * Decides whether a started removal continues, waits or is cancelled. Every sweep decides again, so that no deletion relies on an earlier
  * sweep.
  */
-import { isHold } from './admit.ts'
 import type { Read } from './facts.ts'
 import { isReversible, type PruneRemoval, type Unit } from './unit.ts'
 
@@ -11,6 +10,7 @@ export interface ContinuationInput {
   /** An application that declares the release again; null if there is none. */
   declaredBy: string | null
   blockedBy: string | null
+  isHeld: boolean
   /** This sweep's classification of the release. */
   now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'settling' | 'stoppedBy' | 'objects'>>
   /** All open removals on its Swarm. */
@@ -26,11 +26,11 @@ const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
   other.body.wave > removal.body.wave &&
   (removal.state === 'begun' ? other.state === 'begun' : other.endedAt === null && other.state !== 'residual')
 
-export const decideContinuation = ({ removal, declaredBy, blockedBy, now, others }: ContinuationInput): Continuation => {
+export const decideContinuation = ({ removal, declaredBy, blockedBy, isHeld, now, others }: ContinuationInput): Continuation => {
   const { body, state } = removal
   const stop = (why: string): Continuation => ({ kind: isReversible(state) ? 'withdraw' : 'wait', why })
   if (declaredBy !== null) return { kind: 'withdraw', why: `${declaredBy} declares it again` }
-  if (isHold(blockedBy)) return stop(`blocked by ${blockedBy}`)
+  if (isHeld) return stop(`blocked by ${blockedBy}`)
   if (!now.read) return { kind: 'wait', why: now.why }
   const unit = now.value
   const whole = body.rule !== 'undeclared'

@@ -1,0 +1,76 @@
+/** Decides what a repository's `.leasehold.yml` may do without approval. Someone else may have written it. */
+import { forwardedBy, without, type RepoOptions } from './defaults.ts'
+
+/** `local`: a process box, which runs as the user. `moved-here`: the same, although the user's default backend is another. */
+export type RunsIn = 'box' | 'local' | 'moved-here'
+
+/**
+ * - `place`: needs approval if it moves the command to this machine.
+ * - `code`: needs approval in a process box.
+ * - `variables`: forwarding one needs approval. So does setting one in a process box, where PATH can run code.
+ * - `confined`: needs none, but reads only in the work tree, and writes neither inside `.git` nor through a link.
+ */
+export const repoKeyTrust = {
+  env: 'variables',
+  backend: 'place',
+  provider: 'place',
+  fleet: 'place',
+  install: 'code',
+  run: 'code',
+  download: 'confined',
+  sync: 'confined',
+  syncLimit: 'harmless',
+  exclude: 'harmless',
+  type: 'harmless',
+  image: 'harmless',
+  region: 'harmless',
+  disk: 'harmless',
+  spot: 'harmless',
+  ttl: 'harmless',
+  idle: 'harmless',
+  description: 'harmless',
+} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'confined' | 'harmless'>
+
+const keysIn = (applied: RepoOptions): (keyof RepoOptions)[] =>
+  (Object.keys(repoKeyTrust) as (keyof RepoOptions)[]).filter((key) => applied[key])
+
+/** In a process box such a file has been approved, and can read whatever the user can. */
+export const runsCode = (applied: RepoOptions): boolean => keysIn(applied).some((key) => repoKeyTrust[key] === 'code')
+
+const setBy = (applied: RepoOptions): string[] =>
+  Object.entries(without(applied.env ?? {}, forwardedBy(applied))).map((entry) => entry.join('='))
+
+const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn): string[] => {
+  const { install } = applied
+  switch (repoKeyTrust[key]) {
+    case 'place':
+      return runsIn === 'moved-here' ? ['chooses a process backend, which runs commands on this machine'] : []
+    case 'code': {
+      const what =
+        key === 'install' && install ? `installs dependencies with ${JSON.stringify(install.run)}` : `runs ${JSON.stringify(applied[key])}`
+      return runsIn === 'box' ? [] : [`${what} on this machine, without a sandbox`]
+    }
+    case 'variables': {
+      const forwarded = forwardedBy(applied)
+      const set = runsIn === 'box' ? [] : setBy(applied)
+      return [
+        ...(forwarded.length > 0 ? [`forwards your ${forwarded.join(', ')} to the box`] : []),
+        ...(set.length > 0 ? [`sets ${set.join(', ')} for a command on this machine`] : []),
+      ]
+    }
+    case 'confined':
+    case 'harmless':
+      return []
+  }
+}
+
+/**
+ * What the file does that needs approval.
+ * @returns also the entries whose change needs a new approval: those that decide which code gets the variables
+ */
+export const toApprove = (applied: RepoOptions, runsIn: RunsIn): { actions: string[]; entries: unknown[] } => {
+  const { run, install, backend, provider, fleet, image } = applied
+  const actions = [...new Set(keysIn(applied).flatMap((key) => actionsOf(key, applied, runsIn)))]
+  const entries = [runsIn !== 'box', forwardedBy(applied).toSorted(), setBy(applied).toSorted(), run, backend, provider, fleet, image]
+  return { actions, entries: install ? [...entries, install.run] : entries }
+}
