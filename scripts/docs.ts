@@ -80,7 +80,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   project: { flag: '--project', text: "The project for new leases. Default: the token's project, else `default`." },
   appsetFile: {
     flag: '--appset-file',
-    text: 'The [app set](../guide/applications.md) file; must be readable at startup. Set at most one of `appsetFile`, `appsetDir` and `appsetRepo`.',
+    text: 'The [app set](../guide/swarm.md#declare-applications) file; must be readable at startup. Set at most one of `appsetFile`, `appsetDir` and `appsetRepo`.',
   },
   appsetDir: { flag: '--appset-dir', text: 'A folder to which another process publishes the app set.' },
   appsetRepo: {
@@ -128,7 +128,7 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   volumeJobImage: {
     flag: '--volume-job-image',
-    text: 'A Node.js 22+ image for the job that [deletes volumes](../guide/volumes.md) on other nodes. It gets the Docker socket, so pin it by digest.',
+    text: 'A Node.js 22+ image for the job that [deletes volumes](../guide/prune.md#prune-volumes) on other nodes. It gets the Docker socket, so pin it by digest.',
   },
   nodeEngines: {
     flag: '--node-engines',
@@ -136,13 +136,16 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   },
   gitCredentials: {
     flag: '--git-credentials',
-    text: 'A file of [repository credentials](../guide/git.md), read at startup.',
+    text: 'A file of [repository credentials](../guide/swarm.md#connect-to-git), read at startup.',
   },
   gitKnownHosts: { flag: '--git-known-hosts', text: 'A `known_hosts` file with the pinned keys of SSH remotes.' },
-  sopsAgeKeyFile: { flag: '--sops-age-key-file', text: 'The age key that decrypts [SOPS files](../guide/secrets.md#encrypt-with-sops).' },
+  sopsAgeKeyFile: {
+    flag: '--sops-age-key-file',
+    text: 'The age key that decrypts [SOPS files](../concepts/applications.md#encrypt-with-sops).',
+  },
   webhookSecretFile: {
     flag: '--webhook-secret-file',
-    text: 'A file with the secret of the [push webhook](../guide/git.md#sync-on-push). Without it the webhook is off.',
+    text: 'A file with the secret of the [push webhook](../guide/swarm.md#sync-on-push). Without it the webhook is off.',
   },
   swarms: {
     flag: '--swarms',
