@@ -188,7 +188,7 @@ onSwarm('prune on a real Swarm', () => {
       // It can't run there yet: the image is missing.
       w.declare({ name: 'web', swarm: 'b' })
       await w.pass(4)
-      expect([await w.stages(), await services('web_')]).toEqual([['web spared'], before])
+      expect([await w.stages(), await services('web_')]).toEqual([['web waiting'], before])
       w.wire.before = () => Promise.reject(new Error('no route to host'))
       await other.loadImage()
       await w.passUntil(async () => (await w.prune().service.application('web')).health === 'healthy', 'it runs on the other')
