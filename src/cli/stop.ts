@@ -58,7 +58,9 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   // Dropping the claim ends the connection. If the claim stays, a command that still runs in the box may finish.
   cli.atEnd.push(async () => closeShared(keeper.store.privateFiles(id).folder, 'stop'))
   if (flags['retain']) {
-    cli.show(flags, released, () => describeLease(cli, released))
+    const isRetained = released.retainedAt !== null && released.cleanup.state === 'none' && released.destroyedAt === undefined
+    const brief = `Lease ${id} (${released.slug}) ${released.state}.\nIts box keeps running until "leasehold stop ${id}".\n`
+    cli.show(flags, released, () => (isRetained ? brief : describeLease(cli, released)))
     await keeper.settle(released)
     return
   }

@@ -127,7 +127,6 @@ export const monthlyCapOf = (row: CapColumns, now: number): (Money & { spent: nu
 export const capThreshold = ({ amount, spent }: { amount: number; spent: number }): 0 | 80 | 100 =>
   spent >= amount ? 100 : toMicros(spent) * 5 >= toMicros(amount) * 4 ? 80 : 0
 
-/** Tables and totals round alike in the CLI and the dashboard. */
 export const decimals = { hourly: 4, total: 2 } as const
 export type AmountKind = keyof typeof decimals
 

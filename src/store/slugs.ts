@@ -4,7 +4,7 @@ import type { Bearer } from '../model/lease/name.ts'
 import type { LeaseRow } from './leases.ts'
 import type { Session, Tx } from './store.ts'
 
-export type BearerRow = Pick<LeaseRow, 'id' | 'slug' | 'project' | 'owner' | 'job' | 'created_at'> & Pick<Bearer, 'box'>
+export type BearerRow = Pick<LeaseRow, 'id' | 'slug' | 'project' | 'owner' | 'owner_name' | 'job' | 'created_at'> & Pick<Bearer, 'box'>
 
 /** A literal, to match the partial index. */
 const hasSlug = sql<boolean>`leases.state in ('provisioning', 'active') and leases.slug_ceded_at = 0`
@@ -30,7 +30,16 @@ const newestFirst = ({ db }: Session, { project, now }: Where) =>
   db
     .selectFrom('leases')
     .leftJoin('instances', (join) => join.onRef('instances.id', '=', 'leases.instance_id').onRef('instances.lease_id', '=', 'leases.id'))
-    .select(['leases.id', 'leases.slug', 'leases.project', 'leases.owner', 'leases.job', 'leases.created_at', boxAt(now).as('box')])
+    .select([
+      'leases.id',
+      'leases.slug',
+      'leases.project',
+      'leases.owner',
+      'leases.owner_name',
+      'leases.job',
+      'leases.created_at',
+      boxAt(now).as('box'),
+    ])
     .$if(project !== null, (query) => query.where('leases.project', '=', project as string))
     .orderBy('leases.created_at', 'desc')
     .orderBy('leases.id', 'desc')

@@ -128,6 +128,8 @@ it('a retention on GCP says when the backstop stops the machine', async () => {
   const stops = expect.stringContaining(`stops it at ${new Date(Date.parse(lease.createdAt) + 900_000).toISOString()}`)
   expect(await postponeForRetention(e.engine.context, await retain(e, lease))).toEqual(stops)
   expect(await answer(e, lease.id, 'then')).toContainEqual(stops)
+  for (const instance of e.world.gcp.instances.values()) instance.lastStartTimestamp = '2040-01-01T00:00:00Z'
+  expect(await answer(e, lease.id, 'then')).toContainEqual(expect.stringContaining('stops it at 2040-01-01T00:1'))
 })
 
 it('says that a label has no effect', async () => {

@@ -199,13 +199,13 @@ export const Discard = ({ id }: { id: string }): JSX.Element | null => {
   const mayRead = ['approver', 'admin'].includes(viewer.use()?.role ?? '')
   const keeping = useData<{ keeping: KeepingView }>(mayRead ? at`/keeping/${id}` : null, 'once').data?.keeping
   if (!keeping || discardRefusal(keeping) !== null) return null
-  const { members, signs, fingerprint, isOrphan } = keeping
+  const { members, deletes = members, signs, fingerprint, isOrphan } = keeping
   return (
     <Action
-      label={`Discard, delete ${count(members.length, 'resource')}`}
+      label={`Discard, delete ${count(deletes.length, 'resource')}`}
       role="approver"
       deletes
-      effect={`This permanently deletes ${members.join(', ')}, and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')}).`}
+      effect={`This permanently deletes ${deletes.join(', ')}, and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')}).`}
       send={async (reason) => {
         await call('POST', at`/keeping/${id}/discard`, { fingerprint, reason })
         return isOrphan ? 'The deletion is approved for a day. Sweeps in delete mode will delete it after a quarantine.' : undefined

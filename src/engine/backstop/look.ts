@@ -12,6 +12,7 @@ import {
   lookAheadMs,
   nextLookAt,
   postponesBackstop,
+  restartedDeadline,
   retryLookAt,
   retryLookMs,
   keepsMachine,
@@ -189,7 +190,7 @@ const lookAt = async (look: Look): Promise<Looked> => {
     return { nextAt: Math.min(nextLookAt(shownAt, now), now + keptLookMs), unmoved: null }
   // A cloud that enforces the backstop itself clears it while the machine is stopped.
   const isOff = outcome === 'impossible' && found?.power === 'stopped'
-  const at = outcome === 'failed' ? (found?.backstopAt ?? deadline) : (deadline ?? found?.backstopAt)
+  const at = outcome === 'failed' || deadline === null ? (found?.backstopAt ?? deadline) : restartedDeadline(deadline, found?.backstopAt)
   const unmoved = { name: machine.nativeId, at: isOff ? null : (at ?? null), retried: outcome === 'failed' }
   // A stopped orphan is postponed only as a precaution.
   if (signs.length > 0 || removal) await context.store.write((tx) => recordUnmoved(tx, look, unmoved))

@@ -17,7 +17,7 @@ import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { getLease } from '../leases/find.ts'
-import { resolveSlug } from '../leases/name.ts'
+import { endedText, resolveSlug } from '../leases/name.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 export interface LeaseRecord {
@@ -121,7 +121,8 @@ export const resolveDirect = async (
   const found = await store.read((session) => resolveSlug(session, runtime.actor, key, { use, now, isDirect: true }))
   if (found.kind === 'lease') return found
   if (found.newestId !== null && runtime.claims.read(found.newestId).kind === 'claim') return { id: found.newestId, warning: null }
-  throw found.message === null ? notFound(key) : new LeaseholdError('not_found', found.message)
+  const message = found.message ?? endedText(key, found.newestId)
+  throw message === null ? notFound(key) : new LeaseholdError('not_found', message)
 }
 
 /** Leases that may still have a box, newest first. */

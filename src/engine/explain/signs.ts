@@ -1,7 +1,7 @@
 /** Adds the keep rule's answer to the explanation of a box that is in use or kept, from a fresh read. */
 import { redact } from '../../lib/redact.ts'
 import { withBackstop, stamp, type Outlook } from '../../model/explain/outlook.ts'
-import { keepsMachine, stopsText } from '../../model/keeping/backstop.ts'
+import { keepsMachine, restartedDeadline, stopsText } from '../../model/keeping/backstop.ts'
 import { withoutSavedLabel } from '../../model/keeping/explicit-label.ts'
 import { ineffectiveText, keepLikeLabels } from '../../model/keeping/ineffective.ts'
 import { findSigns } from '../../model/keeping/rule.ts'
@@ -31,7 +31,8 @@ const backstopNote = (group: Watched, keeping: Keeping | undefined): string[] =>
   const signs = keeping ? findSigns(keeping) : []
   if (machine === null || !(keeping ? keepsMachine(signs) : attempt.kept_since !== null)) return []
   const stopsAt = fixedStopAt(provider, group)
-  if (stopsAt !== null) return [sentence(stopsText(machine.nativeId, stamp(stopsAt)))]
+  const readAt = keeping?.members.find(({ resource }) => resource.immutableId === machine.immutableId)?.backstopAt
+  if (stopsAt !== null) return [sentence(stopsText(machine.nativeId, stamp(restartedDeadline(stopsAt, readAt))))]
   const at = backstopAt(provider, group)
   if (at === null || provider.rearm === undefined || attempt.backstop === 'fixed') return []
   if (keeping?.requested.obeysLabel && signs.some((sign) => sign.code === 'keep-label' && idOfSign(sign) === machine.nativeId))

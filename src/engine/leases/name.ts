@@ -8,6 +8,9 @@ import { existingBearers, liveBearers, newestBearer, suffixedBearers, type Beare
 import type { Session } from '../../store/store.ts'
 import { maySeeLease, ownerOf, type Actor } from '../actor.ts'
 
+export const endedText = (slug: string, id: string | null): string | null =>
+  id === null ? null : `lease "${slug}" has ended; to see it, use the id: "leasehold status ${id}"`
+
 export const leaseNotFound = (key: string, details: Record<string, unknown> = {}): LeaseholdError =>
   new LeaseholdError(
     'not_found',
@@ -28,7 +31,8 @@ const readBearers = async (session: Session, { project }: Actor, slug: string, {
   const rows = [...(await newestBearer(session, slug, { project, now })), ...(await existingBearers(session, [slug], { project, now }))]
   // A retained box can outlast the records of a newer lease.
   const compacted = await compactedBySlug(session, project, slug)
-  if (compacted?.lease_id) rows.push({ ...compacted, id: compacted.lease_id, owner: compacted.owner ?? '', job: null, box: 'gone' })
+  if (compacted?.lease_id)
+    rows.push({ ...compacted, id: compacted.lease_id, owner: compacted.owner ?? '', owner_name: null, job: null, box: 'gone' })
   return [...new Map(rows.map((row) => [row.id, row])).values()].toSorted((a, b) => b.created_at - a.created_at)
 }
 
@@ -43,7 +47,7 @@ export const resolveSlug = async (
   const visible = (rows: BearerRow[]): Bearer[] =>
     rows
       .filter((row) => maySeeLease(actor, row))
-      .map((row) => ({ ...row, createdAt: row.created_at, isCallers: row.owner === ownerOf(actor) }))
+      .map((row) => ({ ...row, owner: row.owner_name ?? row.owner, createdAt: row.created_at, isCallers: row.owner === ownerOf(actor) }))
   const bearers = visible(await readBearers(session, actor, slug, request))
   const asked = use === 'stop' ? await suffixedBearers(session, slug, ownerOf(actor), { project: actor.project, now }) : []
   // The runs of one repository share an owner.
@@ -67,7 +71,8 @@ export const resolveName = async (
   const found = isLeaseId(key) ? ({ kind: 'lease', id: key, warning: null } as const) : await resolveSlug(session, actor, key, request)
   if (found.kind === 'none') {
     const details = found.newestId === null && found.message === null ? {} : { newestLeaseID: found.newestId }
-    throw found.message === null ? leaseNotFound(key, details) : new LeaseholdError('not_found', found.message, details)
+    const message = found.message ?? endedText(key, found.newestId)
+    throw message === null ? leaseNotFound(key, details) : new LeaseholdError('not_found', message, details)
   }
   const lease = await leaseById(session, found.id)
   if (!lease || !maySeeLease(actor, lease)) throw leaseNotFound(key)

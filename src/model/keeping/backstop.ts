@@ -61,6 +61,10 @@ export const hasMoved = (deadlines: { before: number; after: number | undefined;
 export const isLaterThanRecorded = (deadline: number | undefined, recorded: number): boolean =>
   deadline !== undefined && deadline > recorded + lookAheadMs
 
+/** A cloud that enforces the backstop itself restarts it with the machine, which the records do not show. */
+export const restartedDeadline = (recorded: number, read: number | undefined): number =>
+  read !== undefined && isLaterThanRecorded(read, recorded) ? read : recorded
+
 /** How every view announces a backstop that nothing postpones. A stopped machine does not reach its backstop. */
 export const backstopText = (machine: string, at: string): string =>
   `the backstop is not being postponed: ${machine} and its disk will be destroyed at ${at}, if it keeps running`

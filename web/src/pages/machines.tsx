@@ -5,7 +5,7 @@ import type { Costs, MachineSort, MachineView } from '../../../src/model/wire/in
 import { viewerOwner, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
 import { Choice, filter, Mine, ProjectChoice, Search } from '../filters.tsx'
-import { count, sentence } from '../format.ts'
+import { count, readable, sentence } from '../format.ts'
 import { changedQuery, linkOfTarget, route } from '../route.ts'
 import { Badge, Empty, Load, Page, Table, Time, type Columns, type Order } from '../ui.tsx'
 
@@ -28,7 +28,7 @@ export const machineColumns: Columns<MachineView> = {
   ),
   Cost: (machine) => <Hourly of={machine} />,
   Created: ({ createdAt }) => <Time at={createdAt} />,
-  'Ended by': ({ kind }) => machineEnds[kind],
+  'Ended by': ({ kind, endedBy }) => readable(endedBy ?? machineEnds[kind]),
 }
 
 const sorts: Record<string, MachineSort> = {
