@@ -12,10 +12,11 @@ import { Badge, Empty, Load, Page, Table, Time, type Columns, type Order } from 
 const pageSize = 50
 
 export const machineColumns: Columns<MachineView> = {
-  Machine: ({ subject, name, cloudID }) => (
+  Machine: ({ subject, name, title = name, cloudID }) => (
     <>
-      <a href={linkOfTarget(subject) ?? undefined}>{name}</a>
-      <small class="muted mono">{cloudID}</small>
+      <a href={linkOfTarget(subject) ?? undefined}>{title === name ? name : <code>{name}</code>}</a>
+      {title !== name && <small class="muted">created as {title}</small>}
+      {!name.endsWith(cloudID) && <small class="muted mono">{cloudID}</small>}
     </>
   ),
   Kind: ({ kind }) => <Badge text={machineKinds[kind]} />,
