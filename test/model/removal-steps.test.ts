@@ -18,6 +18,8 @@ it.each([
   ['flag off, bound, disk has the saved label, saved label recorded', 'delete m'],
   ['alone, machine absent', 'finish'],
   ['lost response', 'machine'],
+  ['alone, no cascade', 'binding m'],
+  ['orphan, lost response', 'binding m d'],
 ])('after "%s" the removal proceeds: %s', (changes, step) => expect(stepAfter(changes)).toBe(step))
 
 it.each([
@@ -106,4 +108,13 @@ it.each([
   ['no cascade, bound, machine deleted, disks wait', 'postponed'],
   ['no cascade, bound, machine deleted, vanished, machine reappeared', 'failed'],
   ['no cascade, bound, machine deleted, disk moved', 'blocked'],
+  ['no cascade, bound, machine deleted, exhausted', 'exhausted'],
+  ['bound, stop on absence, untagged disk', 'failed'],
+  ['bound, stop on absence, hold', 'blocked'],
+  ['lost response, hold', 'blocked'],
+  ['bound, machine deleted, no cascade', 'cascades'],
+  ['orphan, bound, disks wait', 'failed'],
+  ['bound, stop on absence, exhausted', 'exhausted'],
+  ['alone, machine deleted', 'failed'],
+  ['unrecorded disk, orphan, second disk from the launch', 'drop'],
 ])('after "%s" nothing is deleted: %s', (changes, step) => expect(stepAfter(changes)).toBe(step))
