@@ -44,7 +44,7 @@ export const checkBox = async (
   const probing = isEnding ? null : inTime((signal) => startScript({ ...link.shell(signal, '/'), mode: 'direct' }, ':').finish())
   let { lease, answered } = await ask()
   const probe = isGone(lease) ? null : await probing
-  const mayLag = probe === null && !isEnding && (access.kind === 'docker' || access.kind === 'exec')
+  const mayLag = probe === null && (access.kind === 'exec' || (access.kind === 'docker' && !isEnding))
   for (const ms of mayLag ? lagPausesMs : []) {
     if (!answered || isGone(lease) || lease.accessWarning !== null) break
     await sleep(ms)

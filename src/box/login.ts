@@ -34,8 +34,8 @@ export const dropSharedConnection = ({ claims }: BoxContext, lease: LeaseView): 
 const cannotEnterText = ({ id, slug }: LeaseView, why: string): string => `cannot enter the box of lease ${id} (${slug}): ${why}`
 
 /**
- * Retries, because sshd can start, and a granted key arrive, after the lease is active. The address is read again each time, because it
- * can change.
+ * Retries, because sshd or a new node's kubelet can start, and a granted key arrive, after the lease is active. The address is read again
+ * each time, because it can change.
  * @throws BoxError box_dead, login_failed, setup_failed
  */
 export const logIn = async (context: BoxContext, lease: LeaseView, options: ConnectOptions): Promise<Link> => {
@@ -78,6 +78,8 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
     )
 
   let deadline = performance.now() + connectTimeoutMs
+  const isPod = lease.provider === 'kubernetes'
+  const way = isPod ? 'exec' : 'SSH'
   const isFromPool = isNew && lease.fleet !== null
   // A pool's box may have died while it waited, and a login to a dead address would only time out.
   let health = isFromPool ? await checkBox() : { warning: null, answered: false }
@@ -103,14 +105,15 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
     if (tries % 5 === 0 || !problem.retry) health = await checkBox()
     // A box that is not new has booted already, so a warning from its provider means that waiting will not help.
     const isFinal = !isNew || (isFromPool && health.answered)
-    if (health.warning !== null && isFinal && (problem.retry || problem.tokenRefused)) throw failure(health.warning, 'box_dead')
+    if (health.warning !== null && isFinal && (problem.retry || problem.tokenRefused || isPod)) throw failure(health.warning, 'box_dead')
     if (problem.tokenRefused) tokens += 1
     refused = problem.tokenRefused && tokens <= newTokens ? problem : null
     if (refused) continue
     if (!problem.retry) throw failure(problem.why)
     if (performance.now() > deadline)
-      throw failure(`no SSH connection within ${formatDuration(connectTimeoutMs)} (${problem.why}). ${health.warning ?? problem.advice}`)
-    if (tries === 0) reporter.info(lease.fleet === null ? `waiting for SSH (${problem.why})` : 'waiting for the box to install the SSH key')
+      throw failure(`no ${way} connection within ${formatDuration(connectTimeoutMs)} (${problem.why}). ${health.warning ?? problem.advice}`)
+    if (tries === 0)
+      reporter.info(lease.fleet === null || isPod ? `waiting for ${way} (${problem.why})` : 'waiting for the box to install the SSH key')
     await sleep(Math.min(500 * (tries + 1), 3000), undefined, { signal }).catch(() => signal.throwIfAborted())
   }
 }

@@ -15,7 +15,7 @@ import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
 import { describeLease, isHistory, isLeftToOther, leaseColumns, named } from '../output/lease-text.ts'
-import { getLease } from '../../box/lease/get.ts'
+import { checkAccess, getLease } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
 import { leasesWithBoxes } from './remaining-boxes.ts'
@@ -167,7 +167,9 @@ export const identifierOf = (argument: string | undefined, option: unknown): str
 export const showLease = async (cli: Cli, flags: Parameters<Cli['session']>[0], identifier: string): Promise<void> => {
   const session = await cli.session(flags)
   const keeper = keepClaims(cli, session)
-  const lease = await getLease(session.client, identifier, keeper.store)
+  const known = await getLease(session.client, identifier, keeper.store)
+  // A pod can be evicted while its lease is idle, and only a read shows that.
+  const lease = known.state === 'active' && known.provider === 'kubernetes' ? await checkAccess(session.client, known) : known
   cli.show(flags, lease, () => describeLease(cli, lease))
   await settleAll(keeper, [lease])
 }

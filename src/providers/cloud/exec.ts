@@ -28,6 +28,9 @@ export type Exec = (words: string[], tty: boolean) => Promise<ExecChannel>
 /** It must verify that the box is still the one that `access` names. */
 type Connect = (access: ExecAccess, options: Pick<TransportOptions, 'env' | 'privateFolder'>) => Promise<Exec>
 
+/** Why a command got SIGKILL; null if that is unknown. */
+type ExplainKill = (exec: Exec) => Promise<string | null>
+
 export interface ExecDoor {
   login?: (access: Access, options: TransportOptions, signal: AbortSignal) => Promise<LoginProblem | null>
   connect?: (access: Access, options: TransportOptions) => Promise<Open>
@@ -39,7 +42,7 @@ export interface ExecDoor {
 /** Keeps the access, which may hold a token, out of the process list. */
 const accessName = '_lh_access'
 
-const execCommands = (connect: Connect, access: ExecAccess, options: TransportOptions): Commands => {
+const execCommands = (connect: Connect, access: ExecAccess, options: TransportOptions, explain?: ExplainKill): Commands => {
   let connected: Exec | undefined
   const open = async (words: string[], tty: boolean): Promise<Channel> => {
     connected ??= await connect(access, options)
@@ -47,20 +50,24 @@ const execCommands = (connect: Connect, access: ExecAccess, options: TransportOp
     if (tty) useTerminal(channel)
     return channel
   }
-  return markedCommands({ name: `connection to ${access.provider}`, where: `through ${access.provider}`, mode: 'hold', open }, options)
+  const explainKill = async (): Promise<string | null> => (connected && explain ? explain(connected).catch(() => null) : null)
+  return markedCommands(
+    { name: `connection to ${access.provider}`, where: `through ${access.provider}`, mode: 'hold', open, explainKill },
+    options,
+  )
 }
 
 /**
  * @param beside the `import.meta.url` of the provider's `enter.ts`
  * @param connect as for `runExecDoor`. With it, commands and transfers run in the caller's own process.
  */
-export const execDoor = (beside: string, connect?: Connect): ExecDoor => ({
+export const execDoor = (beside: string, connect?: Connect, explainKill?: ExplainKill): ExecDoor => ({
   ...(connect && {
     connect: async (access, options) => {
       const exec = await connect(access as ExecAccess, options)
       return (words) => exec(words, false)
     },
-    commands: (access, options) => execCommands(connect, access as ExecAccess, options),
+    commands: (access, options) => execCommands(connect, access as ExecAccess, options, explainKill),
   }),
   signalInBox: signalHelper,
   spawnInBox: (access, command, options) =>

@@ -4,10 +4,11 @@ import { Readable, Writable } from 'node:stream'
 import { redact } from '../../lib/redact.ts'
 import { collect, shellWords } from '../../lib/remote/marks.ts'
 import { watchSilence } from '../../lib/remote/silence.ts'
+import { CloudError } from '../cloud/errors.ts'
 import type { Exec } from '../cloud/exec.ts'
 import { clientPackage, type Credentials, type KubeConfig } from './credentials.ts'
 import { roleAdvice } from './errors.ts'
-import { uidVariable } from './pod.ts'
+import { ensureHome, uidVariable } from './pod.ts'
 import { container } from './resources.ts'
 
 const stream = { stdin: 0, stdout: 1, stderr: 2, status: 3, resize: 4, close: 255 } as const
@@ -49,7 +50,10 @@ const exitStatusOf = ({ status, details }: ExecStatus): number | null => {
 }
 
 /** Exec takes no UID precondition, so the command checks the UID itself in case the pod was replaced since it was read. */
-const samePod = `[ "$${uidVariable}" = "$0" ] || { echo 'another pod now has this name' >&2; exit 125; }; unset ${uidVariable}; exec "$@"`
+const samePod = `[ "$${uidVariable}" = "$0" ] || { echo 'another pod now has this name' >&2; exit 125; }; unset ${uidVariable}; ${ensureHome}; exec "$@"`
+
+/** The server's errors quote the kubelet's URL, whose query is the whole command. */
+const withoutCommand = (message: string): string => message.replace(/\?command=[^\s"]*/g, '')
 
 export const execIn = async ({ kube, namespace }: Credentials, pod: string, uid: string): Promise<Exec> => {
   const { WebSocketHandler } = (await import(`${clientPackage}/dist/web-socket-handler.js`)) as {
@@ -74,13 +78,18 @@ export const execIn = async ({ kube, namespace }: Credentials, pod: string, uid:
       if (from !== stream.status) return true
       const said = JSON.parse(data.toString()) as ExecStatus
       status = exitStatusOf(said)
-      if (status === null) stderr.push(`${redact(said.message ?? '')}\n`)
+      if (status === null) stderr.push(`${withoutCommand(redact(said.message ?? ''))}\n`)
       return true
     }
     const path = `/api/v1/namespaces/${namespace}/pods/${pod}/exec?${query.toString()}`
     const opened = await new WebSocketHandler(withTimeout).connect(path, null, receive).catch(({ message = '' }: { message?: string }) => {
       const denied = `permission "get pods/exec" or "create pods/exec" is missing in namespace ${namespace}. ${roleAdvice}`
-      throw new Error(`cannot run a command in pod ${pod}: ${message.endsWith(': 403') ? denied : redact(message)}`)
+      const isDenied = message.endsWith(': 403')
+      throw new CloudError(
+        isDenied ? 'denied' : 'failed',
+        'exec',
+        `cannot run a command in pod ${pod}: ${isDenied ? denied : redact(message)}`,
+      )
     })
     socket = opened
     if (opened.protocol !== protocol) throw new Error(`the cluster does not support ${protocol} for exec. Use Kubernetes 1.30 or later`)

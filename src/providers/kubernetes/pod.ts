@@ -12,7 +12,7 @@ import { container, nameAnnotation } from './resources.ts'
 import { guardMessage } from './status.ts'
 
 const filesFolder = '/.leasehold'
-const stateFolder = '/.leasehold-state'
+export const stateFolder = '/.leasehold-state'
 const exitFolder = '/.leasehold-exit'
 
 /** A user id that the image lacks gets `/` as its home, and `nobody` gets a folder that does not exist. */
@@ -21,8 +21,9 @@ export const ensureHome = `[ -w "$HOME" ] || [ -d "\${HOME%/}" ] || { export HOM
 /**
  * A container that a webhook injects would keep the pod on its node after the box has ended. The pod has no credentials, so the box
  * overfills a small volume as it exits, and the kubelet evicts whatever still runs.
+ * Unless its guard ended it, the box exits with a failure, because the kubelet drops an eviction's reason from a pod that succeeded.
  */
-const evictAtExit = `trap "printf '%2000000s' '' > ${exitFolder}/full" EXIT`
+const atExit = `trap "printf '%2000000s' '' > ${exitFolder}/full; [ -s /dev/termination-log ] || exit 143" EXIT`
 
 /** Set in the container, so that a command can check that it reached the right pod. */
 export const uidVariable = '_lh_pod_uid'
@@ -41,7 +42,7 @@ while [ -z "$ending" ]; do
   while [ -z "$ending" ] && kill -0 "$guard"; do wait "$guard"; done
   [ -n "$ending" ] || sleep 1
 done
-${evictAtExit}
+${atExit}
 `)
 
 const scriptsOf = ({ direct, setup }: PodRequest): Tags => ({

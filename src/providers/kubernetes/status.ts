@@ -58,7 +58,7 @@ const reasonText = ({ reason, message = '' }: Reason = {}): string =>
 const conditionOf = ({ status }: PodState, type: string, is: 'True' | 'False'): Reason | undefined =>
   status?.conditions?.find((one) => one.type === type && one.status === is)
 
-export const memoryLimitText = ({ spec }: PodState): string => {
+const memoryLimitText = ({ spec }: PodState): string => {
   const limit = spec?.containers?.find(({ name }) => name === container)?.resources?.limits?.['memory']
   return `OOMKilled: out of memory${limit === undefined ? '' : `, with a limit of ${limit}`}; choose a larger --type`
 }

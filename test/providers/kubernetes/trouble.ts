@@ -3,8 +3,11 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { context, rearming } from '../../../src/plugin/conformance/request.ts'
+import { executable } from '../../support/coordinator.ts'
+import { addBackend } from '../../support/guest/cloud.ts'
 import { image } from '../../support/kubernetes/cluster.ts'
 import { until } from '../../support/until.ts'
+import { open } from './commands.ts'
 import { kubernetesEngine, kubernetesWorld } from './support.ts'
 
 const missing = '127.0.0.1:5000/missing:1'
@@ -24,6 +27,47 @@ const shows = (w, resource, pattern, config = w.config) =>
   )
 
 export const explainsTrouble = (cluster) => {
+  it('waits for a node that does not accept exec yet, and deletes the pod if it never does', { timeout: 180_000 }, async () => {
+    const w = await open(cluster(), 'direct')
+    const unblock = await cluster().blockKubelet()
+    onTestFinished(() => unblock().catch(() => {}))
+    const { status, err } = await w.box.cli(['run', '--connect-timeout', '1s', '--', 'true'])
+    expect([status, err]).toEqual([125, expect.stringMatching(/no exec connection within 1s.*kubelet/)])
+    expect(err).not.toMatch(/command=|may still be running/)
+    await expect.poll(w.objects).toEqual([])
+    const run = w.box.start([executable, 'run', '--', 'echo', 'once'])
+    run.child.stdin.end()
+    await until(() => run.said.err.includes('waiting for exec'), 'it waits', 60_000)
+    await unblock()
+    expect(await run.ended).toMatchObject({ status: 0, out: 'once\n' })
+  })
+
+  it.each([
+    ['memory', 'dd if=/dev/zero of=/dev/null bs=400M count=1', /out of memory, with a limit of 256Mi/],
+    ['disk', 'head -c 30000000 /dev/zero > big; sleep 170', /Evicted.*limit.*10Mi/],
+  ])('names the %s limit that ended a command', { timeout: 180_000 }, async (_, script, cause) => {
+    const podOverlay = JSON.stringify({ spec: { containers: [{ name: 'box', resources: { limits: { 'ephemeral-storage': '10Mi' } } }] } })
+    const w = await open(cluster(), 'direct')
+    await w.ok('backend', 'update', addBackend('kubernetes', {})[2], '--set', `podOverlay=${podOverlay}`)
+    const { status, err } = await w.box.cli(['run', '--', 'sh', '-c', script])
+    expect([status === 0, err]).toEqual([false, expect.stringMatching(cause)])
+    await expect.poll(w.objects).toEqual([])
+  })
+
+  it('shows in the status why an idle pod has stopped', async () => {
+    const w = await open(cluster(), 'direct')
+    const { id, cloudID } = JSON.parse(await w.ok('warmup', '--json'))
+    await cluster().api('PATCH', `${w.base}/pods/${cloudID}`, { spec: { activeDeadlineSeconds: 1 } })
+    await w.reaches(cloudID, 'Failed')
+    expect(await w.ok('status', id)).toContain('DeadlineExceeded')
+  })
+
+  it('gives a user that the image lacks a writable home, and blames no limit for its own kill', async () => {
+    const w = await open(cluster(), 'direct', { runAsUser: 4321 })
+    const result = await w.box.cli(['run', '--', 'sh', '-c', 'mkdir ~/.npm && kill -KILL $$'])
+    expect(result).toMatchObject({ status: 137, err: expect.not.stringContaining('memory') })
+  })
+
   it('gives the event of a RuntimeClass that the node lacks, and less detail under a Role without events', async () => {
     const runtimeClass = `absent-${Date.now()}`
     await cluster().api('POST', '/apis/node.k8s.io/v1/runtimeclasses', { metadata: { name: runtimeClass }, handler: 'absent' })

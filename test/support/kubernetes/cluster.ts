@@ -49,7 +49,7 @@ const boot = async (archives) => {
     for (const group of groups) await until(() => removed(group), `${group} is empty`)
     rmSync(folder, { recursive: true, force: true })
   }
-  if (await Promise.race([once(child.stdout, 'data').then(() => true), closed.then(() => false)])) return { folder, stop }
+  if (await Promise.race([once(child.stdout, 'data').then(() => true), closed.then(() => false)])) return { folder, stop, pid: child.pid }
   await stop()
   throw new Error(`the cluster did not start:\n${await errors}`)
 }
@@ -60,7 +60,7 @@ const boot = async (archives) => {
  */
 export const startCluster = async (archives: string[] = []) => {
   const running = process.env.LEASEHOLD_TEST_KUBERNETES
-  const { folder, stop } = running ? { folder: running, stop: async () => {} } : await boot(archives)
+  const { folder, stop, pid } = running ? { folder: running, stop: async () => {} } : await boot(archives)
   const [cert, key, adminToken] = ['tls.crt', 'tls.key', 'token'].map((name) => readFileSync(join(folder, name), 'utf8').trim())
   const upstream = { host: '127.0.0.1', ca: cert }
   const socketPath = join(folder, 'api')
@@ -146,6 +146,13 @@ export const startCluster = async (archives: string[] = []) => {
     /** The admin's. */
     kubeconfig,
     kubectl: async (...words) => (await promisify(execFile)(join(programs, 'kubectl'), words, options)).stdout,
+    /** Cuts the API server off from the kubelet, inside the cluster's own network namespace. @returns a function that undoes it */
+    async blockKubelet() {
+      const rule = 'OUTPUT -p tcp --dport 10250 -j REJECT --reject-with tcp-reset'.split(' ')
+      const change = (verb) => promisify(execFile)('nsenter', [`--net=/proc/${pid}/ns/net`, '/usr/sbin/iptables', verb, ...rule])
+      await change('-I')
+      return () => change('-D')
+    },
     /** A new namespace in which pods can be created. */
     async namespace(name = `test-${hex(4)}`, labels = {}) {
       await api('POST', '/api/v1/namespaces', { metadata: { name, labels } })
