@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { download } from '../../src/box/transfer/download.ts'
+import { nameChecker } from '../../src/box/transfer/stage.ts'
 import { busyBox, localBox } from './boxes/local.ts'
 
 let root, work, to, box
@@ -114,4 +115,10 @@ it('refuses a match that the pattern does not allow', async () => {
   const liar = localBox(work)
   box = { ...liar, open: (words) => liar.open(words.map((word) => word.replace('for match in $pattern', 'for match in ./hook'))) }
   await expect(fetch('touch hook a.xml', '*.xml')).rejects.toThrow('not requested')
+})
+
+it('refuses two names that differ in case, but only for a disk that ignores case', () => {
+  const checkBoth = (check) => ['out/a', 'out/a', 'out/A'].forEach((path) => check(path))
+  expect(() => checkBoth(nameChecker('.', () => true))).toThrow('out/a and out/A are one name')
+  expect(() => checkBoth(nameChecker('.', () => false))).not.toThrow()
 })

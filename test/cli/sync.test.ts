@@ -4,7 +4,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import fc from 'fast-check'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
 import { syncTree } from '../../src/box/transfer/sync.ts'
 import { planSync } from '../../src/model/repo/sync.ts'
@@ -62,9 +62,9 @@ describe('make in the box', () => {
     expect(make()).toBe('')
   })
 
-  it('does not rebuild a file that was written again with the same content', async () => {
+  it('rebuilds from a file that was written again with the same content, without sending it', async () => {
     sh(here, 'rm in; echo one > in')
-    expect([(await sync()).summary, make()]).toEqual([expect.stringContaining('synced 0 files'), ''])
+    expect([(await sync()).summary, make()]).toEqual([expect.stringContaining('synced 0 files'), 'one'])
   })
 
   it('gets the local file back after an edit in the box that kept its size', async () => {
@@ -225,4 +225,27 @@ describe.each([
     })
     await fc.assert(property, { seed: 35, numRuns: Number(process.env.LEASEHOLD_SYNC_RUNS ?? 4), endOnFailure: true })
   })
+})
+
+it("keeps the order of files' times, also where only a time has changed, and their modes under any umask", async () => {
+  const umask = process.umask(0o077)
+  onTestFinished(() => void process.umask(umask))
+  const sameOrder = async () => {
+    const { summary } = await sync()
+    expect(sh(there, 'ls -t | xargs stat -c "%n %a"')).toBe(sh(here, 'ls -t | xargs stat -c "%n %a"'))
+    return summary
+  }
+  sh(here, 'day=10; for name in c a e b d; do day=$((day + 1)); touch -d 2001-01-$day $name; done; chmod 775 a')
+  await sameOrder()
+  sh(here, 'echo new > a; touch -d 2002-01-01 a; touch c')
+  expect([await sameOrder(), await sameOrder()]).toEqual([expect.stringContaining('synced 1 file'), expect.stringContaining('synced 0')])
+})
+
+it('only deletes in a box whose xargs runs nothing for empty input', async () => {
+  sh(root, `mkdir bin; printf '#!/bin/sh\\nexec %s -r "$@"' "$(command -v xargs)" > bin/xargs; chmod +x bin/xargs; touch here/a here/b`)
+  vi.stubEnv('PATH', `${root}/bin:${process.env.PATH}`)
+  box = localBox(there)
+  await sync()
+  sh(here, 'rm a')
+  expect((await sync()).summary).toContain('1 deleted')
 })

@@ -10,7 +10,7 @@ import type { Shell } from '../script.ts'
 import { isStaged } from './merge.ts'
 import { relativePath } from './paths.ts'
 import { someOf, type Transferred } from './report.ts'
-import { moveIntoPlace, withStage } from './stage.ts'
+import { moveIntoPlace, nameChecker, withStage } from './stage.ts'
 
 const isWithin = (path: string, folder: string): boolean => path === folder || path.startsWith(folder.replace(/\/?$/, '/'))
 
@@ -48,6 +48,7 @@ interface Saved {
   folders: Set<string>
   /** The reason for each path that was not saved, or not whole. */
   skipped: Map<string, string>
+  checkName: (path: string) => void
 }
 
 /** Nothing reaches `folder` unless the whole archive has arrived. @returns the links that the archive listed */
@@ -71,6 +72,7 @@ const extractInto = async (
       saved.skipped.set(path, `inside .git; ${confinedAdvice}`)
       return false
     }
+    saved.checkName(path)
     // Build tools make their outputs read-only, which would block the next download and the deletion of this one.
     if (entry.mode !== undefined) entry.mode = (entry.mode & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
     const isFile = entry.type === 'File' || (entry.type === 'Link' && files.has(wanted(entry.linkpath ?? '') ?? ''))
@@ -103,15 +105,16 @@ export const download = async (
     sharesFiles = false,
     confinement,
   }: { caller?: '--download' | 'cp'; sharesFiles?: boolean; confinement?: Confinement | undefined } = {},
-): Promise<Transferred & { files: number; missing: string[]; unsaved: string[]; hasMatch: boolean }> => {
+): Promise<Transferred & { files: number; paths: string[]; missing: string[]; unsaved: string[]; hasMatch: boolean }> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
-  const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map() }
+  const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map(), checkName: nameChecker(folder) }
   const packed: string[] = []
   if (confinement) checkDestination(folder, confinement)
   const isOutside = (path: string): boolean =>
     sharesFiles && confinement?.reads === 'work-tree' && !isInWorkTree(join(home, path), confinement)
   mkdirSync(folder, { recursive: true })
+  for (const { path } of requested) saved.checkName(path)
   // Extracting a file onto itself would corrupt it.
   const inPlace = new Set(requested.map(({ path }) => path).filter((path) => sharesFiles && isSame(join(home, path), join(folder, path))))
   for (const path of inPlace) saved.folders.add(path)
@@ -153,6 +156,7 @@ export const download = async (
   const skipped = [...saved.skipped].map(([path, why]) => `${path} (${why})`)
   return {
     files: saved.files.size,
+    paths: [...saved.files],
     summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}${inPlace.size === 0 ? '' : `; ${counted(inPlace.size, 'path is', 'paths are')} already there`}`,
     warnings: skipped.length === 0 ? [] : [`${caller} skipped or only partly saved: ${someOf(skipped)}`],
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),

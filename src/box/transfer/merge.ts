@@ -6,7 +6,7 @@
  * folders that exist on both sides, never through a link, and tries again if another client has just made a folder.
  */
 export const mergeFunctions = `receive() {
-  unpack | { tar -xmof - -C "$1" && cat > /dev/null; } || { { echo | cat > "$1/probe"; } 2>&1 | sed -n '/cat/p' >&2; return 1; }
+  unpack | { tar -xmopf - -C "$1" && cat > /dev/null; } || { { echo | cat > "$1/probe"; } 2>&1 | sed -n '/cat/p' >&2; return 1; }
   [ -f "$1/names" ] || { echo 'the archive was cut short' >&2; return 1; }
 }
 move() {

@@ -1,6 +1,6 @@
 /** Files from a box are written to a hidden folder beside their destination, and renamed into place once they are whole. */
 import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { parentOf } from '../../model/repo/sync.ts'
 
 /** Follows links. Null unless the path leads to a regular file. */
@@ -43,4 +43,23 @@ export const moveIntoPlace = (stage: string, folder: string, { files, folders }:
     seen.add(ino)
   }
   for (const path of files) renameSync(join(stage, path), join(folder, path))
+}
+
+const ignoresCase = (folder: string): boolean => {
+  const probe = mkdtempSync(join(folder, '.leasehold-copy.'))
+  const isFound = existsSync(join(folder, basename(probe).toUpperCase()))
+  rmSync(probe, { recursive: true })
+  return isFound
+}
+
+/** @returns a function that throws for a path that the folder's disk would take for an earlier one */
+export const nameChecker = (folder: string, isCaseless = ignoresCase): ((path: string) => void) => {
+  const seen = new Map<string, string>()
+  return (path) => {
+    const key = path.normalize().toLowerCase()
+    const earlier = seen.get(key) ?? path
+    if (earlier !== path && isCaseless(folder))
+      throw new Error(`${earlier} and ${path} are one name in ${folder}, whose disk ignores case; download them to separate folders`)
+    seen.set(key, earlier)
+  }
 }

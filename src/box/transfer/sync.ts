@@ -20,17 +20,22 @@ import { readSyncTree, type SyncOptions } from './sync-options.ts'
 import { byteSize, type WorkTree } from './work-tree.ts'
 
 /** Earlier versions wrote only the first two fields, so their files are sent once more. */
-type Row = [path: string, version: string, hash?: string, signature?: string]
+type Row = [path: string, version: string, hash?: string, signature?: string, modifiedMs?: number | null | undefined]
 
 const readRecord = (file: string): Map<string, Sent> => {
   const sent = new Map<string, Sent>()
   const rows = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as Row[]) : []
-  rows.forEach((row) => sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature: row[3] ?? '' }))
+  rows.forEach((row) => sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature: row[3] ?? '', modifiedMs: row[4] }))
   return sent
 }
 
 const writeRecord = (file: string, sent: ReadonlyMap<string, Sent>): void =>
-  replaceFile(file, JSON.stringify(Array.from(sent, ([path, { version, hash, signature }]): Row => [path, version, hash, signature])))
+  replaceFile(
+    file,
+    JSON.stringify(
+      Array.from(sent, ([path, { version, hash, signature, modifiedMs }]): Row => [path, version, hash, signature, modifiedMs]),
+    ),
+  )
 
 const sourceOf = ({ root, files }: WorkTree, path: string): string => files.get(path)?.source ?? `${root}/${path}`
 
@@ -51,20 +56,23 @@ const survey = async (session: SyncSession, sent: ReadonlyMap<string, Sent>, rea
   return { ...local, onBox, listing: latest }
 }
 
-/** A file whose times changed but not its content, as after switching to a branch and back, has not changed. */
-const compare = (tree: WorkTree, sent: ReadonlyMap<string, Sent>): { changed: Set<string>; isRecordOld: boolean } => {
+/** A file whose times changed but not its content, as after switching to a branch and back, is only `touched`. */
+const compare = (tree: WorkTree, sent: ReadonlyMap<string, Sent>): { changed: Set<string>; touched: string[]; isRecordOld: boolean } => {
+  const touched: string[] = []
   const changed = new Set<string>()
   let isRecordOld = false
-  tree.files.forEach(({ version }, path) => {
+  tree.files.forEach(({ version, modifiedMs, source }, path) => {
     const known = sent.get(path)
     if (known?.hash && known.version === version && version !== '') return
     if (known?.hash && known.hash === hashOf(sourceOf(tree, path))) {
+      // The files of the box's .git are built anew for each sync.
+      if (source === undefined && known.modifiedMs != null && known.modifiedMs !== modifiedMs) return void touched.push(path)
       isRecordOld ||= known.version !== version
       known.version = version
     } else changed.add(path)
   })
   if (sent.size > 0) for (const path of behindLinks(tree, changed)) changed.add(path)
-  return { changed, isRecordOld }
+  return { changed, touched, isRecordOld }
 }
 
 /** Build tools compare the time of a link's target, so the files behind a new or changed link must look new too. */
@@ -98,15 +106,15 @@ type Synced = Transferred & { prefix: string }
 
 const bringUpToDate = async (session: SyncSession, reading: Promise<WorkTree>, record: string): Promise<Synced> => {
   const sent = readRecord(record)
-  const { tree, changed, isRecordOld, onBox, listing } = await survey(session, sent, reading)
+  const { tree, changed, touched, isRecordOld, onBox, listing } = await survey(session, sent, reading)
   const { files, prefix } = tree
-  const plan = planSync({ local: files, changed, sent, onBox, boxTime: listing.time })
+  const plan = planSync({ local: files, changed, touched, sent, onBox, boxTime: listing.time })
   if (plan.kind === 'blocked') {
     await session.end()
     const [here, there] = plan.here === 'folder' ? ['a folder', 'a link or a file'] : ['a link or a file', 'a folder']
     throw new Error(`${plan.by} is ${here} here, but ${there} on the box; move or delete it there. Nothing was changed`)
   }
-  const { send, left, remove } = plan
+  const { send, touch, left, remove } = plan
   const added = send.filter((path) => !sent.has(path))
   for (const path of send) sent.set(path, { version: '', hash: '', signature: '' })
   // If the upload is interrupted, a later sync must still know which files it may delete.
@@ -114,22 +122,28 @@ const bringUpToDate = async (session: SyncSession, reading: Promise<WorkTree>, r
 
   const needsPrefix = prefix !== '' && !foldersOf(files.keys()).has(prefix)
   const folders = [...(needsPrefix ? [prefix] : []), ...tree.absent.submodules]
-  const hashes = new Map<string, string | null>()
+  const hashes = new Map(touch.map((path) => [path, sent.get(path)?.hash ?? null]))
   function* entries(): Generator<Buffer> {
     yield* folders.map((path) => folderEntry(staged(path)))
     for (const path of send) hashes.set(path, yield* fileEntry(staged(path), sourceOf(tree, path)))
   }
   const warnings: string[] = []
-  if (send.length + left.length + folders.length === 0) await session.end()
+  if (send.length + touch.length + left.length + folders.length === 0) await session.end()
   else {
     const { signatures, moved, to } = await session.apply(plan, entries(), listing)
     for (const path of left) sent.delete(path)
     for (const [path, hash] of hashes)
-      if (hash !== null) sent.set(path, { version: files.get(path)?.version ?? '', hash, signature: signatures.get(path) ?? '' })
+      if (hash !== null)
+        sent.set(path, {
+          version: files.get(path)?.version ?? '',
+          hash,
+          signature: signatures.get(path) ?? '',
+          modifiedMs: files.get(path)?.modifiedMs,
+        })
     if (moved.length > 0)
       warnings.push(`${someOf(moved)} is no longer a folder here, so the files that were made in it on the box were moved to ${to}`)
   }
-  if (send.length > 0 || left.length > 0 || isRecordOld) writeRecord(record, sent)
+  if (hashes.size > 0 || left.length > 0 || isRecordOld) writeRecord(record, sent)
   const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
   return {
     prefix,

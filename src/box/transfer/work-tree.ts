@@ -1,5 +1,5 @@
 /** Lists the tracked and unignored files of a git work tree, without following links. */
-import { existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
+import { constants, existsSync, lstatSync, realpathSync, type Stats } from 'node:fs'
 import { join, relative } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parentOf } from '../../model/repo/sync.ts'
@@ -9,6 +9,8 @@ import { gitIn } from './git.ts'
 
 export interface LocalFile {
   size: number
+  /** Null for a link. */
+  modifiedMs: number | null
   /** Differs after any change to the content or the mode. Empty if the file is so new that a further change could keep its times. */
   version: string
   /** Where to read it, if that is not its path in the work tree. */
@@ -30,8 +32,9 @@ const resolutionMs = 2000
 /** A small integer, which is much cheaper to format. It repeats after 12 days. */
 const millis = (ms: number): number => ms & 0x3fff_ffff
 
-export const localFile = ({ size, ino, ctimeMs, mtimeMs }: Stats, nowMs: number): LocalFile => ({
+export const localFile = ({ size, ino, mode, ctimeMs, mtimeMs }: Stats, nowMs: number): LocalFile => ({
   size,
+  modifiedMs: (mode & constants.S_IFMT) === constants.S_IFLNK ? null : mtimeMs,
   version: nowMs - ctimeMs < resolutionMs ? '' : `${ino} ${size} ${millis(ctimeMs)} ${millis(mtimeMs)}`,
 })
 

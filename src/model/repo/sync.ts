@@ -10,12 +10,16 @@ export interface Sent {
   /** Of the content and the mode. */
   hash: string
   signature: Signature
+  /** Of the local file. Version 0.2 did not record it. */
+  modifiedMs?: number | null | undefined
 }
 
 export interface SyncFacts {
-  local: ReadonlyMap<string, { size: number }>
+  local: ReadonlyMap<string, { size: number; modifiedMs?: number | null }>
   /** The local paths that were never sent, or whose content or mode is not what was sent. */
   changed: ReadonlySet<string>
+  /** The other local files whose modification time has changed. */
+  touched?: readonly string[]
   /** No other path is ever deleted. */
   sent: ReadonlyMap<string, Sent>
   /** Where the box differs from `sent`, among the local and sent paths and their parents. Null: a sent path is missing. */
@@ -26,6 +30,10 @@ export interface SyncFacts {
 
 export interface SyncSteps {
   send: string[]
+  /** Files that only get a new time. */
+  touch: string[]
+  /** The regular files of both, from the oldest to the newest. Each group gets a later time than the one before. */
+  timeGroups: string[][]
   /** The sent paths that have left the work tree, and those of them to delete. */
   left: string[]
   remove: string[]
@@ -62,7 +70,31 @@ const secondOf = (signature: Signature, { length }: string): string => {
   return signature.slice(at, at + length)
 }
 
-export const planSync = ({ local, changed, sent, onBox, boxTime }: SyncFacts): SyncPlan => {
+/** Each group costs a tick of the box's clock, so only this many of the latest gaps, and of the widest, separate groups. */
+const keptGaps = 12
+/** In a large set, files that are closer than this were written by one step, such as a checkout. */
+const sameStepMs = 100
+
+/** Within a group two files may get the same time, but never the reverse order. */
+const groupByTime = (paths: readonly string[], local: SyncFacts['local']): string[][] => {
+  const timed = paths.flatMap((path) => {
+    const ms = local.get(path)?.modifiedMs
+    return ms == null ? [] : [{ path, ms }]
+  })
+  timed.sort((a, b) => a.ms - b.ms)
+  const all = timed.map(({ ms }, at) => ({ at, width: ms - (timed[at - 1]?.ms ?? ms) })).filter(({ width }) => width > 0)
+  const gaps = all.length > keptGaps ? all.filter(({ width }) => width >= sameStepMs) : all
+  const widest = gaps.toSorted((a, b) => a.width - b.width)
+  const starts = new Set([...gaps.slice(-keptGaps), ...widest.slice(-keptGaps)].map(({ at }) => at))
+  const groups: string[][] = []
+  for (const [at, { path }] of timed.entries()) {
+    if (at === 0 || starts.has(at)) groups.push([])
+    groups.at(-1)?.push(path)
+  }
+  return groups
+}
+
+export const planSync = ({ local, changed, touched = [], sent, onBox, boxTime }: SyncFacts): SyncPlan => {
   const reachable = new Map([['', true]])
   /** Below a link, a path leads somewhere else. */
   const isReachable = (folder: string): boolean => {
@@ -85,7 +117,8 @@ export const planSync = ({ local, changed, sent, onBox, boxTime }: SyncFacts): S
   const hasGaps = [...needed].some((folder) => !isReachable(folder))
   // After the box's clock was set back, a file from the future would cause a rebuild every time.
   sent.forEach(({ signature }, path) => (secondOf(signature, boxTime) > boxTime || (hasGaps && !there(path))) && outdated.add(path))
-  const steps: SyncSteps = { send: [], left, remove, emptied: [], displaced: [], waitsForNextSecond: false }
+  const touch = touched.filter((path) => !outdated.has(path))
+  const steps: SyncSteps = { send: [], touch, timeGroups: [], left, remove, emptied: [], displaced: [], waitsForNextSecond: false }
   for (const path of outdated) {
     const [size, signature] = [local.get(path)?.size, there(path)]
     if (size === undefined) continue
@@ -95,5 +128,5 @@ export const planSync = ({ local, changed, sent, onBox, boxTime }: SyncFacts): S
     else return { kind: 'blocked', by: path, here: 'file' }
   }
   const emptied = [...wereFolders].filter((folder) => !needed.has(folder) && isReachable(folder))
-  return { kind: 'go', ...steps, emptied: emptied.toSorted().toReversed() }
+  return { kind: 'go', ...steps, timeGroups: groupByTime([...steps.send, ...touch], local), emptied: emptied.toSorted().toReversed() }
 }
