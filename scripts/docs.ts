@@ -12,6 +12,7 @@ import { errorCodes } from '../src/model/errors.ts'
 import { rateVariables } from '../src/model/settings/rate.ts'
 import { sweepVariables } from '../src/model/settings/sweep.ts'
 import { commandReference } from './command-reference.ts'
+import { format } from 'oxfmt'
 import { configSchema } from './config-schema.ts'
 import { samples } from './event-samples.ts'
 
@@ -308,13 +309,16 @@ Commands in a box receive \`LEASEHOLD_LEASE_TOKEN\`, \`LEASEHOLD_LEASE_ID\`, and
 
 const commandsPage = `${head('src/cli')}${await commandReference()}`
 
+/** `init --repo` copies it into repositories that check their formatting, so it has Prettier's default layout. */
+const { code: repoSchemaText } = await format('schema.json', JSON.stringify(repoSchema(), null, 2), { printWidth: 80 })
+
 /** The generated pages: path from the root of the checkout to text. */
 export const pages = (): Record<string, string> => ({
   'docs/reference/commands.md': commandsPage,
   'docs/reference/errors.md': errorsPage(),
   'docs/reference/events.md': eventsPage(),
   'docs/reference/configuration.md': configurationPage(),
-  'docs/reference/leasehold-repo.schema.json': `${JSON.stringify(repoSchema(), null, 2)}\n`,
+  'docs/reference/leasehold-repo.schema.json': repoSchemaText,
   'docs/reference/leasehold.schema.json': `${JSON.stringify(
     configSchema(defaults(), (name) => settings[name].text),
     null,

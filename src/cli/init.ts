@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { keysFromFile } from '../model/settings/trust.ts'
-import { withStarter } from './repo/starter.ts'
+import { hideFromPrettier, withStarter } from './repo/starter.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { examples, withJson } from './support/options.ts'
@@ -68,6 +68,7 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
     )
   const template = isRepo ? 'leasehold-repo' : 'leasehold'
   install(packaged(`docs/reference/${template}.schema.json`), schema)
+  if (isRepo && hideFromPrettier(dirname(file), basename(schema))) cli.say(`added ${basename(schema)} to .prettierignore`)
   const example = packaged(`docs/examples/${template}.yml`)
   const starter = isRepo ? withStarter(example, dirname(file)) : null
   if (config !== null) install(starter ?? example, config)

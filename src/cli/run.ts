@@ -51,6 +51,7 @@ export const define = (command: Command, cli: Cli): void => {
     'run -- make test',
     'run --ttl 2h --idle 10m -- sh -c "make && make check"',
     'run --job test',
+    'run --reuse dev --sync -- npm test',
     'run --detach --ttl 4h --sync -- make soak',
     'run --id brave-otter --timeout 20m -- make bench',
     'run --id brave-otter --detach --replace --sync -- npm start',
@@ -91,7 +92,10 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   const interrupts = catchInterrupts()
   try {
     const handle = await (options.id === undefined
-      ? acquireWithProgress(cli, flags, holder, leaseRequest(flags, session.settings), { signal: interrupts.abortOnNext() })
+      ? acquireWithProgress(cli, flags, holder, leaseRequest(flags, session.settings), {
+          intent: options.reclaim ? 'reclaim' : 'use',
+          signal: interrupts.abortOnNext(),
+        })
       : findLease(holder, options.id, purpose))
     const status = await runInLease({ cli, handle, interrupts, options, flags })
     const [first = ''] = options.words
@@ -112,7 +116,7 @@ const runInLease = async (context: Run): Promise<number> => {
   let wasTaken = isNew
   const onTaken = (lease: LeaseView): void => {
     wasTaken = true
-    if (!hasEnded(lease)) holder.reporter.info(`${isNew ? '' : 'reusing '}lease ${lease.id} (${lease.slug})`)
+    if (!hasEnded(lease)) holder.reporter.info(`${isNew && !handle.reused ? '' : 'reusing '}lease ${lease.id} (${lease.slug})`)
     if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
   }
   let result: RunResult
@@ -126,7 +130,7 @@ const runInLease = async (context: Run): Promise<number> => {
     throw new CliError('the command was not run, because the install failed; --no-install skips it')
   }
   if (options.detach && result.status === 0) return leaveRunning(context, result)
-  const lacksFiles = isNew && options.sync === null && handle.lease.provider !== 'process'
+  const lacksFiles = isNew && !handle.reused && options.sync === null && handle.lease.provider !== 'process'
   if (result.status !== 0 && options.job !== undefined && lacksFiles)
     cli.say('the job ran without your files; to send them, add "sync: true" to .leasehold.yml, or pass --sync')
   await releaseOrKeep(context, result)
@@ -138,11 +142,11 @@ const runInLease = async (context: Run): Promise<number> => {
 const endUnusedLease = async (context: Run, error: unknown): Promise<void> => {
   const { cli, handle, options } = context
   const isDead = hasCode(error, 'box_dead')
-  const stays = !handle.isNew || (options.keep && !isDead) || (options.keepOnFailure && hasCode(error, 'install_failed'))
+  const stays = !handle.isOwn || (options.keep && !isDead) || (options.keepOnFailure && hasCode(error, 'install_failed'))
   if (!stays) return releaseAfterRun(context, { box: isDead ? 'delete' : 'as-leased', wait: 'if-needed', quiet: true })
   // The labels of a dead box cannot always be written, and the error already says why.
   await (isDead ? handle.mark('ready').catch(() => {}) : leaveIdle(handle))
-  if (handle.isNew) cli.warn(`kept lease ${handle.lease.id}; release it with "leasehold stop ${handle.lease.id}"`)
+  if (handle.isOwn) cli.warn(`kept lease ${handle.lease.id}; release it with "leasehold stop ${handle.lease.id}"`)
 }
 
 type Prepare = Omit<PrepareOptions, 'signal'>

@@ -22,6 +22,8 @@ export interface LeaseRequest {
   sshPublicKey?: string
   /** For untrusted code: commands get no lease token, and the box never returns to its fleet. */
   withholdToken?: boolean
+  /** Takes your lease with this name, or creates it. The end of an `await using` block then leaves the box. */
+  reuse?: string
 }
 
 export interface CreateSteps {
@@ -117,7 +119,11 @@ export const prepareCreate = (client: Client, request: LeaseRequest, steps: Crea
       // Most boxes need no SSH key, and older coordinators reject one, so a key is made only when the backend asks for it.
       const answer = await send(request).catch(async (error: unknown) => {
         if (!(error instanceof ApiError && needsSshKey(error))) throw error
-        return send({ ...request, sshPublicKey: await steps.sshPublicKey() })
+        return send({ ...request, sshPublicKey: await steps.sshPublicKey() }).catch((second: unknown) => {
+          // Another caller of the same reuse name was faster, and may share this caller's keys.
+          if (second instanceof ApiError && second.answer['onlyKeyDiffers']) return send(request)
+          throw second
+        })
       })
       steps.onAccepted(answer)
       return { ...answer, lease: await untilActive(client, answer.lease, signal) }

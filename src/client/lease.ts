@@ -53,7 +53,7 @@ export const openLease = (client: Client, { lease, leaseToken, sshPrivateKey }: 
   const { id } = lease
   const lost = new AbortController()
   let view = lease
-  let releaseOnDispose = true
+  let releaseOnDispose = lease.reuse === undefined
   const heartbeats = keepBeating(
     client,
     lease,

@@ -20,10 +20,10 @@ const longestWaitSeconds = 60
 export const guardScript = `${renderTable(directTable)}
 lh_said='' lh_whole=''
 lh_say() {
+  { [ -f "$lh_folder/${guardFiles.status}" ] && read -r lh_line < "$lh_folder/${guardFiles.status}" && [ "$lh_line" = "$1" ]; } ||
+    { printf '%s\\n' "$1" > "$lh_folder/${guardFiles.status}.new" && mv -f "$lh_folder/${guardFiles.status}.new" "$lh_folder/${guardFiles.status}"; }
   [ "$1" = "$lh_said" ] || printf 'leasehold guard: %s\\n' "$1"
   lh_said=$1
-  [ -f "$lh_folder/${guardFiles.status}" ] && read -r lh_line < "$lh_folder/${guardFiles.status}" && [ "$lh_line" = "$1" ] && return
-  printf '%s\\n' "$1" > "$lh_folder/${guardFiles.status}.new" && mv -f "$lh_folder/${guardFiles.status}.new" "$lh_folder/${guardFiles.status}"
 }
 # Fails unless its input is a whole file of labels.
 lh_read() {

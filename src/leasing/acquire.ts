@@ -16,6 +16,10 @@ import type { Holder } from './holder.ts'
 export interface AcquireOptions {
   /** A lease id chosen by the caller, which makes the create idempotent. */
   fixedID?: string | null
+  /** For a reused lease that another repository has claimed. */
+  intent?: 'use' | 'reclaim'
+  /** The request's image, if the user named it and not a repository's file. */
+  usersImage?: string | undefined
   /** Cancels the create, which then throws the signal's reason. */
   signal: AbortSignal
   /** Called about once a second with the provider's current step. */
@@ -43,7 +47,7 @@ const reportChanges = ({ notify }: Holder, request: LeaseRequest, answer: LeaseA
     notify(cap ? { code: 'capped', ...cap } : { code: 'create_warning', text })
   }
   const [wanted, given] = [request.slug, lease.slug]
-  if (wanted === undefined || wanted === given) return
+  if (wanted === undefined || wanted === given || answer.reused) return
   const plain = slugify(wanted) ?? wanted
   notify(plain === given ? { code: 'slug_changed', wanted, given } : { code: 'slug_taken', wanted: plain, given })
 }
@@ -55,7 +59,7 @@ const requireRemoteDefault = async ({ client }: Holder): Promise<void> => {
   const others = providerNames.filter((name) => name !== 'process' && name !== 'simulated').join(', ')
   throw invalidInput(
     `the default provider, process, needs Linux, and this platform is ${process.platform}. Pass --provider with one of ${others}; ` +
-      'or set a default with "leasehold backend add NAME --provider PROVIDER --default"; or use a coordinator with --url',
+      'or make Docker the default with "leasehold backend add docker --provider docker --default"; or use a coordinator with --url',
   )
 }
 
@@ -74,9 +78,10 @@ const createDirectly = async (
   request: LeaseRequest,
   options: AcquireOptions & { id: string },
 ): Promise<Created> => {
-  const { fixedID, signal, id } = options
+  const { fixedID, signal, id, intent } = options
   if (process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(holder)
-  const answer = await direct.create({ ...request, ...(fixedID && { leaseID: fixedID }) }, signal, id).catch((error: unknown) => {
+  if (options.usersImage) direct.usersImages.add(options.usersImage)
+  const answer = await direct.create({ ...request, intent, ...(fixedID && { leaseID: fixedID }) }, signal, id).catch((error: unknown) => {
     if (!signal.aborted) throw error
     holder.reporter.notice(messageOf(error))
     throw signal.reason
@@ -84,7 +89,7 @@ const createDirectly = async (
   reportChanges(holder, request, answer)
   // A failed reminder must not lose the new lease.
   await reportExpired(holder, answer.lease).catch(() => {})
-  return { lease: answer.lease, leaseToken: null }
+  return { lease: answer.lease, leaseToken: null, reused: answer.reused }
 }
 
 /** @returns an active lease. @throws an error that says what is left, or the reason of `signal` */
@@ -96,7 +101,7 @@ export const createLease = async (holder: Holder, request: LeaseRequest, options
   try {
     if (holder.direct) return await createDirectly(holder, holder.direct, request, { ...options, id })
     const onAccepted = (answer: LeaseAnswer): void => reportChanges(holder, request, answer)
-    return await createClaimedLease({ ...holder, request, id, isFixedID: fixedID !== null, signal, onAccepted })
+    return await createClaimedLease({ ...holder, intent: options.intent, request, id, isFixedID: fixedID !== null, signal, onAccepted })
   } finally {
     done.abort()
     await following

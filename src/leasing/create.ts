@@ -11,6 +11,8 @@ import type { ClaimKeeper } from './claims.ts'
 export interface Created {
   lease: LeaseView
   leaseToken: string | null
+  /** The request's `reuse` named an existing lease. */
+  reused?: boolean | undefined
 }
 
 export interface CreateOptions {
@@ -21,6 +23,8 @@ export interface CreateOptions {
   id: string
   /** A repeated create with this id returns the same lease. */
   isFixedID: boolean
+  /** For a reused lease that another repository has claimed. */
+  intent?: 'use' | 'reclaim' | undefined
   /** Cancels the create at the coordinator. */
   signal: AbortSignal
   /** Called once the lease exists, before the wait for its box. Default: reports the coordinator's warnings. */
@@ -41,12 +45,15 @@ export const createClaimedLease = async (options: CreateOptions): Promise<Create
     onAccepted: options.onAccepted ?? (({ warnings = [] }) => warnings.forEach((warning) => reporter.warn(warning))),
   })
   try {
-    const { lease, leaseToken = null } = await creation.run()
-    await keeper.ready(claim, lease)
-    return { lease, leaseToken }
+    const { lease, leaseToken = null, reused } = await creation.run()
+    if (reused) await keeper.drop(claim)
+    // Other callers of a reuse name may have updated the claim meanwhile.
+    await (request.reuse === undefined ? keeper.ready(claim, lease) : keeper.use(lease, options.intent ?? 'use'))
+    return { lease, leaseToken, reused }
   } catch (error) {
     if (signal.aborted) await cancel(options, creation, claim)
     else if (error instanceof LeaseEnded) {
+      if (request.reuse !== undefined && error.lease.id !== id) await keeper.drop(claim)
       const gone = await keeper.settle(error.lease)
       const left = gone
         ? 'deletion of its box was verified'

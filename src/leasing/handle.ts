@@ -20,8 +20,10 @@ export interface Extension {
   signal?: AbortSignal | undefined
 }
 
-export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken'> {
+export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'reused'> {
   holder: Holder
+  /** The lease was created for this caller alone, who releases it when it is done. */
+  isOwn: boolean
   /** When the TTL ends, in ms. */
   endsAt(): number
   /** What deletes an expired box, and finishes an interrupted deletion: the coordinator, or the user's next `leasehold cleanup`. */
@@ -51,6 +53,7 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
     ...created,
     holder,
     isNew: createAgain !== null,
+    isOwn: createAgain !== null && created.lease.reuse === undefined,
     isUnrenewed: false,
     collector: direct ? 'cleanup' : 'coordinator',
     endsAt: () => hardEnd({ createdAt: Date.parse(handle.lease.createdAt), ttlSeconds: handle.lease.ttlSeconds }),
@@ -61,7 +64,8 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
         try {
           return await startUse(holder, handle, options)
         } catch (error) {
-          if (!hasCode(error, 'box_dead') || !createAgain || lease.fleet === null || replaced === mostReplacements) throw error
+          if (!hasCode(error, 'box_dead') || !createAgain || handle.reused || lease.fleet === null || replaced === mostReplacements)
+            throw error
           notify({ code: 'box_replaced', lease, why: error.why })
         }
         await handle

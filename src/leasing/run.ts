@@ -11,6 +11,7 @@ import { programName, recordRun } from '../box/lease/record-run.ts'
 import type { Confinement } from '../box/transfer/confine.ts'
 import { download, hideFromGit } from '../box/transfer/download.ts'
 import { reportTransfer } from '../box/transfer/report.ts'
+import { fileTimeNow, staleWarning } from '../box/transfer/stale.ts'
 import type { SyncOptions } from '../box/transfer/sync-options.ts'
 import { syncWorkTree } from '../box/transfer/sync.ts'
 import { isProcessBox } from '../box/transport.ts'
@@ -74,7 +75,7 @@ const downloadResults = async (
   { reporter }: BoxContext,
   connection: Connection,
   { paths, to, isNewFolder, confinement, missing: ifMissing }: DownloadOptions,
-  { subfolder, signal }: { subfolder: string; signal: AbortSignal },
+  { subfolder, since, signal }: { subfolder: string; since: string | null; signal: AbortSignal },
 ): Promise<Downloaded> => {
   try {
     const downloading = download(connection.shell(signal, subfolder), paths, to, {
@@ -82,6 +83,7 @@ const downloadResults = async (
       confinement,
     })
     const result = await reporter.during('download', downloading)
+    if (since !== null) result.warnings.push(...(await staleWarning(connection.shell(signal, subfolder), result.paths, since)))
     if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
     if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }
     return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved }
@@ -113,13 +115,14 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
   const { lease } = handle
   const leaseEnd = endReporter(handle)
   try {
-    const { subfolder, command } = await use.call(options.signal, async (signal) => {
+    const { subfolder, since, command } = await use.call(options.signal, async (signal) => {
       const prepared = await syncOrCheck(holder, connection, { ...options, signal })
       // An existing lease was marked when it was renewed.
       if (handle.isNew) await handle.mark('running')
+      const began = handle.reused && options.download ? await fileTimeNow(connection.shell(signal)) : null
       handle.checkTimeout(options.timeoutMs)
       signal.throwIfAborted()
-      return { ...prepared, command: startCommand(connection, { ...options, ...prepared }) }
+      return { ...prepared, since: began, command: startCommand(connection, { ...options, ...prepared }) }
     })
     // The command is not terminated from here, because a hold may keep its box.
     ended.addEventListener('abort', () => {
@@ -140,7 +143,7 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     if (!options.download || end.state === 'not-started' || wasCancelled) return result({ state: 'not-wanted' })
     if (isGone(end.lease)) return result({ state: 'skipped', why: 'box-gone' })
     if (end.state === 'unknown') return result({ state: 'skipped', why: 'command-running' })
-    const downloaded = await downloadResults(holder, connection, options.download, { subfolder, signal: options.signal })
+    const downloaded = await downloadResults(holder, connection, options.download, { subfolder, since, signal: options.signal })
     const latest = downloaded.state === 'failed' && !hasEnded(lease) ? await checkAccess(holder.client, lease) : end.lease
     if (isGone(latest)) await leaseEnd.report('ended', null)
     return result(downloaded, latest)
@@ -157,12 +160,12 @@ export const detachInBox = async (
   handle: LeaseHandle,
   options: PrepareOptions & { ifRunning: 'fail' | 'replace' },
 ): Promise<{ subfolder: string; unconfirmed: string | null }> => {
-  const { holder, isNew } = handle
+  const { holder } = handle
   const use = await handle.use({ ...options, as: 'command' })
   const starting = use.call(options.signal, async (signal) => {
     const { subfolder, variables } = await syncOrCheck(holder, use.connection, { ...options, signal })
     try {
-      await replaceDetached(holder, use.connection, { ...options, isNew, subfolder, variables, signal })
+      await replaceDetached(holder, use.connection, { ...options, isNew: handle.isOwn, subfolder, variables, signal })
     } catch (error) {
       if (hasCode(error, 'connection_lost')) return { subfolder, unconfirmed: messageOf(error) }
       throw error

@@ -29,7 +29,7 @@ export interface UseOptions extends Omit<ConnectOptions, 'isNew'> {
 export interface LeaseState {
   /** As last read or renewed. */
   lease: RenewedLease
-  /** The handle created the lease. */
+  /** The handle has just created the lease, or reused and renewed it by name. */
   readonly isNew: boolean
   /** The last heartbeat failed, so the lease may have expired. */
   isUnrenewed: boolean

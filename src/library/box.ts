@@ -134,7 +134,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
       await unlessAborted(detaching, options.signal)
     },
     async [Symbol.asyncDispose]() {
-      if (closed === null) await (handle.isNew ? release({ ifInUse: 'leave' }) : box.detach())
+      if (closed === null) await (handle.isOwn ? release({ ifInUse: 'leave' }) : box.detach())
     },
   }
   return box

@@ -79,6 +79,7 @@ export const requestTypes: Record<string, string> = {
   fleet: 'string',
   project: 'string',
   slug: 'string',
+  reuse: 'string',
   ttlSeconds: 'number',
   idleTimeoutSeconds: 'number',
   labels: 'object',

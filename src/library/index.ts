@@ -59,13 +59,18 @@ export const openBox: typeof api.openBox = async (options = {}) => {
   const given = checkRequest(options)
   return await withHolder(options, async (holder, opening) => {
     const project = holder.settings.project.value
-    const handle = await acquireLease(holder, { ...(project && { project }), ...given, withholdToken: true }, opening)
+    const handle = await acquireLease(
+      holder,
+      { ...(project && { project }), ...given, withholdToken: true },
+      { signal: opening.signal, usersImage: given.machine?.image },
+    )
     try {
       refuseUnnamedProcess(handle.lease, options)
       return await boxOf(handle, opening)
     } catch (error) {
       const warn = ({ message }: Error): void => holder.reporter.warn(`failed to release lease ${handle.lease.id}: ${message}`)
-      await deleteBox(handle, { ifInUse: 'release' }).catch(warn)
+      // Other callers may be using a box with a reuse name.
+      if (handle.isOwn) await deleteBox(handle, { ifInUse: 'release' }).catch(warn)
       throw error
     }
   })

@@ -1,5 +1,10 @@
 /** The message for a resource that is in a different account than its backend's credentials. */
 export const otherAccount = (reached: string, scope: string): string =>
-  `the backend's credentials are for account ${reached}, but the resource is in account ${scope}`
+  scope.startsWith('docker:')
+    ? `the responding Docker Engine is ${reached}, but the box belongs to ${scope}`
+    : `the backend's credentials are for account ${reached}, but the resource is in account ${scope}`
 
-export const restoreCredentialsText = (scope: string): string => `restore the backend's credentials for ${scope}`
+export const restoreCredentialsText = (scope: string): string =>
+  scope.startsWith('docker:')
+    ? `start the Engine ${scope} again; if it was reset, run "leasehold backend update NAME --set host=HOST" with the same host`
+    : `restore the backend's credentials for ${scope}`

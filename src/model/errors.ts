@@ -12,6 +12,7 @@ export const errorCodes = {
   lease_id_conflict: { status: 409, text: 'The id is already used by a different request or by an ended lease.' },
   lease_not_ready: { status: 409, text: 'The lease has no box yet.' },
   lease_state_changed: { status: 409, text: 'The lease changed concurrently; the request had no effect.' },
+  reuse_conflict: { status: 409, text: 'The box with this reuse name differs from the request. Nothing was changed.' },
   cannot_extend: { status: 409, text: "The TTL would exceed its maximum, or the box's backstop cannot be moved." },
   create_canceled: { status: 409, text: 'The create request was cancelled.' },
   provider_mismatch: { status: 409, text: 'The lease uses a different provider than expected.' },

@@ -85,6 +85,8 @@ export interface Provider extends Timing {
   readonly writesLabels?: true
   /** Labels cannot be changed after the create, so none of them shows that a person wants to keep the box. */
   readonly hasFixedLabels?: true
+  /** Its scope is no account, but an Engine that a reset replaces. Its `read` verifies the scope, and its errors give the next step. */
+  readonly isEngine?: true
   /** The backstop is the guest script of `cloud/`, which obeys an explicit keep label on its machine. */
   readonly backstopReadsLabels?: true
   /** Listings do not show a machine's `power`, so sweeps read each orphaned machine. */
@@ -104,7 +106,7 @@ export interface Provider extends Timing {
   /** Validates a configuration and returns it normalised. Throws `ConfigError`. Accept references to credentials, never their values. */
   parseConfig(config: unknown): Config
   /** Fills in defaults that come from the environment, such as a region. Called before a configuration is stored. Throws `ConfigError`. */
-  completeConfig?(config: Config, context: CallContext): Promise<Config>
+  completeConfig?(config: Config, context: CompleteContext): Promise<Config>
   /** The stored settings that an existing backend keeps if its declaration omits them, such as a default that has since changed. */
   keptSettings?(stored: Config): Config
   /** The locations of one backend, the preferred one first. Default: `locations`. */
@@ -187,4 +189,12 @@ export const engineConfigKeys: readonly string[] = ['onMissingMember', 'prices',
 
 export class ConfigError extends Error {
   readonly code = 'backend_config_invalid'
+}
+
+export interface CompleteContext extends CallContext {
+  /** The settings as the user wrote them, without defaults. */
+  given?: Config
+  /** The command may delete what it finds, so no default may lead to another machine. */
+  onlyLocal?: boolean
+  warn?: (text: string) => void
 }

@@ -12,6 +12,8 @@ export interface ProviderOptions {
   installation: InstallationId
   /** The caller's `LEASEHOLD_*` settings, which take precedence over those of the process for a new backend. */
   environment?: (() => Readonly<Record<string, string | undefined>>) | undefined
+  /** The images that the user of direct mode has named, unlike those that a repository's file named. */
+  usersImages?: ReadonlySet<string>
 }
 
 export interface ProviderDescriptor extends ProviderDefaults {

@@ -34,6 +34,7 @@ export interface LeaseFilter {
   states: readonly LeaseState[] | null
   provider: string | null
   owner: string | null
+  reuseKey?: string | undefined
   report?: ReportConditions
   search?: string | undefined
   /** Only older leases. */
@@ -52,6 +53,7 @@ const filtered = (session: Session, filter: LeaseFilter) => {
     .$if(filter.states !== null, (query) => query.where('state', 'in', filter.states as LeaseState[]))
     .$if(filter.provider !== null, (query) => query.where('provider', '=', filter.provider as string))
     .$if(filter.owner !== null, (query) => query.where('owner', '=', filter.owner as string))
+    .$if(filter.reuseKey !== undefined, (query) => query.where('reuse_key', '=', filter.reuseKey as string))
     .$if(search !== undefined, (query) =>
       query.where(
         sql<boolean>`(lower(id || ' ' || slug || ' ' || owner || ' ' || coalesce(owner_name, '')) like ${pattern} escape '!' or ${hasResource})`,

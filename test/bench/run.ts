@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util'
 import { applications } from './applications.ts'
 import { awsExpiry, awsSweep } from './aws.ts'
 import { azureSweep } from './azure.ts'
+import { box } from './box.ts'
 import { commands } from './commands.ts'
 import { drain } from './drain.ts'
 import { exec } from './exec.ts'
@@ -33,6 +34,7 @@ const benches: Record<string, Bench> = {
   sync,
   tunnel,
   exec,
+  box,
   heartbeats,
   'heartbeats-apart': heartbeatsApart,
   drain,

@@ -5,7 +5,7 @@ import type { ResourceIdentity } from '../../src/providers/contract.ts'
 import { states } from '../../src/providers/docker/words.ts'
 import { openBoxes } from '../providers/docker/support.ts'
 import { until } from '../providers/process/support.ts'
-import { withDocker } from '../support/services/docker-suite.ts'
+import { withEachEngine } from '../support/services/docker-suite.ts'
 import { providerConformance } from '../../src/plugin/conformance/suite.ts'
 import type { ConformanceWorld } from '../../src/plugin/conformance/world.ts'
 
@@ -68,6 +68,6 @@ const setup = (config: Record<string, unknown>) => async (): Promise<Conformance
 // A shared Engine can be slow.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
-withDocker('docker', () => {
+withEachEngine('docker', () => {
   providerConformance('docker', setup({}), { wipes: true })
 })

@@ -36,6 +36,7 @@ withDocker('a Docker box', () => {
   })
 
   it('keeps an extension over a restart, which leaves a detached command without a status', async () => {
+    await output('mkdir /tmp')
     await box.startDetached(sh("trap 'exit 0' TERM; while :; do sleep 0.2; done"))
     const expiry = async () => Number(await output('cat /.leasehold-guard/expiry'))
     const before = await expiry()

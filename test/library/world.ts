@@ -1,13 +1,14 @@
 /** Places to open boxes in, each with a data folder of its own. */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { boxAt } from '../cli/boxes/box.ts'
 import { startSshBox } from '../cli/boxes/sshd.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
+import { makeSshKey } from '../support/services/sshd.ts'
 
 /** @param prepare returns the `provider`, and optionally its `settings`, `env`, `close`, and faults such as `cut` */
 export const openWorld = async (mode, prepare) => {
@@ -78,4 +79,24 @@ export const onDocker = (engine) => async (root) => {
     stall: relay.stall,
     close,
   }
+}
+
+/** Puts the real ssh and sshd before a Docker world. A script in PATH gives ssh a configuration of its own. */
+export const overSsh = (prepare, engine) => async (root) => {
+  const world = await prepare(root)
+  const sshd = await startSshBox(root, makeSshKey(join(root, 'key')))
+  const { access, cut, stall, close } = sshd
+  writeFileSync(join(root, 'known'), `[127.0.0.1]:${access.port} ${access.hostKey}\n`)
+  mkdirSync(join(root, 'bin'))
+  const script = `#!/bin/sh\nexec /usr/bin/ssh -F /dev/null -i ${root}/key -oUserKnownHostsFile=${root}/known "$@"\n`
+  writeFileSync(join(root, 'bin/ssh'), script, { mode: 0o755 })
+  const path = process.env.PATH
+  process.env.PATH = `${root}/bin:${path}`
+  const host = `ssh://${access.user}@127.0.0.1:${access.port}${(await engine()).host.replace('unix://', '')}`
+  const closeAll = async () => {
+    process.env.PATH = path
+    await close()
+    world.close()
+  }
+  return { ...world, settings: { ...world.settings, host }, env: { PATH: process.env.PATH }, sshd, cut, stall, close: closeAll }
 }

@@ -36,6 +36,7 @@ const releaseOnly = [
   'test/house/run.test.ts',
   'test/prune/chart/real-swarm.test.ts',
   'test/compat/boxes.test.ts',
+  'test/providers/docker/engines.test.ts',
   'test/prune/loop/real-adoption.test.ts',
   'test/action/ssh.test.ts',
   'test/prune/sweep/real-{rollout,swarm,wanted}.test.ts',
@@ -49,7 +50,7 @@ const partlyRelease = [
   'test/prune/apply/{advice,pairs}.test.ts',
   'test/leasing/endings.test.ts',
   'test/keeping/{person,signs}.test.ts',
-  'test/cli/boxes/docker.test.ts',
+  'test/{cli/boxes,conformance}/docker.test.ts',
   'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',
   'test/simulation/engine/worlds.test.ts',
 ]
@@ -59,7 +60,7 @@ const databaseSpecific = [
   /\btest\/(store|compat)\//,
   /\btest\/api\/(cost|dashboard-reads|events)\.test/,
   /\btest\/engine\/admin\/(bootstrap|doctor|reports)\.test/,
-  /\btest\/engine\/(admission|age|beats|leases|pipeline|releases|replicas|restore|retention|seal|served|sweep)\.test/,
+  /\btest\/engine\/(admission|age|beats|leases|pipeline|releases|replicas|restore|retention|reuse|seal|served|sweep)\.test/,
   /\btest\/prune\/controller\/session\.test/,
 ]
 

@@ -65,6 +65,7 @@ const created = (description: string) =>
   answer(description, {
     lease: ref(Lease),
     leaseToken: text({ description: 'Can only read, renew and release this lease, and read its connection details.' }),
+    reused: may(flag({ description: '`reuse` named this existing lease.' })),
     warnings: may(Type.Array(text())),
     capped: may(
       Type.Array(
@@ -79,7 +80,7 @@ const created = (description: string) =>
     ),
   })
 const createAnswers = answers({
-  200: created('The request repeats an earlier one; the lease is active.'),
+  200: created('The request repeats an earlier one, or reuses a lease; the lease is active.'),
   201: created('Created and active.'),
   202: created('Created and still provisioning: poll the lease.'),
 })
@@ -128,11 +129,12 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         ? made.lease
         : await settled(wiring, reply, made.lease, waitMs, ({ state }) => state !== 'provisioning')
     if (lease.state !== 'active' && lease.state !== 'provisioning') refuseEnded(lease, made.replayed)
-    reply.code(lease.state === 'provisioning' ? 202 : made.replayed ? 200 : 201)
+    reply.code(lease.state === 'provisioning' ? 202 : made.replayed || made.reused ? 200 : 201)
     const capped = cappedFields(request.body ?? {})
     return {
       lease,
       leaseToken: made.leaseToken,
+      ...(made.reused && { reused: true }),
       ...(made.warnings.length > 0 && { warnings: made.warnings }),
       ...(capped.length > 0 && { capped }),
     }

@@ -83,6 +83,7 @@ export const Lease = component(
     project: text(),
     owner: text(),
     ownerName: ownerName(),
+    reuse: may(text({ description: 'The name under which it was created for reuse.' })),
     provider: text(),
     backend: text(),
     scope: textOrNull(),
@@ -213,6 +214,12 @@ const requestKey = { pattern: '^cat_[0-9a-f]{32}$', [expected]: 'cat_ and 32 low
 
 export const createBody = closed({
   ...createFields,
+  reuse: may(
+    textOrNull({
+      description:
+        "Returns and renews the caller's lease with this name, or creates it. Fails with reuse_conflict if that box differs from the request.",
+    }),
+  ),
   createAttemptID: may(textOrNull({ ...requestKey, description: 'An idempotency key: the same key returns the same lease.' })),
 })
 export const putBody = closed(createFields)
@@ -247,6 +254,7 @@ const common = { state: states, provider: may(text({ minLength: 1 })), project: 
 export const leaseQuery = closed({
   ...common,
   ...reportFilters,
+  reuse: may(text({ minLength: 1, description: 'Only the lease that has this reuse name for the caller.' })),
   mine: may(flag({ description: 'Only the leases that the caller owns.' })),
   search: may(text({ minLength: 1, maxLength: 100, description: 'Text that the id, slug or owner contains, in any case.' })),
   fields: may(

@@ -50,22 +50,22 @@ export const leaveRunning = async (context: Run, result: RunResult): Promise<num
 /** Releases a lease of this run's own, but only if nothing can be lost with its box. */
 export const releaseOrKeep = async (context: Run, result: RunResult): Promise<void> => {
   const { cli, handle, options, flags } = context
-  const { lease, isNew } = handle
+  const { lease, isOwn } = handle
   const info = (text: string): void => handle.holder.reporter.info(text)
   const name = named(flags, lease)
   const release = (): Promise<void> =>
     releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
   const hasLeaseEnded = hasCode(result.failure, 'lease_ended')
-  if (isGone(result.lease) || (hasLeaseEnded && !isNew)) return isNew ? release() : undefined
+  if (isGone(result.lease) || (hasLeaseEnded && !isOwn)) return isOwn ? release() : undefined
   if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
   const wasInterrupted = result.endedBy === 'interrupt'
   const unfinished = isUnsaved(result.downloaded) || (result.state === 'unknown' && !wasInterrupted)
   const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
-  if (isNew && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
+  if (isOwn && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
   await leaveIdle(handle)
   if (handle.isUnrenewed)
     cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
-  else if (!isNew && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
+  else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
   else if (options.keep && !unfinished) info(keptText(handle, name))
   else cli.say(notReleasedText(context, result))
 }

@@ -19,6 +19,7 @@ export const acquireWithProgress = (
     if (step !== undefined && step !== shown?.split(': ')[0]) cli.say(step)
     shown = progress
   }
-  const acquiring = acquireLease(holder, request, { ...options, onProgress: flags['quiet'] ? undefined : show })
+  const usersImage = flags['isRepositorysImage'] ? undefined : request.machine?.image
+  const acquiring = acquireLease(holder, request, { ...options, usersImage, onProgress: flags['quiet'] ? undefined : show })
   return cli.waiting(flags, () => printable(shown ?? 'Creating the box'), acquiring)
 }

@@ -14,6 +14,7 @@ export const withLeaseOptions = (command: Command): Command => {
     .option('--ttl <duration>', 'maximum lifetime (default 90m, at most 24h)', wholeSeconds)
     .option('--idle <duration>', 'idle timeout (default 30m, at most 24h)', wholeSeconds)
     .option('--slug <slug>', 'readable name (default: generated)')
+    .option('--reuse <name>', 'use your box of this name, or create it; it stays until it is idle, reaches its TTL or is stopped')
     .option('--provider <provider>', 'provider (default: that of the default backend)')
     .option('--backend <backend>', "backend (default: the project's default backend)")
     .option('--fleet <fleet>', 'take a ready box from this fleet, or create one if none is ready')
@@ -45,9 +46,11 @@ const given = (flags: Flags, name: string): Record<string, unknown> => (flags[na
 
 export const leaseRequest = (flags: Flags, settings: Settings): LeaseRequest => {
   if (flags['slug'] === '') throw usageError('--slug must not be empty')
+  if (flags['reuse'] !== undefined && flags['id'] !== undefined) throw usageError('--reuse cannot be combined with --id: choose one')
   const idle = idleSeconds(flags)
   return {
     ...given(flags, 'slug'),
+    ...given(flags, 'reuse'),
     ...given(flags, 'provider'),
     ...given(flags, 'backend'),
     ...given(flags, 'fleet'),

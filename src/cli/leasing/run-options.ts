@@ -29,11 +29,26 @@ export interface RunOptions extends RunFlags, Transfer, Omit<Defaulted, 'flags'>
   purpose: 'run' | 'inspect'
 }
 
-const onlyForNew = ['ttl', 'slug', 'provider', 'backend', 'fleet', 'project', 'label', 'type', 'image', 'region', 'disk', 'spot'] as const
+const onlyForNew = [
+  'ttl',
+  'slug',
+  'reuse',
+  'provider',
+  'backend',
+  'fleet',
+  'project',
+  'label',
+  'type',
+  'image',
+  'region',
+  'disk',
+  'spot',
+] as const
 
 const refuseContradictions = (flags: Flags & RunFlags): void => {
   if (flags.json && !flags.detach) throw usageError("--json requires --detach, because the output is otherwise the command's own")
-  if (flags.replace && !(flags.detach && flags.id !== undefined)) throw usageError('--replace requires --detach and --id')
+  if (flags.replace && !(flags.detach && (flags.id ?? flags['reuse']) !== undefined))
+    throw usageError('--replace requires --detach and --id or --reuse')
   if (flags.detach) {
     if (flags['download']) throw usageError('--detach cannot download: fetch the files later with "leasehold cp"')
     if (idleSeconds(flags) !== undefined || flags.keepOnFailure)
@@ -41,7 +56,7 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
     if (flags.timeout !== undefined) throw usageError('--timeout cannot be combined with --detach: use --ttl, or "leasehold kill" later')
   }
   if (flags.id === undefined) {
-    if (flags.reclaim) throw usageError('--reclaim requires --id')
+    if (flags.reclaim && flags['reuse'] === undefined) throw usageError('--reclaim requires --id or --reuse')
     return
   }
   if (flags.id === '') throw usageError('--id must not be empty')

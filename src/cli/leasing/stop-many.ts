@@ -5,7 +5,7 @@ import type { LeaseView } from '../../model/wire/index.ts'
 import { leaseColumns } from '../output/lease-text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { confirm } from '../support/confirm.ts'
-import { asCliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
+import { asCliError, CliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
 import type { Client } from '../support/http.ts'
 import { identifierOf } from './lease-actions.ts'
 
@@ -17,6 +17,7 @@ const atOnce = 16
 export const withSeveralLeases = (command: Command): Command =>
   command
     .argument('[id|slug...]', 'with several leases or --mine, --json prints an array, and the first failure sets the exit code')
+    .option('--reuse <name>', 'stop your lease with this reuse name')
     .option('--mine', 'stop all your live leases, after listing them and asking')
     .option('-y, --yes', 'with --mine, do not ask')
 
@@ -43,8 +44,22 @@ const confirmedLeases = async (cli: Cli, flags: Flags, client: Client): Promise<
   return leases.map(({ id }) => id)
 }
 
+const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOne): Promise<void> => {
+  const session = await cli.session(flags)
+  const query = { reuse, project: session.settings.project.value }
+  const [lease] = (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query })).leases
+  if (lease?.reuse !== reuse)
+    throw new CliError(`you have no lease with the reuse name "${reuse}"; see "leasehold list"`, exitCodes.notFound)
+  return stopOne({ ...cli, session: () => Promise.resolve(session) }, flags, lease.id)
+}
+
 /** One failure does not keep the other leases from being stopped. */
 export const stopLeases = async (cli: Cli, flags: Flags, named: string[], stopOne: StopOne): Promise<void> => {
+  if (typeof flags['reuse'] === 'string') {
+    if (named.length > 0 || flags['id'] !== undefined || flags['mine'])
+      throw usageError('--reuse names the lease: omit the others, and --mine')
+    return stopReused(cli, flags, flags['reuse'], stopOne)
+  }
   if (!flags['mine'] && named.length <= 1) return stopOne(cli, flags, identifierOf(named[0], flags['id']))
   if (flags['mine'] && (named.length > 0 || flags['id'] !== undefined)) throw usageError('--mine takes no lease: use one or the other')
   for (const name of named) identifierOf(name, flags['id'])

@@ -92,6 +92,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     flags: {
       ...flags,
       ...merged,
+      isRepositorysImage: applied.image !== undefined,
       ...(exclude?.length ? { exclude } : {}),
       sync: sync === true,
       syncGit: sync === 'git',

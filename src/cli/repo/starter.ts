@@ -1,12 +1,12 @@
-/** The `install` command and the test job that `init --repo` writes. */
-import { existsSync } from 'node:fs'
+/** Fits what `init --repo` writes to the repository's tools. */
+import { appendFileSync, existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** Lockfile, install command and test command. The first lockfile that exists is used. */
+/** Lockfile, install command and test command. The first lockfile that exists is used. Images with Node.js may have only npm. */
 const tools = [
-  ['pnpm-lock.yaml', 'pnpm install --frozen-lockfile', 'pnpm test'],
-  ['yarn.lock', 'yarn install --frozen-lockfile', 'yarn test'],
-  ['bun.lock', 'bun install --frozen-lockfile', 'bun run test'],
+  ['pnpm-lock.yaml', 'npx --yes pnpm install --frozen-lockfile', 'npx --yes pnpm test'],
+  ['yarn.lock', 'npx --yes yarn install --frozen-lockfile', 'npx --yes yarn test'],
+  ['bun.lock', 'npx --yes bun install --frozen-lockfile', 'npx --yes bun run test'],
   ['package-lock.json', 'npm ci', 'npm test'],
   ['uv.lock', 'uv sync --locked', 'uv run pytest'],
   ['poetry.lock', 'poetry install', 'poetry run pytest'],
@@ -29,4 +29,17 @@ jobs:
   test: # leasehold run --job test
     run: ${test}
 `
+}
+
+/** The schema has Prettier's default layout. A repository with settings of its own is told to ignore it. @returns whether that was added */
+export const hideFromPrettier = (root: string, name: string): boolean => {
+  const [file, manifest] = [join(root, '.prettierignore'), join(root, 'package.json')]
+  const read = (path: string): string => (lstatSync(path, { throwIfNoEntry: false })?.isFile() ? readFileSync(path, 'utf8') : '')
+  const usesPrettier =
+    readdirSync(root).some((one) => /^(\.prettierrc|prettier\.config\.)/.test(one)) || read(manifest).includes('"prettier"')
+  const ignored = read(file)
+  // A link may lead out of the repository.
+  if (!usesPrettier || ignored.includes(name) || lstatSync(file, { throwIfNoEntry: false })?.isFile() === false) return false
+  appendFileSync(file, `${ignored === '' || ignored.endsWith('\n') ? '' : '\n'}${name}\n`)
+  return true
 }

@@ -5,6 +5,7 @@ import { firstStart, needsAdminToken } from '../../engine/admin/index.ts'
 import type { EngineContext } from '../../engine/context.ts'
 import { secret } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { isLinux } from '../../lib/host.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 
@@ -14,8 +15,14 @@ import { messageOf, usageError } from '../support/errors.ts'
  */
 export const ensureAdminToken = async (context: EngineContext, settings: Settings): Promise<string | null> => {
   const { data, adminTokenFile: named, localBackend } = settings
-  const start = (token?: string): ReturnType<typeof firstStart> => firstStart(context, token, localBackend.value ? 'with-local' : 'empty')
+  const start = (token?: string): ReturnType<typeof firstStart> =>
+    firstStart(context, token, localBackend.value && isLinux ? 'with-local' : 'empty')
   if (!(await needsAdminToken(context))) return start().then(() => null)
+  if (localBackend.value && !isLinux)
+    context.log.warn(
+      {},
+      'process boxes need Linux, so there is no backend yet; to use Docker, run "leasehold backend add docker --provider docker"',
+    )
   if (named.value !== null) {
     let token: string | undefined
     try {

@@ -1,4 +1,6 @@
 /** The backends of direct mode, and the boxes on them. A provider without a backend gets one with its default configuration. */
+import { counted } from '../../lib/counted.ts'
+import { quote } from '../../lib/shell-variables.ts'
 import { isLinux } from '../../lib/host.ts'
 import { errorText } from '../../lib/redact.ts'
 import { isDirect } from '../../model/direct/labels.ts'
@@ -7,6 +9,11 @@ import { resourceKey } from '../../model/removal/identity.ts'
 import type { ListedResource, Provider } from '../../providers/contract.ts'
 import { listBackends, type BackendRow } from '../../store/backends.ts'
 import { addBackend, providerNamed, storedConfig } from '../admin/backends/backends.ts'
+import { updateBackend } from '../admin/backends/update.ts'
+import { projectFor } from '../actor.ts'
+import { scopeOf } from '../backends/account.ts'
+import type { CreateInput } from '../leases/create.ts'
+import { chooseBackend } from '../provision/choose-backend.ts'
 import { missingProvider } from '../context.ts'
 import { listAll } from '../backends/list-all.ts'
 import type { DirectRuntime } from './runtime.ts'
@@ -16,16 +23,45 @@ const backendsOf = async ({ context }: DirectRuntime, provider: string | undefin
     (row) => row.deleted_at === null && (provider === undefined || row.provider === provider),
   )
 
-/** @throws LeaseholdError bad_request for an unknown provider, backend_unavailable */
-export const ensureBackend = async (runtime: DirectRuntime, provider: string): Promise<void> => {
+/** @returns warnings. @throws LeaseholdError bad_request for an unknown provider, backend_unavailable */
+export const ensureBackend = async (runtime: DirectRuntime, provider: string): Promise<string[]> => {
   providerNamed(runtime.context, provider)
-  if ((await backendsOf(runtime, provider)).length > 0) return
+  if ((await backendsOf(runtime, provider)).length > 0) return []
   try {
-    await addBackend(runtime.context, runtime.actor, { name: provider, provider, isDefault: false })
+    const { warnings = [] } = await addBackend(runtime.context, runtime.actor, { name: provider, provider, isDefault: false })
+    return warnings
   } catch (error) {
     // Another command was faster.
     if (!(error instanceof LeaseholdError) || error.code !== 'already_exists') throw error
+    return []
   }
+}
+
+/** Moves a backend on to the Engine that has replaced its own, unless boxes of the old one are still on record. */
+export const followEngine = async ({ context, actor }: DirectRuntime, input: CreateInput): Promise<void> => {
+  const { backend, scope } = await chooseBackend(context, actor, projectFor(actor, input.project), input)
+  const provider = providerNamed(context, backend.provider)
+  if (!provider.isEngine) return
+  const config = JSON.parse(backend.config) as { host: string }
+  const answer = await scopeOf(provider, config)
+  if (answer.kind === 'unknown') throw new LeaseholdError('create_failed', `nothing was created: ${errorText(answer.error)}`)
+  if (answer.scope === scope) return
+  const { name, project } = backend
+  const left = await context.store.read(({ db }) =>
+    db
+      .selectFrom('instances')
+      .select('id')
+      .where((eb) => eb.and({ project, backend: name }))
+      .where('state', '<>', 'terminated')
+      .execute(),
+  )
+  if (left.length > 0)
+    throw new LeaseholdError(
+      'create_failed',
+      `the Engine at ${config.host} was reset or replaced, so ${counted(left.length, 'earlier box', 'earlier boxes')} cannot be checked. ` +
+        `To go on with the new Engine, run "leasehold backend update ${name} --direct --set host=${quote(config.host)}"`,
+    )
+  await updateBackend(context, actor, name, { config: { host: config.host } }, project)
 }
 
 export type DirectPlace = Pick<BackendRow, 'name' | 'provider' | 'config'> & {
@@ -40,14 +76,18 @@ export const unloadedBackends = async (runtime: DirectRuntime, only: string | un
   )
 
 /** Every backend whose provider is loaded, or one provider's. A provider without a backend uses its default configuration. */
-export const placesOf = async (runtime: DirectRuntime, only: string | undefined): Promise<DirectPlace[]> => {
+export const placesOf = async (
+  runtime: DirectRuntime,
+  only: string | undefined,
+  options: { onlyLocal?: boolean } = {},
+): Promise<DirectPlace[]> => {
   // The default backend exists on every platform, but it can have boxes only on Linux.
   const rows = (await backendsOf(runtime, only)).filter(({ provider }) => isLinux || provider !== 'process')
   if (rows.length > 0 || only === undefined) return rows.filter(({ provider }) => runtime.context.providers.has(provider))
   const provider = providerNamed(runtime.context, only)
   const place = { name: only, provider: only }
   try {
-    return [{ ...place, config: JSON.stringify(await storedConfig(provider, {})) }]
+    return [{ ...place, config: JSON.stringify(await storedConfig(provider, {}, options)) }]
   } catch (error) {
     return [{ ...place, config: '{}', problem: errorText(error) }]
   }
@@ -110,8 +150,12 @@ const list = async (runtime: DirectRuntime, { name, problem, ...place }: DirectP
  * Lists the direct boxes of every backend or of one provider, whichever installation created them. Each box appears once. Writes nothing.
  * @throws LeaseholdError bad_request for an unknown provider
  */
-export const listDirect = async (runtime: DirectRuntime, only: string | undefined): Promise<Listing[]> => {
-  const places = await placesOf(runtime, only)
+export const listDirect = async (
+  runtime: DirectRuntime,
+  only: string | undefined,
+  options: { onlyLocal?: boolean } = {},
+): Promise<Listing[]> => {
+  const places = await placesOf(runtime, only, options)
   const listings = await Promise.all(places.map((place) => list(runtime, place)))
   // Backends can share an account, and pages can repeat.
   const met = new Set<string>()

@@ -58,16 +58,17 @@ export const outOfReach = async (
 const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<BoxRead> => {
   const { lease, instance, attempt, config } = record
   const provider = providerOf(runtime.context, lease.provider)
-  const unreached = await outOfReach(runtime, record)
-  if (unreached !== null) return unreached
   const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
+  const unreached = provider.isEngine && identity !== null ? null : await outOfReach(runtime, record)
+  if (unreached !== null) return unreached
   if (identity === null) return lookUp(runtime, record, provider)
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
   const until = await consistencyWindowEnd(runtime.context.store, from)
   const read = await callProvider(provider, `reading ${identity.nativeId}`, (call) => provider.read(identity, config, call))
   if (read.kind === 'present') return present(runtime, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
-  if (read.kind === 'unknown') return { kind: 'unreadable', why: redact(read.error) }
+  if (read.kind === 'unknown')
+    return (provider.isEngine && (await outOfReach(runtime, record))) || { kind: 'unreadable', why: redact(read.error) }
   return until !== null ? { kind: 'absence_unproved', why: notVisibleYetText(until) } : { kind: 'absent', proof: read.proof }
 }
 
@@ -84,6 +85,7 @@ export const labelsNotUpdated = (leaseID: string, why: string): LeaseholdError =
 /**
  * Updates the box before the database, because its guard and `cleanup` decide by the labels.
  * @param nowMs the time from which the guard counts; default: the database's
+ * @returns whether the box has reported that its guard is armed
  * @throws LeaseholdError lease_ended, backend_unavailable
  */
 export const updateLabels = async (
@@ -91,7 +93,7 @@ export const updateLabels = async (
   { lease, attempt, config }: LeaseRecord,
   to: MovingFacts,
   nowMs?: number,
-): Promise<void> => {
+): Promise<boolean> => {
   const provider = providerOf(context, lease.provider)
   const identity = identityOf(attempt)
   const relabel = provider.relabel?.bind(provider)
@@ -116,6 +118,7 @@ export const updateLabels = async (
       .where('id', '=', lease.id)
       .execute(),
   )
+  return outcome.guardIsArmed === true
 }
 
 /** The warning for a box whose guard cannot end it. */

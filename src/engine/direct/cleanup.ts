@@ -229,7 +229,7 @@ export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput)
   const wanted = ({ provider }: { provider: string }): boolean => input.provider === undefined || provider === input.provider
   const claimed = files.claims.filter((claim) => isDirectClaim(claim) && wanted(claim)).map((claim) => claim.leaseID)
   const recorded = (await unfinishedLeases(runtime)).filter(wanted).map((lease) => lease.id)
-  const listings = await listDirect(runtime, input.provider)
+  const listings = await listDirect(runtime, input.provider, { onlyLocal: input.unclaimed === 'adopt-expired' })
   const run: CleanupRun = { ...input, runtime, listings, claims: new Map(files.claims.map((claim) => [claim.leaseID, claim])) }
   const rows = (await eachBounded([...new Set([...claimed, ...recorded])], atOnce, (leaseID) => cleanOne(run, leaseID))).flat()
   rows.push(...(await unrecordedBoxes(run, rows)))

@@ -14,9 +14,10 @@ import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { createLease, putLease, type Created, type CreateInput } from '../leases/create.ts'
-import { ensureBackend } from './backends.ts'
+import { ensureBackend, followEngine } from './backends.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, outOfReach } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
+import { renewDirectly, withName } from './reuse.ts'
 import { runSteps, resume } from './run-steps.ts'
 import { finish, orderRollback } from './end.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
@@ -24,6 +25,12 @@ import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, vie
 export interface DirectCreated {
   lease: LeaseView
   warnings: string[]
+  reused?: boolean
+}
+
+export interface DirectInput extends CreateInput {
+  /** For a reused lease that another repository has claimed. */
+  intent?: 'use' | 'reclaim' | undefined
 }
 
 const rollbackWaitMs = 20_000
@@ -73,14 +80,16 @@ const untilProvisioned = async (runtime: DirectRuntime, first: LeaseRecord, sign
   return record
 }
 
-const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<void> => {
+/** @returns whether the box has reported that its guard is armed */
+const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<boolean> => {
   const { store } = runtime.context
   let claim = earlier
   try {
     const reserved = await loadRecord(runtime, file.leaseID)
     claim ??= file.write(null, claimFor(runtime, reserved, 'provisioning', await store.now()))
     // A coordinator would wait for the account to become reachable; a command fails at once.
-    const unreached = await outOfReach(runtime, reserved)
+    const wasChecked = earlier === null && providerOf(runtime.context, reserved.lease.provider).isEngine
+    const unreached = wasChecked ? null : await outOfReach(runtime, reserved)
     if (unreached !== null) throw new Error(unreached.why)
     const record = await untilProvisioned(runtime, reserved, signal)
     // A box that is still booting may be replaced, and the claim would then disagree with the database.
@@ -88,10 +97,11 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
     if (signal.aborted) throw new Error('the create was interrupted')
     if (record.lease.state !== 'active')
       throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'the box was not ready in time')
-    await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
+    const isArmed = await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
     file.write(claim, claimFor(runtime, record, 'ready', await store.now()))
+    return isArmed
   } catch (error) {
-    await rollBack(runtime, file, claim, errorText(error), signal.aborted)
+    return await rollBack(runtime, file, claim, errorText(error), signal.aborted)
   }
 }
 
@@ -102,31 +112,37 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
  */
 export const createDirect = async (
   runtime: DirectRuntime,
-  input: CreateInput,
+  { intent = 'use', ...input }: DirectInput,
   signal: AbortSignal,
   newID = `lh_${hex(6)}`,
 ): Promise<DirectCreated> => {
   const { context, actor } = runtime
   if (input.fleet !== undefined)
     throw new LeaseholdError('bad_request', 'a fleet needs a coordinator to maintain its warm pool; omit --fleet, or run "leasehold serve"')
-  if (input.provider !== undefined && input.backend === undefined) await ensureBackend(runtime, input.provider)
+  const notes = input.provider !== undefined && input.backend === undefined ? await ensureBackend(runtime, input.provider) : []
+  await followEngine(runtime, input)
   const leaseID = input.leaseID ?? newID
-  return withClaim(runtime, leaseID, async (file) => {
+  const create = async (file: LockedClaim): Promise<DirectCreated> => {
     const earlier = await earlierClaim(runtime, file)
     const reserve = (key: Pick<CreateInput, 'sshPublicKey'>): Promise<Created> =>
       input.leaseID === undefined
-        ? createLease(context, actor, { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` })
+        ? createLease(context, actor, { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` }, renewDirectly(runtime, intent))
         : putLease(context, actor, leaseID, { ...input, ...key })
-    const { warnings } = await reserve({}).catch((error: unknown) => {
+    const { lease, warnings, reused } = await reserve({}).catch((error: unknown) => {
       if (!(error instanceof LeaseholdError && asksForSshKey(error.details))) throw error
       return reserve({ sshPublicKey: file.sshPublicKey() })
     })
-    if (earlier === null || !isReady(earlier)) await provision(runtime, file, earlier, signal)
+    if (reused) return { lease, warnings, reused }
+    warnings.push(...notes)
+    const isArmed = (earlier === null || !isReady(earlier)) && (await provision(runtime, file, earlier, signal))
+    if (isArmed) return { lease: await viewDirect(runtime, leaseID), warnings }
     const observed = await readBox(runtime, await loadRecord(runtime, leaseID))
     // A repeated create finds the lease active in the database, whatever has become of its box.
     if (earlier !== null && observed.kind === 'absent') throw boxEnded(leaseID, 'its box is gone')
     if (earlier !== null && observed.kind === 'present' && observed.guard?.kind === 'ended') throw boxEnded(leaseID, observed.guard.why)
     const unarmed = guardWarning(leaseID, observed)
     return { lease: await viewDirect(runtime, leaseID), warnings: unarmed === null ? warnings : [...warnings, unarmed] }
-  })
+  }
+  const locked = (): Promise<DirectCreated> => withClaim(runtime, leaseID, create)
+  return input.reuse === undefined ? locked() : withName(runtime, input.reuse, signal, locked)
 }

@@ -19,6 +19,10 @@ const repeats = (check: DoctorCheck, signIn: DoctorCheck): boolean => {
 const checkBackend = async ({ context }: DirectRuntime, place: DirectPlace): Promise<DoctorCheck[]> => {
   const name = `${place.provider}: credentials`
   const backend = `backend ${defaultProject}/${place.name}`
+  const { isEngine } = providerNamed(context, place.provider)
+  if (isEngine && place.problem !== undefined)
+    return [{ name: `${place.provider}: engine`, level: 'error', message: place.problem, remedy: null }]
+  if (isEngine) return checkProvider(context, [{ ...place, project: defaultProject }])
   const account = await scopeOf(providerNamed(context, place.provider), JSON.parse(place.config) as Record<string, unknown>)
   const credentials: DoctorCheck =
     account.kind === 'known'
@@ -49,7 +53,7 @@ export const doctorDirect = async (runtime: DirectRuntime, provider: string | un
     )
     return [...removals, await checkFreezes(session, actor, installation.level !== 'error'), installation]
   })
-  const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account)$/.test(name))
+  const signIns = backends.flat().filter(({ name }) => /: (?:credentials|account|engine)$/.test(name))
   const boxes = directChecks(report).filter((check) => check.name !== 'inventory' || !signIns.some((signIn) => repeats(check, signIn)))
   return [...backends.flat(), ...boxes, ...records]
 }

@@ -7,11 +7,12 @@ import { defaultIdleSeconds, defaultTtlSeconds, expiresAt, normaliseSeconds } fr
 import { capRefusal } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
-import { checkUserLabels, tokenWithheld } from '../../model/labels/index.ts'
+import { checkUserLabels, tokenWithheld, withholdsToken } from '../../model/labels/index.ts'
 import { idleWarningAt, isLive, retainRefusal } from '../../model/lease/index.ts'
 import { normaliseMachine, parsePublicKey, publicKeyFormat, sshKeyMissing, type MachineSpec } from '../../model/provision/machine.ts'
 import { jobMayEnter } from '../../model/oidc/job.ts'
 import { machineOf } from '../../store/instances.ts'
+import { isReuseName, reuseKey } from '../../model/lease/reuse.ts'
 import { slugify, withSuffix } from '../../model/lease/slug.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
@@ -28,6 +29,7 @@ import { leaseToken } from '../identity/lease-token.ts'
 import { mayManageLease, ownerOf, projectFor, requireFull, type Actor } from '../actor.ts'
 import { requireActiveProject } from '../reports/validate-filters.ts'
 import { event, instanceTarget, leaseTarget } from '../record.ts'
+import { renewAtCoordinator, renewNamed, type RenewNamed, type Reuse, takeNamed } from './reuse.ts'
 import { leaseViews } from './views.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
 import { chooseBackend, requireAllowed } from '../provision/choose-backend.ts'
@@ -50,6 +52,8 @@ export interface CreateInput {
   sshPublicKey?: string
   /** For untrusted code: commands get no lease token, and the box never returns to its fleet. */
   withholdToken?: boolean
+  /** Returns the caller's lease with this name, if it has one. */
+  reuse?: string
 }
 
 export interface Created {
@@ -58,6 +62,7 @@ export interface Created {
   warnings: string[]
   /** An identical earlier request created the lease. */
   replayed: boolean
+  reused: boolean
 }
 
 export interface Normalised {
@@ -93,7 +98,12 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
   const sshKey =
     input.sshPublicKey === undefined ? null : (parsePublicKey(input.sshPublicKey) ?? bad(`sshPublicKey: must be ${publicKeyFormat}`))
   // Newer fields count only when they are given, so that a request stored by an older version still matches.
-  const newer = [input.fleet, Object.keys(machine).length > 0 ? machine : undefined, sshKey === null ? undefined : { sshKey }]
+  const newer = [
+    input.fleet,
+    Object.keys(machine).length > 0 ? machine : undefined,
+    sshKey === null ? undefined : { sshKey },
+    input.reuse && { reuse: input.reuse },
+  ]
   const meaning = JSON.stringify([...plain, ...newer.filter((one) => one !== undefined)])
   return {
     project,
@@ -125,6 +135,7 @@ export interface Reservation {
   fixed: boolean
   /** The existing ref of an adopted box. */
   ref?: Ref
+  reuse?: Reuse | null
 }
 
 export const reserve = async (
@@ -132,7 +143,7 @@ export const reserve = async (
   tx: Tx,
   reservation: Reservation,
 ): Promise<{ row: LeaseRow; warning: string | null }> => {
-  const { actor, request, place, leaseId, requestKey, fixed, ref } = reservation
+  const { actor, request, place, leaseId, requestKey, fixed, ref, reuse } = reservation
   const slug = await freeSlug(tx, request.project, request.slug ?? context.newSlug())
   const clocks = { createdAt: tx.now, lastTouchedAt: tx.now, ttlSeconds: request.ttlSeconds, idleSeconds: request.idleSeconds }
   const end = expiresAt(clocks)
@@ -147,6 +158,8 @@ export const reserve = async (
     slug,
     asked_slug: slug === request.slug ? null : request.slug,
     slug_ceded_at: 0,
+    reuse: reuse?.name ?? null,
+    reuse_key: reuse?.key ?? null,
     project: request.project,
     owner: ownerOf(actor),
     owner_name: actor.owner === undefined ? null : await ownerNameOf(tx, actor.owner),
@@ -288,7 +301,19 @@ const placeFor = async (context: EngineContext, actor: Actor, request: Normalise
   return chooseBackend(context, actor, request.project, { ...input, ...where })
 }
 
-const create = async (context: EngineContext, actor: Actor, input: CreateInput, fixed: boolean): Promise<Created> => {
+const reuseOf = (actor: Actor, name: string, request: Normalised, { backend, scope, machine }: Place): Reuse => {
+  if (!isReuseName(name)) bad('reuse: use up to 200 letters, digits and _ . / : @ -, starting with a letter or digit')
+  const key = reuseKey(request.project, ownerOf(actor), name, actor.job)
+  return { ...request, name, key, scope, backend: backend.name, machine, withholdToken: withholdsToken(JSON.stringify(request.labels)) }
+}
+
+const create = async (
+  context: EngineContext,
+  actor: Actor,
+  input: CreateInput,
+  fixed: boolean,
+  renew = renewAtCoordinator(context, actor),
+): Promise<Created> => {
   if (context.work === 'applications')
     throw new LeaseholdError('backend_unavailable', 'this process runs only the GitOps controller: request leases from a coordinator')
   requireFull(actor)
@@ -303,13 +328,21 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
   requireAllowed(context, actor, place.backend, asked.machine, asked.labels)
   const { sshPublicKey: _unused, ...keyless } = input
   const usesSsh = providerOf(context, place.backend.provider).ssh === true
-  if (usesSsh && asked.sshKey === null)
-    bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`, sshKeyMissing)
   const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)
   await context.catchUp()
-  const { lease, replayed, view, warning } = await context.store.write(async (tx) => {
+  const reuse = input.reuse === undefined ? null : reuseOf(actor, input.reuse, request, place)
+  const deadId = reuse && (await renewNamed(context, reuse, renew))
+  const { lease, replayed, reused, view, warning } = await context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
-    const project = await lockLivingProject(tx, actor, request.project, capped)
+    const project = await lockLivingProject(tx, actor, request.project, capped || reuse !== null)
+    const isRepeated = reuse && requestKey !== null && (await createRequest(tx, requestKey))
+    const named = reuse && !isRepeated ? await takeNamed(tx, reuse, deadId) : null
+    if (named) {
+      const [shown] = await leaseViews(tx, [named.row])
+      return { lease: named.row, replayed: false, reused: true, view: shown as LeaseView, warning: named.warning }
+    }
+    if (usesSsh && asked.sshKey === null)
+      bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`, sshKeyMissing)
     const leaseId = wantedId ?? (`lh_${hex(6)}` as LeaseId)
     const before = await replayOrClaim(tx, request, wantedId, leaseId, requestKey, fixed)
     // A replay returns the lease token, so it needs the right to manage the lease.
@@ -325,29 +358,30 @@ const create = async (context: EngineContext, actor: Actor, input: CreateInput, 
     if (capped && before === null) await requireRoom(tx, context, actor, request.project)
     const made =
       before === null
-        ? await reserve(context, tx, { actor, request: { ...request, ttlSeconds }, place, leaseId, requestKey, fixed })
+        ? await reserve(context, tx, { actor, request: { ...request, ttlSeconds }, place, leaseId, requestKey, fixed, reuse })
         : { row: before, warning: null }
     const [shown] = await leaseViews(tx, [made.row])
-    return { lease: made.row, replayed: before !== null, view: shown as LeaseView, warning: made.warning }
+    return { lease: made.row, replayed: before !== null, reused: false, view: shown as LeaseView, warning: made.warning }
   })
   if (!replayed) context.signals.wake('provision')
   if (!replayed && request.fleet !== null) await wakeFleet(context, request.project, request.fleet)
-  const isShortened = !replayed && lease.ttl_seconds < request.ttlSeconds && (input.ttlSeconds ?? 0) > 0
+  const isShortened = !replayed && !reused && lease.ttl_seconds < request.ttlSeconds && (input.ttlSeconds ?? 0) > 0
   const shortened = isShortened ? [`the TTL was set to ${lease.ttl_seconds} s, the maxTtl of project "${lease.project}"`] : []
   const warnings = [...request.warnings, ...shortened, ...(warning === null ? [] : [warning])]
-  return { lease: view, leaseToken: leaseToken(context.installation.secret, lease.id), warnings, replayed }
+  return { lease: view, leaseToken: leaseToken(context.installation.secret, lease.id), warnings, replayed, reused }
 }
 
 /**
  * Reserves a lease, whose box is created in the background. With a `createAttemptID`, the request can be retried.
- * @throws LeaseholdError bad_request, lease_id_conflict, create_canceled, backend_unavailable, not_found, cap_reached
+ * @throws LeaseholdError bad_request, lease_id_conflict, create_canceled, backend_unavailable, not_found, cap_reached, reuse_conflict
  */
-export const createLease = (context: EngineContext, actor: Actor, input: CreateInput): Promise<Created> =>
-  create(context, actor, input, false)
+export const createLease = (context: EngineContext, actor: Actor, input: CreateInput, renew?: RenewNamed): Promise<Created> =>
+  create(context, actor, input, false, renew)
 
 /** Like `createLease`, with a client-chosen id that also serves as the idempotency key. */
 export const putLease = (context: EngineContext, actor: Actor, id: string, input: CreateInput): Promise<Created> => {
   if (input.createAttemptID !== undefined) bad('createAttemptID: not accepted by PUT, where the lease id is the idempotency key')
+  if (input.reuse !== undefined) bad('reuse: cannot be combined with a fixed lease id')
   if (input.leaseID !== undefined && input.leaseID !== id) bad('leaseID: differs from the id in the path')
   return create(context, actor, { ...input, leaseID: id }, true)
 }

@@ -94,9 +94,16 @@ const moveBackstop = async (
 
 /**
  * The instance's row lock orders concurrent extensions, so that a shorter backstop never overwrites a longer one.
+ * @param fromTtlSeconds extends only a lease that still has this TTL, and does not displace other work on its box
  * @throws LeaseholdError not_found, forbidden, lease_not_ready, lease_ended, lease_expired, cannot_extend, lease_state_changed
  */
-export const extendLease = async (context: EngineContext, actor: Actor, key: string, bySeconds: number): Promise<LeaseView> => {
+export const extendLease = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  bySeconds: number,
+  fromTtlSeconds?: number,
+): Promise<LeaseView> => {
   requireFull(actor)
   const { store } = context
   const now = await store.now()
@@ -108,6 +115,9 @@ export const extendLease = async (context: EngineContext, actor: Actor, key: str
   const { before, lock } = await store.write(async (tx) => {
     const planned = await plan(tx, found.id, bySeconds)
     if (planned instanceof LeaseholdError) throw planned
+    if (fromTtlSeconds !== undefined && planned.lease.ttl_seconds !== fromTtlSeconds) throw cannotExtend(found, 'it was just extended')
+    if (fromTtlSeconds !== undefined && (planned.instance.lock_until ?? 0) > tx.now)
+      throw new LeaseholdError('lease_state_changed', `${found.id} was not extended: its box is being changed; try again`)
     const ms = lockMs + provider.callDeadlineSeconds * 1000
     return { before: planned, lock: (await lockRow(tx, 'instances', planned.instance.id, context.replicaId, ms)) as Locked }
   })

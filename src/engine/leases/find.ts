@@ -3,6 +3,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { isLive } from '../../model/lease/index.ts'
+import { reuseKey } from '../../model/lease/reuse.ts'
 import { jobMayEnter } from '../../model/oidc/job.ts'
 import { shownBy, type ReportFilter } from '../../model/reports/filter.ts'
 import { setupFolder } from '../../model/provision/setup.ts'
@@ -12,7 +13,7 @@ import { findBackend } from '../../store/backends.ts'
 import { boundKinds, instancesByIds } from '../../store/instances.ts'
 import { leaseById, listLeaseColumns, listLeases as list, type LeaseFilter, type LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
-import { mayManageLease, notManageable, ownerOf, requireFull, type Actor } from '../actor.ts'
+import { mayManageLease, notManageable, ownerOf, projectFor, requireFull, type Actor } from '../actor.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { requireKnown, requireLabel } from '../reports/validate-filters.ts'
 import { isRemote } from '../backends/remote-access.ts'
@@ -58,6 +59,8 @@ export interface ListInput extends ReportFilter {
   search?: string
   /** Only the caller's own leases. */
   mine?: boolean
+  /** Only the lease that has this reuse name for the caller. */
+  reuse?: string
   before?: string
   limit: number
 }
@@ -70,6 +73,7 @@ const filterOf = async (context: EngineContext, session: Session, actor: Actor, 
     states: input.state && input.state.length > 0 ? (input.state as LeaseState[]) : null,
     provider: input.provider ?? null,
     owner: input.mine ? ownerOf(actor) : null,
+    reuseKey: input.reuse && reuseKey(projectFor(actor, input.project), ownerOf(actor), input.reuse, actor.job),
     report: conditionsOf(context.providers, input, now),
     limit: input.limit,
     project: await requireKnown(context, session, actor, input),

@@ -158,6 +158,7 @@ export const leaseView = (
     state: lease.state,
     project: lease.project,
     owner: lease.owner,
+    ...(lease.reuse ? { reuse: lease.reuse } : {}),
     ...(lease.owner_name ? { ownerName: lease.owner_name } : {}),
     provider: lease.provider,
     backend: lease.backend,

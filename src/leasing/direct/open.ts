@@ -55,11 +55,13 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
   caller.atEnd.push(() => store.close())
   // The command itself reports a failed create or a missing machine, so their events are not also warnings.
   let isCreating = false
+  const usersImages = new Set<string>()
   const engine = await createEngine({
     store,
     providers: await loadProviders({
       dataFolder: data,
       boxesFolder: folder,
+      usersImages,
       environment: () => caller.io.environment,
       installation: (await installationOf(store)).installation_id,
     }),
@@ -105,6 +107,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
     settings,
     client: directClient(runtime, answer),
     direct: {
+      usersImages,
       create(input, signal, newID) {
         for (const gap of ignoredInDirectMode(settings)) caller.warnOnce(warningOf(gap))
         isCreating = true

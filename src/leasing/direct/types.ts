@@ -1,8 +1,7 @@
 /** What direct mode offers besides the API's requests. Types only: `open.ts` loads the engine. */
 import type { CleanupInput } from '../../engine/direct/cleanup.ts'
-import type { DirectCreated } from '../../engine/direct/create.ts'
+import type { DirectCreated, DirectInput } from '../../engine/direct/create.ts'
 import type { DirectHeartbeat, RenewedLease } from '../../engine/direct/heartbeat.ts'
-import type { CreateInput } from '../../engine/leases/create.ts'
 import type { Claim } from '../../model/direct/claim-file.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
@@ -15,8 +14,10 @@ export type { RenewedLease }
 
 /** Each throws `ApiError` for a refusal. */
 export interface Direct {
+  /** Docker's credential store is asked about the registries of these. */
+  usersImages: Set<string>
   /** @param newID the lease's id unless `input` has a fixed one */
-  create(input: CreateInput, signal: AbortSignal, newID: string): Promise<DirectCreated>
+  create(input: DirectInput, signal: AbortSignal, newID: string): Promise<DirectCreated>
   touch(leaseID: string, input: DirectHeartbeat): Promise<RenewedLease>
   /** Counts this caller as using the box until the result is called. */
   lockRun(leaseID: string, kind: RunKind): Promise<() => void>

@@ -15,6 +15,8 @@ const oldestApi = '1.40'
 const defaultLimitMs = 25_000
 const largestAnswer = 64 * 2 ** 20
 const atOnce = 8
+/** sshd allows ten sessions on one connection, and each command needs two of them. */
+const sshSessions = 3
 
 export interface EngineCall {
   method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'
@@ -44,6 +46,8 @@ export interface EngineClient {
   hijack(call: EngineCall): Promise<Duplex>
   /** The API version that both sides speak, e.g. `1.41`. */
   version(signal: AbortSignal): Promise<string>
+  /** As its last response showed. */
+  isPodman(signal: AbortSignal): Promise<boolean>
   close(): void
 }
 
@@ -62,7 +66,7 @@ class EngineAgent extends http.Agent {
   readonly #address: EngineAddress
 
   constructor(address: EngineAddress) {
-    super({ keepAlive: true, maxSockets: atOnce, maxFreeSockets: address.kind === 'ssh' ? 1 : 4 })
+    super({ keepAlive: true, maxSockets: address.kind === 'ssh' ? sshSessions : atOnce, maxFreeSockets: 4 })
     this.#address = address
   }
 
@@ -101,6 +105,7 @@ const queryText = (query: EngineCall['query']): string => {
 export const createEngineClient = (address: EngineAddress): EngineClient => {
   const agent = new EngineAgent(address)
   const where = addressText(address)
+  let isPodman = false
   let negotiated: Promise<string> | null = null
 
   const send = (
@@ -125,7 +130,10 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
         ...(upgrade ? { createConnection: () => connectEngine(address) } : { agent }),
       }
       const request = http.request(options)
-      request.on('response', (answer) => resolve({ answer, socket: null }))
+      request.on('response', (answer) => {
+        if (answer.headers['api-version'] !== undefined) isPodman = answer.headers['libpod-api-version'] !== undefined
+        resolve({ answer, socket: null })
+      })
       request.on('upgrade', (answer, socket, head) => {
         if (head.length > 0) socket.unshift(head)
         resolve({ answer, socket })
@@ -196,6 +204,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
   return {
     address,
     version,
+    isPodman: (signal) => version(signal).then(() => isPodman),
     call: <T>(call: EngineCall) =>
       guarded(call, async (signal): Promise<EngineAnswer<T>> => {
         const { answer } = await open(call, signal, false)

@@ -9,7 +9,7 @@ const isMap = (value: unknown): value is JsonMap => typeof value === 'object' &&
 export type RegistryCredential = Partial<Record<'username' | 'password' | 'identitytoken' | 'registrytoken', string>>
 
 export type ConfiguredLogin =
-  | { kind: 'none' }
+  | { kind: 'none'; unaskedStore?: string }
   | { kind: 'credential'; server: string; credential: RegistryCredential }
   | { kind: 'helper'; server: string; helper: string }
   | { kind: 'invalid'; why: string }
@@ -59,20 +59,22 @@ const inlineLogin = (server: string, entry: unknown): ConfiguredLogin => {
   return Object.keys(credential).length === 0 ? { kind: 'none' } : { kind: 'credential', server, credential }
 }
 
-/**
- * Uses Docker's precedence: `credHelpers`, `credsStore`, then `auths`. Unlike Docker, it asks `credsStore` only about registries listed in
- * `auths`, because git chooses the host and a helper may return its token for any host.
- */
-export const configuredLogin = (text: string, registry: string): ConfiguredLogin => {
+/** About which registries `credsStore` is asked. A helper may return its token for any host, so `any` is only for the user's own choice. */
+export type StoreRegistries = 'listed' | 'any'
+
+/** Uses Docker's precedence: `credHelpers`, `credsStore`, then `auths`. */
+export const configuredLogin = (text: string, registry: string, registries: StoreRegistries = 'listed'): ConfiguredLogin => {
   const config = parseMap(text)
   if (config === null) return { kind: 'invalid', why: 'it is not a JSON object' }
   const helper = entryFor(config['credHelpers'], registry)
   if (helper !== undefined && helper[1] !== '') return helperLogin(...helper)
   const entry = entryFor(config['auths'], registry)
-  if (entry === undefined) return { kind: 'none' }
   // An empty `credHelpers` value exempts the registry from the store.
   const store = helper === undefined ? (config['credsStore'] ?? '') : ''
-  return store === '' ? inlineLogin(...entry) : helperLogin(entry[0], store)
+  if (entry !== undefined) return store === '' ? inlineLogin(...entry) : helperLogin(entry[0], store)
+  if (typeof store !== 'string' || store === '') return { kind: 'none' }
+  if (registries === 'listed') return { kind: 'none', unaskedStore: store }
+  return helperLogin(registry === 'docker.io' ? 'https://index.docker.io/v1/' : registry, store)
 }
 
 /** Null if the output is not a credential. */

@@ -2,13 +2,13 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { configuredLogin, helperCredential, type RegistryCredential } from './config-file.ts'
+import { configuredLogin, helperCredential, type RegistryCredential, type StoreRegistries } from './config-file.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
 export type Login =
   /** `header` is the value of `X-Registry-Auth`. `secrets` are the strings to mask in a registry's reply. */
-  { kind: 'found'; header: string; secrets: string[] } | { kind: 'none' } | { kind: 'failed'; why: string }
+  { kind: 'found'; header: string; secrets: string[] } | { kind: 'none'; unaskedStore?: string } | { kind: 'failed'; why: string }
 
 /** The credentials of one application, by registry host. */
 export type Logins = (registry: string, signal: AbortSignal) => Promise<Login>
@@ -54,7 +54,7 @@ const configPath = ({ CREDENTIALS_DIRECTORY, DOCKER_CONFIG, HOME }: Environment,
 
 /** @param secret the application's `registryAuth`, which replaces Docker's config file and must exist */
 export const loginsFrom =
-  (environment: Environment, secret?: string): Logins =>
+  (environment: Environment, secret?: string, registries?: StoreRegistries): Logins =>
   async (registry, signal) => {
     const path = configPath(environment, secret)
     if (path === null) return { kind: 'none' }
@@ -67,7 +67,7 @@ export const loginsFrom =
       const fix = secret === undefined ? 'make it readable, or set DOCKER_CONFIG' : `mount the secret ${secret} in the controller`
       return { kind: 'failed', why: `cannot read ${path} (${code}); ${fix}` }
     }
-    const login = configuredLogin(text, registry)
+    const login = configuredLogin(text, registry, registries)
     switch (login.kind) {
       case 'none':
         return login

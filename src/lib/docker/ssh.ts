@@ -1,66 +1,106 @@
-/** A connection to an Engine through `ssh … docker system dial-stdio`: what the Docker command itself does for `ssh://` addresses. */
-import { type ChildProcess, spawn } from 'node:child_process'
+/**
+ * A connection to an Engine through `ssh … docker system dial-stdio`, as the Docker command makes for `ssh://` addresses. All are sessions
+ * of one login, with the user's own keys, agent, known hosts and configuration.
+ */
+import { existsSync, lstatSync, mkdirSync, mkdtempSync } from 'node:fs'
+import type { Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { Duplex } from 'node:stream'
+import { callbackify } from 'node:util'
+import { socketName, type SshCall, sshLogin, sshSession } from '../remote/shared-ssh.ts'
+import { quote } from '../shell-variables.ts'
 import type { EngineAddress } from './address.ts'
 
-const connectSeconds = 10
-const longestWord = 500
+type SshAddress = EngineAddress & { kind: 'ssh' }
 
-/** Whole words: nothing of them is looked at by a shell on this side, and no name begins with a dash. */
-export const sshArguments = ({ user, host, port, socket }: EngineAddress & { kind: 'ssh' }): string[] => [
-  // Never prompts.
-  '-o',
-  'BatchMode=yes',
-  '-o',
-  `ConnectTimeout=${connectSeconds}`,
-  '-oServerAliveInterval=15',
-  '-oServerAliveCountMax=6',
-  '-T',
+const options = ['BatchMode=yes', 'ConnectTimeout=10', 'ServerAliveInterval=15', 'ServerAliveCountMax=6']
+const loginMs = 25_000
+const mostErrorText = 500
+
+/** No shell on this side reads them, and no name from the address can be taken for an option. */
+export const sshArguments = ({ user, host, port }: SshAddress): string[] => [
+  ...options.map((option) => `-o${option}`),
   ...(user === null ? [] : ['-l', user]),
   ...(port === null ? [] : ['-p', String(port)]),
   '--',
   host,
-  // The remote shell parses this.
-  `docker ${socket === null ? '' : `--host '${socket.replaceAll("'", `'\\''`)}' `}system dial-stdio`,
 ]
+
+export const dialCommand = ({ socket }: SshAddress): string =>
+  `docker ${socket === null ? '' : `--host ${quote(socket)} `}system dial-stdio`
+
+let spareFolder: string | undefined
+
+/** Whoever can write to this folder could pose as the Engine. */
+const socketFolder = (): string => {
+  const folder = join(tmpdir(), `leasehold-ssh-${process.getuid?.()}`)
+  if (!lstatSync(folder, { throwIfNoEntry: false })) mkdirSync(folder, { recursive: true, mode: 0o700 })
+  const found = lstatSync(folder)
+  if (found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0) return folder
+  spareFolder ??= mkdtempSync(`${folder}-`)
+  return spareFolder
+}
+
+const logins = new Map<string, Promise<string | null>>()
+
+const openSession = async (address: SshAddress): Promise<ReturnType<typeof sshSession>> => {
+  const args = sshArguments(address)
+  const call: SshCall = { folder: socketFolder(), socket: socketName(args), args, loginScript: dialCommand(address) }
+  if (!logins.has(call.socket) && !existsSync(join(call.folder, call.socket))) {
+    const login = sshLogin(call, AbortSignal.timeout(loginMs))
+    logins.set(
+      call.socket,
+      login.finally(() => logins.delete(call.socket)),
+    )
+  }
+  const errors = await logins.get(call.socket)
+  if (errors) throw new Error(`ssh failed: ${errors.slice(-mostErrorText)}`)
+  return sshSession(call, dialCommand(address))
+}
 
 /** Implements as much of a socket as HTTP needs. It closes when ssh exits, with ssh's last output as the reason. */
 class SshStream extends Duplex {
-  #child: ChildProcess
-  #said = ''
+  readonly #address: SshAddress
+  #session: ReturnType<typeof sshSession> | undefined
 
-  constructor(address: EngineAddress & { kind: 'ssh' }) {
+  constructor(address: SshAddress) {
     super({ allowHalfOpen: true })
-    const child = spawn('ssh', sshArguments(address), { stdio: ['pipe', 'pipe', 'pipe'] })
-    this.#child = child
-    child.stdout?.on('data', (chunk: Buffer) => {
-      if (!this.push(chunk)) child.stdout?.pause()
-    })
-    child.stderr?.on('data', (chunk: Buffer) => (this.#said = (this.#said + chunk.toString()).slice(-longestWord)))
-    // ssh has exited or is about to, and its exit reports why.
-    child.stdin?.on('error', () => {})
-    child.on('error', (error) => this.destroy(new Error(`cannot run ssh: ${error.message}`)))
-    child.on('close', (code, signal) => {
-      if (code === 0) this.push(null)
-      else this.destroy(new Error(`ssh exited with ${signal ?? code}${this.#said === '' ? '' : `: ${this.#said.trim()}`}`))
-    })
+    this.#address = address
   }
 
+  async #connect(): Promise<void> {
+    const session = await openSession(this.#address)
+    this.#session = session
+    let said = ''
+    session.stdout.on('data', (chunk: Buffer) => this.push(chunk) || session.stdout.pause())
+    session.stderr?.on('data', (chunk: Buffer) => {
+      said = (said + chunk.toString()).slice(-mostErrorText)
+    })
+    // ssh has exited or is about to, and its exit reports why.
+    session.stdin?.on('error', () => {})
+    void session.closed.then((code) =>
+      code === 0 ? this.push(null) : this.destroy(new Error(`ssh failed: ${said.trim() || 'the connection was lost'}`)),
+    )
+  }
+
+  override _construct(done: (error?: Error) => void): void {
+    callbackify(() => this.#connect())((error) => done(error ?? undefined))
+  }
   override _read(): void {
-    this.#child.stdout?.resume()
+    this.#session?.stdout.resume()
   }
-  override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    this.#child.stdin?.write(chunk, () => done())
+  override _write(chunk: Buffer, _encoding: BufferEncoding, done: () => void): void {
+    this.#session?.stdin?.write(chunk, () => done())
   }
-  override _final(done: (error?: Error | null) => void): void {
-    this.#child.stdin?.end(() => done())
+  override _final(done: () => void): void {
+    this.#session?.stdin?.end(() => done())
   }
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.#child.kill('SIGTERM')
+    this.#session?.close()
     done(error)
   }
 
-  // What HTTP asks of a socket besides.
   setTimeout(): this {
     return this
   }
@@ -78,10 +118,10 @@ class SshStream extends Duplex {
     return this.#each('unref')
   }
   #each(what: 'ref' | 'unref'): this {
-    this.#child[what]()
-    for (const stream of this.#child.stdio) (stream as unknown as Record<string, (() => void) | undefined> | null)?.[what]?.call(stream)
+    const child = this.#session?.child
+    for (const handle of [child, ...(child?.stdio ?? [])]) (handle as Socket | undefined)?.[what]()
     return this
   }
 }
 
-export const connectSsh = (address: EngineAddress & { kind: 'ssh' }): Duplex => new SshStream(address)
+export const connectSsh = (address: SshAddress): Duplex => new SshStream(address)

@@ -2,7 +2,7 @@
  * One OpenSSH connection for all the sessions with a box. Its control socket is in the lease's private folder, which only this user can
  * enter. ssh runs in that folder, because it expands `%` and `$` in a path and limits a socket's length.
  */
-import { spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync, rmSync } from 'node:fs'
@@ -55,7 +55,7 @@ exit $status`
  * Runs shell text on the shared connection, or on its own if there is none. The client leaves this process group, because the client of a
  * shared connection exits on SIGINT, SIGTERM and SIGHUP even if they were ignored.
  */
-export const sshSession = ({ folder, socket, args, env }: SshCall, script: string, tty = false): Channel => {
+export const sshSession = ({ folder, socket, args, env }: SshCall, script: string, tty = false): Channel & { child: ChildProcess } => {
   // Setting the terminal's mode stops a background job until it is in the foreground, which the client can no longer do.
   if (tty) process.stdin.setRawMode(true).setRawMode(false)
   const words = ['-oControlMaster=no', `-oControlPath=${socket}`, tty ? '-tt' : '-T', ...args, script]
@@ -74,6 +74,7 @@ export const sshSession = ({ folder, socket, args, env }: SshCall, script: strin
   if (tty) process.on('SIGWINCH', resize)
   child.on('exit', end)
   return {
+    child,
     stdin,
     stdout: stdout as Readable,
     stderr,

@@ -68,6 +68,8 @@ export interface LeaseView {
   project: string
   owner: string
   ownerName?: string
+  /** The name under which it was created for reuse. */
+  reuse?: string
   provider: string
   backend: string
   scope: string | null
@@ -137,6 +139,8 @@ export interface LeaseAnswer {
   warnings?: string[]
   /** The warnings about caps, as data. */
   capped?: Capped[]
+  /** The request's `reuse` named this existing lease. */
+  reused?: boolean
 }
 
 export interface Capped {

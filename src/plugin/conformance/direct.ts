@@ -23,7 +23,7 @@ export const directConformance = (name: string, setup: () => Promise<Conformance
       expect(before.labels).toMatchObject(request.labels)
       expect(before.guard?.kind).toBe(world.guard ?? (provider.access?.(resource, config).kind === 'none' ? 'none' : 'armed'))
 
-      expect(await direct.move(resource, { state: 'running', lastTouchedAt: bornMs + 5000 })).toEqual({ kind: 'moved' })
+      expect(await direct.move(resource, { state: 'running', lastTouchedAt: bornMs + 5000 })).toMatchObject({ kind: 'moved' })
       // A repeated create must not restore the first labels.
       expect(await direct.make(request)).toEqual(resource)
       const labels = { ...before.labels, state: 'running', last_touched_at: '1500000005', expires_at: '1500000605' }

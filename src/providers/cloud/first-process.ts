@@ -16,9 +16,10 @@ ${wait}kill -URG -1
 kill -TERM -1
 kill -CONT -1
 look
-end=$((now + $2))
+end=$((now + $2)) pause=0.005
 while [ "$now" -lt "$end" ] && kill -0 -1; do
-  sleep 0.1 || sleep 1
+  sleep "$pause" || sleep 1
+  pause=0.1
   look
 done
 exit 0

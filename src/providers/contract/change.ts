@@ -33,8 +33,8 @@ export interface RelabelRequest extends Pick<DirectRequest, 'nowMs'> {
 
 export type RelabelOutcome = Rated &
   (
-    | /** Reads show the new labels, and the guard will not act on the old ones. */
-      { kind: 'moved' }
+    | /** Reads show the new labels, and the guard will not act on the old ones. `guardIsArmed` saves a read after a create. */
+      { kind: 'moved'; guardIsArmed?: boolean }
     /** The box is gone, has stopped, or is being ended by its guard. This is not proof of absence. */
     | { kind: 'ended'; why: string }
     /** The resource is not the direct box that the identity names. Nothing was written. */

@@ -15,7 +15,7 @@ export interface ListedContainer {
   Created: number
   Labels: Labels | null
   State: string
-  HostConfig: { NetworkMode: string }
+  HostConfig?: { NetworkMode?: string }
   /** By the network's name or id. A container that has never run has no `NetworkID`. */
   NetworkSettings?: { Networks: Record<string, { NetworkID: string }> | null } | null
   Mounts: { Type: string; Name?: string; Destination: string }[] | null
@@ -26,12 +26,14 @@ export interface Container {
   State: { Status: string; Running: boolean; Pid: number; ExitCode: number; OOMKilled: boolean }
   Config: { Labels: Labels | null }
   HostConfig: { NetworkMode: string; Tmpfs?: Record<string, string> | null }
+  NetworkSettings: NonNullable<ListedContainer['NetworkSettings']>
   Mounts: { Type: string; Name?: string; Destination: string }[] | null
 }
 export interface Network {
   Id: string
   Name: string
   Created: string
+  IPAM?: { Config?: { Subnet?: string }[] | null }
   Labels: Labels | null
 }
 export interface Volume {
@@ -49,10 +51,11 @@ export interface EngineInfo {
 export interface Image {
   Id: string
   Os: string
+  Architecture: string
   Config: { User?: string } | null
 }
 
-const saysNotFound = /no such (container|volume|image|network)|(network|volume|image) .*not found/i
+const saysNotFound = /no such (container|volume|image|network)|(network|volume|image) .*not (found|known)/i
 
 /** A 404 for a path, or from a proxy, proves nothing about the object. */
 export const isNotFound = (error: unknown): boolean => isStatus(error, 404) && saysNotFound.test(error.answer)

@@ -29,6 +29,12 @@ export interface DockerConfig {
   cpus: number | null
   /** An OCI runtime that the Engine knows, such as gVisor's `runsc`. Default: the Engine's. */
   runtime?: string
+  /** Such as `linux/amd64`. Default: `DOCKER_DEFAULT_PLATFORM`, or the Engine's own. */
+  platform?: string
+  /** The size of `/dev/shm`, in MiB. Default: the Engine's. */
+  shmMb?: number
+  /** Whether boxes get the proxies of Docker's `config.json`. Default: `without-password` in direct mode, else `none`. */
+  proxies?: 'none' | 'without-password' | 'with-password'
 }
 
 const defaults = { image: 'debian:stable-slim', folder: '/work', network: 'own', root: 'writable', graceSeconds: 5 } as const
@@ -49,6 +55,9 @@ const keys = [
   'memoryMb',
   'cpus',
   'runtime',
+  'platform',
+  'shmMb',
+  'proxies',
 ] as const satisfies (keyof DockerConfig)[]
 
 type Given = Partial<Record<keyof DockerConfig, unknown>>
@@ -117,6 +126,9 @@ export const parseDockerConfig = (config: unknown, environment = process.env): D
     ...(given.allowedImages == null ? {} : { allowedImages: imagesOf(given.allowedImages) }),
     ...(given.pull == null ? {} : { pull: oneOf(given, 'pull', ['missing', 'never']) }),
     ...(given.runtime == null ? {} : { runtime: textOr(given, 'runtime', '') }),
+    ...(given.platform == null ? {} : { platform: textOr(given, 'platform', '') }),
+    ...(given.shmMb == null ? {} : { shmMb: numberOr(given, 'shmMb', 0, 1, 2 ** 24) }),
+    ...(given.proxies == null ? {} : { proxies: oneOf(given, 'proxies', ['none', 'without-password', 'with-password']) }),
     folder: folderOf(given),
     network: oneOf(given, 'network', ['own', 'internal']),
     root: oneOf(given, 'root', ['writable', 'readonly']),

@@ -6,6 +6,7 @@ import type { Image } from './api.ts'
 import type { DockerConfig } from './config.ts'
 import { guardedScript } from './direct-scripts.ts'
 import { guardVolumeOf, labelsOf, partName } from './identity.ts'
+import type { ProxyVariables } from './proxies.ts'
 import { clockScript } from './scripts.ts'
 import { guardFolder, privateFolder } from './words.ts'
 
@@ -19,10 +20,11 @@ export interface ContainerPlan {
   user: string
   /** The id of the box's network. */
   network: string
+  proxies: ProxyVariables
 }
 
 /** What the Engine is asked for. */
-export const containerBody = ({ request, config, user, image, network }: ContainerPlan): unknown => {
+export const containerBody = ({ request, config, user, image, network, proxies }: ContainerPlan): unknown => {
   const lifetime = Math.max(1, Math.ceil(request.maximumLifetimeSeconds))
   const grace = String(Math.ceil(config.graceSeconds))
   const labels = labelsOf(request, { network, folder: config.folder, user })
@@ -44,6 +46,7 @@ export const containerBody = ({ request, config, user, image, network }: Contain
     Healthcheck: { Test: ['NONE'] },
     // Tags but no secrets, because inspecting the container shows these.
     Env: [
+      ...Object.entries(proxies.visible).map(([name, value]) => `${name}=${value}`),
       `LEASEHOLD_REF=${request.ref}`,
       `LEASEHOLD_INSTALLATION=${request.installation}`,
       `LEASEHOLD_ATTEMPT=${request.attemptToken}`,
@@ -61,6 +64,9 @@ export const containerBody = ({ request, config, user, image, network }: Contain
       ReadonlyRootfs: config.root === 'readonly',
       RestartPolicy: { Name: 'no' },
       AutoRemove: false,
+      // Older Engines forward an internal network's look-ups through the host. Nothing answers at the box's own loopback address.
+      ...(config.network === 'internal' ? { Dns: ['127.0.0.1'] } : {}),
+      ...(config.shmMb === undefined ? {} : { ShmSize: Math.round(config.shmMb * bytes) }),
       ...(config.runtime === undefined ? {} : { Runtime: config.runtime }),
       ...(config.memoryMb === null ? {} : { Memory: config.memoryMb * bytes, MemorySwap: config.memoryMb * bytes }),
       ...(config.cpus === null ? {} : { NanoCpus: Math.round(config.cpus * 1e9) }),

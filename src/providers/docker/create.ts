@@ -15,10 +15,11 @@ import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Api, Container, Image } from './api.ts'
 import type { DockerConfig } from './config.ts'
 import { containerBody } from './container.ts'
-import { reportedScript } from './direct-scripts.ts'
-import { furnish } from './furnish.ts'
+import { furnish, startUntilReport } from './furnish.ts'
 import { guardVolumeOf, isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
 import { type Box, lookAt, madeWith, resourceOf } from './look.ts'
+import { createNetwork, lacksAddresses } from './network.ts'
+import type { ProxyVariables } from './proxies.ts'
 import { note, tag } from './words.ts'
 
 const stepMs = 25_000
@@ -47,6 +48,7 @@ interface Making {
   config: DockerConfig
   image: Image
   user: string
+  proxies: ProxyVariables
   made: Made
   signal: AbortSignal
 }
@@ -61,23 +63,11 @@ const labels = ({ request, config, user }: Making, network: string | null): Reco
 const makeNetwork = async (making: Making): Promise<string> => {
   const { api, request, config, made } = making
   try {
-    const { Id: id } = await api.post<{ Id: string }>(
-      '/networks/create',
-      {
-        Name: partName(request),
-        // Otherwise an Engine before API 1.44 accepts a duplicate name.
-        CheckDuplicate: true,
-        Driver: 'bridge',
-        Internal: config.network === 'internal',
-        Labels: labels(making, null),
-      },
-      step(),
-    )
-    made.networks.push(id)
-    return id
+    const spec = { Name: partName(request), Internal: config.network === 'internal', Labels: labels(making, null) }
+    return await createNetwork(api, spec, step, (id) => made.networks.push(id))
   } catch (error) {
     if (isStatus(error, 409)) return (await ownBox(making))?.networks[0]?.Id ?? nameTaken(`network ${partName(request)}`)
-    if (errorText(error).includes('address pool'))
+    if (lacksAddresses(error))
       throw new Refusal(
         'no_address_pool',
         `${errorText(error)}; the Docker Engine has run out of network addresses: remove unused networks ("docker network prune"), or configure smaller subnets with "default-address-pools" in its daemon.json`,
@@ -113,14 +103,17 @@ const makeVolume = async (making: Making, network: string): Promise<string> => {
 }
 
 const isOwnContainer = (container: Container, { request }: Making, network: string): boolean => {
-  const { Config, HostConfig, Mounts } = container
-  const name = madeWith({ Labels: Config.Labels, HostConfig, Mounts })
+  const { Config } = container
+  const name = madeWith({ ...container, Labels: Config.Labels })
   return name?.token === request.attemptToken && Config.Labels?.[note.network] === network
 }
 
 const makeContainer = async (making: Making, network: string): Promise<string> => {
   const { api, request, made } = making
   const name = nativeIdOf(request.ref, request.attemptNumber)
+  // Podman would create this volume with the container too, but without its labels.
+  if (await api.client.isPodman(step()))
+    await api.post('/volumes/create', { Name: guardVolumeOf(partName(request)), Labels: labels(making, network) }, step())
   try {
     const { Id: id } = await api.post<{ Id: string }>('/containers/create', containerBody({ ...making, network }), step(), { name })
     made.container = id
@@ -141,17 +134,13 @@ const startContainer = async (making: Making, container: string): Promise<void> 
   const { api, request, config, user } = making
   const needs = `a box image needs /bin/sh, sleep, mv${request.direct ? ', rm' : ''} and chmod`
   try {
-    await api.post(`/containers/${container}/start`, undefined, step())
-    await furnish(api, container, { env: exportLines(request.secretEnvironment), folder: config.folder, user }, step())
-    if (request.direct) {
-      const { status } = await runExec(
-        api.client,
-        container,
-        { command: ['/bin/sh', '-c', reportedScript], user: '0:0', folder: '/' },
-        step(),
-      )
-      if (status !== 0) throw new Error('its guard did not report a status')
-    }
+    const env = exportLines({ ...making.proxies.secret, ...request.secretEnvironment })
+    const start = (): Promise<unknown> => api.post(`/containers/${container}/start`, undefined, step())
+    const isBare = request.direct !== undefined && env === '' && user === '' && !request.setup && making.made.container !== null
+    if (!isBare) await start()
+    // A bare direct box needs no set-up, which saves a command.
+    if (!isBare || !(await startUntilReport(api, container, start, step())))
+      await furnish(api, container, { env, folder: config.folder, user, awaitsGuard: request.direct !== undefined }, step())
     if (request.setup) {
       const spec = { command: ['/bin/sh', '-c', startSetup], env: { [setupVariable]: request.setup.program }, user: '0:0', folder: '/' }
       if ((await runExec(api.client, container, spec, step())).status !== 0) throw new Error('its setup script could not be started')
@@ -203,6 +192,7 @@ export const createBox = async (
   scope: ScopeId,
   request: CreateRequest,
   config: DockerConfig,
+  proxies: ProxyVariables,
   { signal }: CallContext,
 ): Promise<CreateOutcome> => {
   const bad = unsettable(request.secretEnvironment)
@@ -228,6 +218,7 @@ export const createBox = async (
     request,
     config,
     image,
+    proxies,
     user: image.Config?.User ?? '',
     made: { networks: [], volume: null, container: null },
     signal,

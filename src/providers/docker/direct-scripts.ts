@@ -50,7 +50,7 @@ done
 /** The exit status of `relabelScript` for a box that its guard is ending. */
 export const endingStatus = 9
 
-/** Moves the labels and wakes the guard. `$1`: the time in unix seconds; `$2`: the labels. */
+/** Moves the labels, wakes the guard and prints its status. `$1`: the time in unix seconds; `$2`: the labels. */
 export const relabelScript = `${putLabels}
 stays() {
   tries=0
@@ -64,5 +64,6 @@ stays() {
 stays
 put_labels "$1" "$2" || exit 1
 stays
-kill -HUP 1
+kill -HUP 1 || exit 1
+! read -r word _ < ${status} || echo "$word"
 `

@@ -67,8 +67,8 @@ export const relabelBox = async (api: Api, box: Box, { labels, nowMs }: RelabelR
   const command = ['/bin/sh', '-c', relabelScript, 'leasehold', labelTime(nowMs), labelLines({ ...labelsIn(box), ...labels })]
   let failure: string
   try {
-    const { status, stderr } = await runExec(api.client, box.container.Id, { command, user: '0:0', folder: '/' }, signal)
-    if (status === 0) return { kind: 'moved' }
+    const { status, stdout, stderr } = await runExec(api.client, box.container.Id, { command, user: '0:0', folder: '/' }, signal)
+    if (status === 0) return { kind: 'moved', guardIsArmed: stdout === 'armed\n' }
     if (status === endingStatus) return ended
     failure = `status ${status} ${stderr.slice(0, 300)}`.trim()
   } catch (error) {

@@ -7,7 +7,7 @@ import type { DockerConfig } from './config.ts'
 
 const ok = (name: string, message: string): DoctorCheck => ({ name, level: 'ok', message, remedy: null })
 
-const remedyFor = (api: Api, error: unknown): string => {
+export const remedyFor = (api: Api, error: unknown): string => {
   const reason = error instanceof EngineUnreachable ? error.reason : undefined
   if (reason === 'EACCES')
     return 'give the user that runs Leasehold access to the socket: add it to the docker group, then restart Leasehold'

@@ -10,6 +10,7 @@
  */
 import { errorText } from '../../lib/redact.ts'
 import { addressText } from '../../lib/docker/address.ts'
+import { loginsFrom } from '../../lib/docker/logins.ts'
 import { EngineUnreachable } from '../../lib/docker/errors.ts'
 import type { InstallationId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
@@ -21,10 +22,12 @@ import { type DockerConfig, addressOf, parseDockerConfig } from './config.ts'
 import { createBox } from './create.ts'
 import { readDependents } from './dependents.ts'
 import { directSight, relabelBox } from './direct.ts'
-import { checkEngine } from './doctor.ts'
+import { checkEngine, remedyFor } from './doctor.ts'
+import { withFoundEngine } from './find-engine.ts'
 import { findBoxes, listBoxes } from './list.ts'
 import { type Located, locate } from './locate.ts'
 import { foundOf } from './look.ts'
+import { proxyVariables } from './proxies.ts'
 import { pullIfMissing } from './pull.ts'
 import { removeBox } from './remove.ts'
 import { scopeNow } from './scope.ts'
@@ -35,6 +38,7 @@ export interface DockerProviderOptions {
   /** If set, requests of another installation are refused. */
   installation?: InstallationId
   environment?: (() => NodeJS.ProcessEnv) | undefined
+  usersImages?: ReadonlySet<string>
 }
 
 const access = ({ nativeId, facts }: ResourceIdentity, config: DockerConfig): Access => {
@@ -72,7 +76,8 @@ const endText = (state: Container['State'] | undefined): string => {
   return state.ExitCode === 137 ? 'its container was killed' : `its container exited with status ${state.ExitCode}`
 }
 
-export const createDockerProvider = ({ installation, environment }: DockerProviderOptions = {}): Provider => {
+export const createDockerProvider = ({ installation, environment, usersImages }: DockerProviderOptions = {}): Provider => {
+  const variables = (): NodeJS.ProcessEnv => ({ ...process.env, ...environment?.() })
   const apiAt = createApis()
   const open = (given: Record<string, unknown>): { api: Api; config: DockerConfig } => {
     const config = parseDockerConfig(given)
@@ -94,17 +99,21 @@ export const createDockerProvider = ({ installation, environment }: DockerProvid
     writesMac: true,
     writesLabels: true,
     hasFixedLabels: true,
+    isEngine: true,
     topology: () => oneMember(ownerKind),
 
     async scope(given, { signal }) {
       try {
-        const { scope, info } = await scopeNow(open(given).api, signal)
-        return { kind: 'known', scope, description: `the Docker Engine on ${info.Name} (${info.ID})` }
+        return { kind: 'known', ...(await scopeNow(open(given).api, signal)) }
       } catch (error) {
-        return { kind: 'unknown', error: errorText(error) }
+        const next = error instanceof EngineUnreachable ? `; ${remedyFor(open(given).api, error)}` : ''
+        return { kind: 'unknown', error: errorText(error) + next }
       }
     },
-    parseConfig: (given) => ({ ...parseDockerConfig(given, { ...process.env, ...environment?.() }) }),
+    parseConfig: (given) => ({ ...parseDockerConfig(given, variables()) }),
+    completeConfig: (config, context) => withFoundEngine(config, variables(), context),
+    // Like a host that was given, one that was found stays.
+    keptSettings: ({ host, tlsCa }) => (variables()['LEASEHOLD_DOCKER_HOST'] || tlsCa ? {} : { host }),
     machineChoices(given) {
       const { image, allowedImages = [] } = parseDockerConfig(given)
       return { images: [image, ...allowedImages] }
@@ -112,7 +121,11 @@ export const createDockerProvider = ({ installation, environment }: DockerProvid
 
     async prepare(machine, given, context) {
       const { api, config } = open(given)
-      return config.pull === 'never' ? { kind: 'ready' } : pullIfMissing(api, machine.image ?? config.image, context)
+      if (config.pull === 'never') return { kind: 'ready' }
+      const image = machine.image ?? config.image
+      const isUsers = [config.image, ...(config.allowedImages ?? [])].includes(image) || usersImages?.has(image) === true
+      const platform = config.platform ?? (variables()['DOCKER_DEFAULT_PLATFORM'] || undefined)
+      return pullIfMissing(api, { image, platform, logins: loginsFrom(variables(), undefined, isUsers ? 'any' : 'listed') }, context)
     },
     async create(request, context) {
       if (context.signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was aborted before anything was created' }
@@ -129,7 +142,8 @@ export const createDockerProvider = ({ installation, environment }: DockerProvid
       })
       // The first query failed, so nothing was created.
       if (typeof asked === 'string') return { kind: 'rejected', code: 'engine_unavailable', message: asked }
-      return createBox(api, asked.scope, request, config, context)
+      const proxies = proxyVariables(config, request.direct ? 'direct' : 'brokered', variables())
+      return createBox(api, asked.scope, request, config, proxies, context)
     },
     async find(ref, given, { signal }) {
       try {

@@ -2,7 +2,7 @@
 import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, ResourceIdentity } from '../contract.ts'
 import type { Api } from './api.ts'
-import { isEngineId, parsePartName, refOfNativeId } from './identity.ts'
+import { guardVolumeOf, isEngineId, parsePartName, refOfNativeId } from './identity.ts'
 import { type Box, contradictionOf, lookAt } from './look.ts'
 import { scopeNow } from './scope.ts'
 import { engineLocation, ownerKind } from './words.ts'
@@ -33,13 +33,15 @@ const named = ({ location, kind, nativeId, immutableId, facts }: ResourceIdentit
 
 /** Reads each recorded part by id, because a listing by label can miss one. */
 const leftOf = async (api: Api, { network, volume, container }: Named, signal: AbortSignal): Promise<string | null> => {
-  const [net, vol, con] = await Promise.all([
+  const [net, vol, guard, con] = await Promise.all([
     api.network(network, signal),
     volume === undefined ? null : api.volume(volume, signal),
+    volume === undefined ? null : api.volume(guardVolumeOf(volume), signal),
     container === undefined ? null : api.container(container, signal),
   ])
   if (net !== null) return `network ${net.Name}`
   if (vol !== null) return `volume ${vol.Name}`
+  if (guard !== null) return `volume ${guard.Name}`
   return con === null ? null : `container ${con.Name.replace(/^\//, '')}`
 }
 

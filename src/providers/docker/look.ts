@@ -38,13 +38,18 @@ export const volumesOf = ({ Mounts: mounts }: Pick<ListedContainer, 'Mounts'>): 
   (mounts ?? []).flatMap((mount) => (mount.Type === 'volume' && mount.Name !== undefined ? [mount.Name] : []))
 
 /** The name of the container's volume, if it was created with one box's volume and network and its labels agree. */
-export const madeWith = (container: Pick<ListedContainer, 'Mounts' | 'HostConfig'> & { Labels: Labels | null }): PartName | null => {
+export const madeWith = (
+  container: Pick<ListedContainer, 'Mounts' | 'HostConfig' | 'NetworkSettings'> & { Labels: Labels | null },
+): PartName | null => {
   const network = container.Labels?.[note.network] ?? ''
   if (!isEngineId(network)) return null
+  const mode = container.HostConfig?.NetworkMode ?? ''
+  // Podman gives only the kind of network as the mode.
+  const networks = ['', 'bridge'].includes(mode) ? Object.keys(container.NetworkSettings?.Networks ?? {}) : [mode]
   for (const volume of volumesOf(container)) {
     const name = parsePartName(volume)
     // An Engine may write a network's name where its id was given.
-    if (name && agree(name, container.Labels) && [network, volume].includes(container.HostConfig.NetworkMode)) return name
+    if (name && agree(name, container.Labels) && networks.length === 1 && [network, volume].includes(networks[0] ?? '')) return name
   }
   return null
 }

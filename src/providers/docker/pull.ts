@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline'
 import { errorText } from '../../lib/redact.ts'
 import { EngineError } from '../../lib/docker/errors.ts'
-import { loginsFrom } from '../../lib/docker/logins.ts'
+import type { Login, Logins } from '../../lib/docker/logins.ts'
 import { registryOf } from '../../lib/docker/registry.ts'
 import type { PrepareContext, PrepareOutcome } from '../contract.ts'
 import type { Api } from './api.ts'
@@ -14,12 +14,23 @@ interface PullMessage {
   error?: string
 }
 
+interface Wanted {
+  image: string
+  platform: string | undefined
+  logins: Logins
+}
+
 const megabytes = (values: number[]): string => (values.reduce((sum, value) => sum + value, 0) / 1e6).toFixed(0)
 
-const pull = async (api: Api, image: string, registryAuth: string | undefined, { signal, progress }: PrepareContext): Promise<void> => {
+const pull = async (
+  api: Api,
+  { image, platform }: Wanted,
+  registryAuth: string | undefined,
+  { signal, progress }: PrepareContext,
+): Promise<void> => {
   // Without a tag, the Engine would pull every tag of the repository.
   const fromImage = /[:@][^/]*$/.test(image) ? image : `${image}:latest`
-  const call = { method: 'POST', path: '/images/create', query: { fromImage }, registryAuth, signal, limitMs: 120_000 } as const
+  const call = { method: 'POST', path: '/images/create', query: { fromImage, platform }, registryAuth, signal, limitMs: 120_000 } as const
   const input = await api.client.stream(call)
   const layers = new Map<string, { current: number; total: number }>()
   try {
@@ -38,22 +49,34 @@ const pull = async (api: Api, image: string, registryAuth: string | undefined, {
   }
 }
 
-export const pullIfMissing = async (api: Api, image: string, context: PrepareContext): Promise<PrepareOutcome> => {
+const architectureAliases: Record<string, string> = { x86_64: 'amd64', aarch64: 'arm64' }
+
+const isMissing = async (api: Api, { image, platform }: Wanted, signal: AbortSignal): Promise<boolean> => {
+  const found = await api.image(image, signal)
+  const architecture = platform?.split('/')[1]
+  return found === null || (architecture !== undefined && found.Architecture !== (architectureAliases[architecture] ?? architecture))
+}
+
+const nextStep = (login: Login, registry: string): string => {
+  if (login.kind === 'failed') return `No credentials were sent: ${login.why}`
+  if (login.kind === 'none' && login.unaskedStore !== undefined)
+    return `The credential store was not asked, because a repository or another token chose this image. To allow that, add "credHelpers": {"${registry}": "${login.unaskedStore}"} to Docker's config.json`
+  return `Check the name and the platform, and for a private image run "docker login ${registry}" as the user that runs Leasehold`
+}
+
+export const pullIfMissing = async (api: Api, wanted: Wanted, context: PrepareContext): Promise<PrepareOutcome> => {
+  const { image } = wanted
   const registry = registryOf(image)
   // `create` reports an Engine that does not answer, and a name that cannot be pulled.
-  if (registry === null || (await api.image(image, context.signal).catch(() => undefined)) !== null) return { kind: 'ready' }
+  if (registry === null || !(await isMissing(api, wanted, context.signal).catch(() => false))) return { kind: 'ready' }
   context.progress(`pulling image ${image}`)
-  const login = await loginsFrom(process.env)(registry, context.signal)
+  const login = await wanted.logins(registry, context.signal)
   try {
-    await pull(api, image, login.kind === 'found' ? login.header : undefined, context)
+    await pull(api, wanted, login.kind === 'found' ? login.header : undefined, context)
     return { kind: 'ready' }
   } catch (error) {
     const said = error instanceof EngineError ? error.answer : errorText(error)
     const why = login.kind === 'found' ? login.secrets.reduce((text, secret) => text.replaceAll(secret, '***'), said) : said
-    const next =
-      login.kind === 'failed'
-        ? `No credentials were sent: ${login.why}`
-        : `Check the name, and for a private image run "docker login ${registry}" as the user that runs Leasehold`
-    return { kind: 'failed', code: 'image_missing', message: `cannot pull image ${image}: ${why}. ${next}` }
+    return { kind: 'failed', code: 'image_missing', message: `cannot pull image ${image}: ${why}. ${nextStep(login, registry)}` }
   }
 }

@@ -19,7 +19,7 @@ const removeContainer = async (api: Api, box: Box, graceSeconds: number, signal:
   const id = box.container.Id
   const now = await api.container(id, signal)
   if (now === null) return null
-  const made = madeWith({ Labels: now.Config.Labels, HostConfig: now.HostConfig, Mounts: now.Mounts })
+  const made = madeWith({ ...now, Labels: now.Config.Labels })
   if (now.Id !== id || made?.token !== box.token || now.Config.Labels?.[note.network] !== box.network)
     return blocked(`container ${now.Name.replace(/^\//, '')}, which does not belong to ${box.nativeId}`)
   if (now.State.Running)

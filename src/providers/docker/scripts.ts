@@ -10,19 +10,16 @@ import { guardFolder, privateFolder } from './words.ts'
 export const clockScript = firstProcess(shellScript('./backstop.sh', import.meta.url))
 
 /**
- * Runs once as root after the start. Stores the commands' variables from stdin, and makes the volume writable for their user. `$1`: the
- * volume's folder. `$2`: the user. `$3`: the input's last line, so that nothing waits for the stream to close.
+ * Runs once as root after the start. Stores the commands' variables from `_lh_env`, and makes the volume writable for their user. `$1`: the
+ * volume's folder. `$2`: the user.
  */
 export const furnishScript = `
 umask 022
 # An image that has this folder already gives it the mode that it has there.
 chmod 1777 ${privateFolder} || exit 1
-while IFS= read -r line && [ "$line" != "$3" ]; do
-  printf '%s\\n' "$line"
-done > ${privateFolder}/env.new
-[ "$line" = "$3" ] || exit 1
+printf %s "$_lh_env" > ${privateFolder}/env.new || exit 1
 mv ${privateFolder}/env.new ${privateFolder}/env || exit 1
-[ -z "$2" ] || chown "$2" "$1"
+[ -z "$2" ] || chown "$2" "$1" || exit 1
 `
 
 /** Moves the deadline to `$1` seconds from now. `$2` is a sequence number: a request with a lower one than the last is refused. */

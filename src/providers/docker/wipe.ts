@@ -68,6 +68,8 @@ export const clearBox = async (api: Api, box: Box, graceSeconds: number, { signa
 const changesOf = async (api: Api, container: Container, signal: AbortSignal): Promise<string[]> => {
   const { body } = await api.client.call<{ Path: string }[] | null>({ method: 'GET', path: `/containers/${container.Id}/changes`, signal })
   const mounted = [...Object.keys(container.HostConfig.Tmpfs ?? {}), ...(container.Mounts ?? []).map((mount) => mount.Destination)]
+  // Podman lists the folders of the files that it adds itself.
+  if (await api.client.isPodman(signal)) mounted.push('/etc/mtab', '/run/.containerenv')
   // A mount point and its parents may have been created for the mount.
   const own = (path: string): boolean => mounted.some((one) => one === path || one.startsWith(`${path}/`))
   return (body ?? []).map((one) => one.Path).filter((path) => !own(path))
@@ -75,14 +77,16 @@ const changesOf = async (api: Api, container: Container, signal: AbortSignal): P
 
 /** All processes except the backstop and its `sleep`. */
 const processesOf = async (api: Api, container: Container, signal: AbortSignal): Promise<string[]> => {
+  // Podman gives the container's own process ids, and would run the image's ps for options.
+  const isPodman = await api.client.isPodman(signal)
   const { body } = await api.client.call<{ Titles: string[]; Processes: string[][] | null }>({
     method: 'GET',
     path: `/containers/${container.Id}/top`,
-    query: { ps_args: '-eo pid,ppid,args' },
+    query: { ps_args: isPodman ? 'pid,ppid,args' : '-eo pid,ppid,args' },
     signal,
   })
   const seen = (body.Processes ?? []).map(([pid = '', parent = '', words = '']) => ({ pid, parent, words }))
-  const clock = String(container.State.Pid)
+  const clock = isPodman ? '1' : String(container.State.Pid)
   if (!seen.some(({ pid }) => pid === clock)) throw new Error('the process list does not include the init process')
   const sleeper = seen.find(({ parent, words }) => parent === clock && /^sleep \d+$/.test(words))
   return seen.filter((one) => one.pid !== clock && one !== sleeper).map(({ pid, words }) => `process ${pid} (${words.slice(0, 60)})`)

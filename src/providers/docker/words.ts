@@ -26,6 +26,8 @@ export const note = {
   user: 'leasehold.user',
   /** Of a direct box only: where its current labels are. Those that the Engine shows are the ones it was created with. */
   guard: 'leasehold.guard',
+  /** On a network: the address range of which it has a part. */
+  range: 'leasehold.range',
 } as const
 
 /** An in-memory folder for data that a commit or export of the container must not contain. */

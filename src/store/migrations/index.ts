@@ -40,6 +40,7 @@ import { keeping } from './0035-keeping.ts'
 import { signs } from './0036-signs.ts'
 import { ownerNames } from './0037-owner-names.ts'
 import { charts } from './0038-charts.ts'
+import { reuse } from './0039-reuse.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -81,4 +82,5 @@ export const migrations: readonly Migration[] = [
   signs,
   ownerNames,
   charts,
+  reuse,
 ]

@@ -196,6 +196,9 @@ export interface LeasesTable extends Due {
   owner: string
   /** A copy of `owner_names.shown`, so that reading a lease needs no join. */
   owner_name: string | null
+  reuse: string | null
+  /** Null once the name has moved to another lease. */
+  reuse_key: string | null
   provider: string
   backend: string
   instance_id: InstanceId

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { executable } from '../../support/coordinator.ts'
 import { startDockerProxy } from '../../support/docker-proxy.ts'
 import { openOperator } from '../../support/operator.ts'
-import { dockerEngine, withDocker } from '../../support/services/docker-suite.ts'
+import { dockerEngine, withEachEngine } from '../../support/services/docker-suite.ts'
 import { tier } from '../../support/tiers.ts'
 import { boxAt } from './box.ts'
 import { supportsDailyUse } from './daily.ts'
@@ -19,7 +19,7 @@ const image = 'leasehold-test-busybox:1'
 const makeImage = `mkdir -p image/bin && cp /bin/busybox image/bin && image/bin/busybox --install image/bin
 tar -C image -c . | docker import --change 'ENV PATH=/bin' - ${image}`
 
-withDocker("run in a Docker box (needs Debian's busybox-static)", () => {
+withEachEngine("run in a Docker box (needs Debian's busybox-static)", () => {
   let operator, box, shell
   beforeAll(async () => {
     const { host } = await dockerEngine()

@@ -9,7 +9,11 @@ export const localBox = (folder, env = process.env, shell = '/bin/sh') => ({
   isLocal: false,
   signal: new AbortController().signal,
   open: async ([, ...words]) => {
-    const child = spawn(shell, words, { env })
+    const child = spawn(
+      shell,
+      words.map((word) => (word === '/bin/sh' ? shell : word)),
+      { env },
+    )
     const { stdin, stdout, stderr } = child
     return { stdin, stdout, stderr, closed: once(child, 'close').then(([code]) => code), close: () => child.kill('SIGKILL') }
   },

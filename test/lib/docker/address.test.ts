@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { AddressError, addressText, parseAddress } from '../../../src/lib/docker/address.ts'
-import { sshArguments } from '../../../src/lib/docker/ssh.ts'
+import { dialCommand, sshArguments } from '../../../src/lib/docker/ssh.ts'
 
 const tls = { ca: '/ca.pem', cert: '/cert.pem', key: '/key.pem' }
 
@@ -51,9 +51,8 @@ describe('the address of an Engine', () => {
   })
 
   it('becomes words of ssh, of which none that comes from the address can be an option, and none is for a shell here', () => {
-    expect(sshArguments({ kind: 'ssh', user: 'ci', host: 'build.example', port: 22, socket: "unix:///it's.sock" })).toEqual([
-      ...'-o BatchMode=yes -o ConnectTimeout=10 -T -l ci -p 22 -- build.example'.split(' '),
-      `docker --host 'unix:///it'\\''s.sock' system dial-stdio`,
-    ])
+    const address = { kind: 'ssh', user: 'ci', host: 'build.example', port: 22, socket: "unix:///it's.sock" }
+    expect(sshArguments(address).join(' ')).toMatch(/^-oBatchMode=yes .* -l ci -p 22 -- build.example$/)
+    expect(dialCommand(address)).toBe(`docker --host 'unix:///it'\\''s.sock' system dial-stdio`)
   })
 })

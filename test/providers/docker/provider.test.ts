@@ -46,7 +46,12 @@ withDocker('a box on an Engine', () => {
       'team=web',
       `leasehold.mac=${request.mac}`,
     )
-    expect(parts).toEqual({ containers: [container], networks: [resource.immutableId], volumes: [partName(request)] })
+    parts.volumes.sort()
+    expect(parts).toEqual({
+      containers: [container],
+      networks: [resource.immutableId],
+      volumes: [partName(request), `${partName(request)}.guard`],
+    })
     expect(
       boxes.proxy.seen
         .filter((call) => /^POST \S*\/(containers|networks|volumes)\/create/.test(call))
@@ -61,6 +66,7 @@ withDocker('a box on an Engine', () => {
     const seen = boxes.proxy.seen.map((call) => call.replace(/\/v1\.\d+/, '').replace(/\?.*/, ''))
     expect(seen.filter((call) => call.startsWith('DELETE'))).toEqual([
       `DELETE /containers/${container}`,
+      `DELETE /volumes/${partName(request)}.guard`,
       `DELETE /networks/${resource.immutableId}`,
       `DELETE /volumes/${partName(request)}`,
     ])
@@ -70,9 +76,9 @@ withDocker('a box on an Engine', () => {
   })
 
   it.each([
-    ['the container', /DELETE \S*\/containers\//, { networks: 1, volumes: 1 }],
+    ['the container', /DELETE \S*\/containers\//, { networks: 1, volumes: 2 }],
     ['the network', /DELETE \S*\/networks\//, { networks: 1, volumes: 1 }],
-    ['the volume', /DELETE \S*\/volumes\//, { networks: 0, volumes: 1 }],
+    ['the volume', /DELETE \S*\/volumes\/[^.]+$/, { networks: 0, volumes: 1 }],
   ])('resumes its deletion under the same identity after an interruption at %s', async (_what, when, left) => {
     for (const afterwards of [false, true]) {
       const { request, resource } = await boxes.make()
@@ -302,7 +308,7 @@ withDocker('a box on an Engine', () => {
     const resource = created(await create(request))
     const { Mounts: mounts } = await boxes.call<{ Mounts: { Name: string }[] }>('GET', `/containers/${resource.facts['container']}/json`)
     const names = mounts.map((mount) => mount.Name)
-    expect(names).toHaveLength(2)
+    expect(names).toHaveLength(3)
     const wiped = await boxes.provider.wipe?.clear(resource, boxes.config, { ...context(), stands: () => true })
     expect(wiped).toMatchObject({ kind: 'failed' })
     expect((await remove(resource)).kind).toBe('gone')

@@ -61,6 +61,19 @@ withDocker('a Docker box without preparation', () => {
     await docker('rmi', image)
   })
 
+  it('pulls for the default platform, and asks a credential store only about an image that the user named', async () => {
+    const proxy = await startDockerProxy(engine.host)
+    onTestFinished(() => proxy.close())
+    proxy.lies.push({ when: /images\/create/, status: 500, body: { message: 'denied' } })
+    const image = 'registry.test/private'
+    box.write({ 'config.json': '{"credsStore":"absent"}', '.leasehold.yml': `image: ${image}` })
+    const env = { LEASEHOLD_DOCKER_HOST: proxy.host, DOCKER_CONFIG: box.folder, DOCKER_DEFAULT_PLATFORM: 'linux/s390x' }
+    const errors = async (...flags) => (await box.cli(['run', '--trust', '--provider', 'docker', ...flags, '--', 'true'], { env })).err
+    expect(await errors()).toContain('"credHelpers": {"registry.test": "absent"}')
+    expect(await errors('--image', image)).toContain('docker-credential-absent failed')
+    expect(proxy.seen.join()).toContain('platform=linux%2Fs390x')
+  })
+
   it.each(['direct', 'brokered'])('reports a slow pull, which Ctrl-C ends, %s', async (mode) => {
     const listen = `net.createServer((socket) => socket.on('error', () => {})).listen(0, '127.0.0.1', function () {
       console.log(this.address().port)

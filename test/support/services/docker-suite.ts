@@ -1,7 +1,9 @@
 /** The run's Engine, for the suites that need one. */
-import { inject } from 'vitest'
-import type { DockerEngine } from './docker.ts'
+import { afterAll, beforeAll, inject } from 'vitest'
+import { tier } from '../tiers.ts'
+import { type DockerEngine, startDocker } from './docker.ts'
 import { ask } from './on-demand.ts'
+import { startPodman } from './podman.ts'
 import { serviceOr } from './skip.ts'
 
 let own: Promise<DockerEngine> | null = null
@@ -13,4 +15,24 @@ export const dockerEngine = (): Promise<DockerEngine> => (own ??= ask(inject('do
 export const withDocker = (title: string, body: () => void): void => {
   const { socket, problem } = inject('docker')
   serviceOr('a Docker Engine', socket !== null, `apt-get install docker.io, and be root (${problem ?? 'it is there'})`)(title, body)
+}
+
+const otherEngines = { 'Docker 26': () => startDocker('own', '26'), Podman: startPodman }
+
+/** Like `withDocker`, but the release tier runs the suite on each of the other Engines instead. */
+export const withEachEngine = (title: string, body: () => void): void => {
+  if (tier !== 'release') return withDocker(title, body)
+  for (const [name, start] of Object.entries(otherEngines))
+    withDocker(`${title}, on ${name}`, () => {
+      let engine
+      beforeAll(async () => {
+        engine = await start()
+        own = Promise.resolve(engine)
+      })
+      afterAll(async () => {
+        own = null
+        await engine?.stop()
+      })
+      body()
+    })
 }

@@ -185,7 +185,11 @@ const forwardInto = (network: string, port: number): Server => {
  * `shared`, containers can reach this machine.
  * @throws with what the daemon said, where it does not start
  */
-export const startDocker = async (networking: 'shared' | 'own' = 'shared', engine = defaultEngine): Promise<RunningEngine> => {
+export const startDocker = async (
+  networking: 'shared' | 'own' = 'shared',
+  engine = defaultEngine,
+  pools: 'small' | 'default' = 'small',
+): Promise<RunningEngine> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-docker-'))
   const socket = join(folder, 'docker.sock')
   const host = `unix://${socket}`
@@ -206,12 +210,13 @@ export const startDocker = async (networking: 'shared' | 'own' = 'shared', engin
       iptables: 'false',
       'ip-masq': 'false',
       'userland-proxy': 'false',
-      'default-address-pool': 'base=10.211.0.0/16,size=28',
+      ...(pools === 'small' && { 'default-address-pool': 'base=10.211.0.0/16,size=28' }),
     }
     const args = ['--host', host, '--host', tcp, '--tlsverify', ...Object.entries(values).map(([name, value]) => `--${name}=${value}`)]
     // The kernel ends the daemon, and that its containers, when whoever started it is killed.
     const tied = found('setpriv') === null ? [] : ['setpriv', '--pdeathsig', 'TERM']
-    const apart = networking === 'own' ? ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'] : []
+    const ownNetwork = 'ip link set lo up; echo nameserver 127.0.0.1 > resolv.conf; mount --bind resolv.conf /etc/resolv.conf; exec "$@"'
+    const apart = networking === 'own' ? ['unshare', '--net', '--mount', 'sh', '-ec', ownNetwork, 'sh'] : []
     const [program, ...rest] = [...tied, ...apart, engines[engine], ...args]
     const daemon = spawn(program as string, rest, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, PATH: path() } })
     child = daemon

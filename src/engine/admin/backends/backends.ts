@@ -10,7 +10,7 @@ import { missingMemberPolicies } from '../../../model/removal/missing-member.ts'
 import { masked } from '../../../model/settings/shown.ts'
 import { checkSetup } from '../../../model/provision/setup.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
-import type { Config, Provider } from '../../../providers/contract.ts'
+import type { CompleteContext, Config, Provider } from '../../../providers/contract.ts'
 import {
   findBackend,
   insertBackend,
@@ -67,7 +67,11 @@ export const providerNamed = (context: EngineContext, name: string): Provider =>
 }
 
 /** Validates a configuration and fills in its defaults. `onMissingMember` is stored only when it or the provider's default is set, because older versions reject the key. */
-export const storedConfig = async (provider: Provider, config: Config): Promise<Config> => {
+export const storedConfig = async (
+  provider: Provider,
+  config: Config,
+  options: Pick<CompleteContext, 'onlyLocal' | 'warn'> = {},
+): Promise<Config> => {
   const onMissingMember = config['onMissingMember'] ?? provider.onMissingMember
   if (onMissingMember != null && !missingMemberPolicies.some((policy) => policy === onMissingMember))
     throw new LeaseholdError('bad_request', `config: onMissingMember must be continue or stop, not ${JSON.stringify(onMissingMember)}`)
@@ -83,7 +87,10 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
   const setup = checkSetup(config['setup'], provider)
   try {
     const parsed = provider.parseConfig(config)
-    const completed = await provider.completeConfig?.(parsed, { signal: AbortSignal.timeout(provider.callDeadlineSeconds * 1000) })
+    const signal = AbortSignal.timeout(provider.callDeadlineSeconds * 1000)
+    const completed = await provider.completeConfig?.(parsed, { ...options, given: config, signal }).catch((error: unknown) => {
+      throw provider.isEngine ? new LeaseholdError('backend_unavailable', errorText(error)) : error
+    })
     return {
       ...(completed ?? parsed),
       ...table,
@@ -92,6 +99,7 @@ export const storedConfig = async (provider: Provider, config: Config): Promise<
       ...(onMissingMember == null ? {} : { onMissingMember }),
     }
   } catch (error) {
+    if (error instanceof LeaseholdError && error.code === 'backend_unavailable') throw error
     throw new LeaseholdError('bad_request', `config: ${errorText(error)}`)
   }
 }
@@ -108,12 +116,15 @@ export const addBackend = async (
   checkName('backend', input.name)
   const project = projectFor(actor, input.project)
   const provider = providerNamed(context, input.provider)
-  const config = await storedConfig(provider, input.config ?? {})
+  const warnings: string[] = []
+  const config = await storedConfig(provider, input.config ?? {}, { warn: (text) => warnings.push(text) })
   const answer = await scopeOf(provider, config, { isNewBackend: true })
   if (answer.kind === 'unknown')
     throw new LeaseholdError(
       'backend_unavailable',
-      `backend "${input.name}" was not added because its account could not be read: ${errorText(answer.error)}. Fix the credentials, the network or the --set values, then retry`,
+      provider.isEngine
+        ? `backend "${input.name}" was not added: ${errorText(answer.error)}`
+        : `backend "${input.name}" was not added because its account could not be read: ${errorText(answer.error)}. Fix the credentials, the network or the --set values, then retry`,
     )
   const row = await context.store.write(async (tx) => {
     await requireActiveProject(tx, actor, project)
@@ -140,7 +151,7 @@ export const addBackend = async (
     return (await findBackend(tx, project, input.name)) as BackendRow
   })
   const pricing = actor === configActor ? [] : await context.store.read((session) => pricingWarnings(session, context, project, row.name))
-  const warnings = [...tagWarningsOf(config), ...pricing]
+  warnings.push(...tagWarningsOf(config), ...pricing)
   return { ...backendView(row), ...(warnings.length > 0 ? { warnings } : {}) }
 }
 

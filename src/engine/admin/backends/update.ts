@@ -4,7 +4,8 @@ import { errorText } from '../../../lib/redact.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
 import type { Config, Provider } from '../../../providers/contract.ts'
-import { findBackend, listBackends, updateBackend as update, type BackendRow } from '../../../store/backends.ts'
+import { findBackend, listBackends, setBackendScope, updateBackend as update, type BackendRow } from '../../../store/backends.ts'
+import { rememberScope } from '../../../store/scopes.ts'
 import { priceAgain } from '../../../store/costs.ts'
 import { appendEvents } from '../../../store/events.ts'
 import type { Session } from '../../../store/store.ts'
@@ -67,13 +68,20 @@ export const updateBackend = async (
   const merged = Object.entries({ ...(JSON.parse(before.config) as Config), ...change.config }).filter(([, value]) => value !== null)
   const config = await storedConfig(provider, Object.fromEntries(merged))
   const [scope, answer] = [await ensureScope(context, before), await scopeOf(provider, config)]
+  // Naming the same host again accepts the Engine that is there now. Earlier boxes keep their scope, so none counts as deleted.
+  const acceptsReset =
+    provider.isEngine === true && change.config?.['host'] !== undefined && config['host'] === (JSON.parse(before.config) as Config)['host']
   if (answer.kind === 'unknown')
     refuse('backend_unavailable', `its account could not be read with the new settings: ${errorText(answer.error)}`)
-  else if (answer.scope !== scope)
+  else if (answer.scope !== scope && !acceptsReset)
     refuse('bad_request', `the new settings lead to account ${answer.scope}, not ${scope}; add another backend for that account`)
   return context.store.write(async (tx) => {
     const isDefault = change.isDefault ?? before.is_default === 1
     if (!(await update(tx, before, JSON.stringify(config), isDefault))) refuse('in_use', 'another request changed it meanwhile; retry')
+    if (answer.kind === 'known' && answer.scope !== scope) {
+      await rememberScope(tx, { name: answer.scope, provider: provider.name, description: answer.description })
+      await setBackendScope(tx, project, name, answer.scope)
+    }
     await priceAgain(tx, project, name)
     const settings = [...Object.keys(change.config ?? {}), ...(change.isDefault === undefined ? [] : ['default'])]
     await appendEvents(tx, [
