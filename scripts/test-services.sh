@@ -42,6 +42,11 @@ need systemd command -v systemd-analyze
 need containerd command -v containerd
 need containernetworking-plugins test -x /usr/lib/cni/bridge
 need chromium command -v chromium
+if [ "$tier" = release ]; then
+  need podman command -v podman
+  need netavark test -x /usr/lib/podman/netavark
+  need aardvark-dns test -x /usr/lib/podman/aardvark-dns
+fi
 
 apt_install() {
   [ "$(id -u)" -eq 0 ] || { echo 'only root can install packages' >&2; return 1; }
@@ -79,9 +84,15 @@ from_conda_forge() {
     { [ "$tier" != release ] || conda gcp gcloud google-cloud-sdk; }
 }
 
+iam_evaluator() {
+  [ -d .tmp/iam/node_modules ] || install 'the IAM policy evaluator' npm install --prefix .tmp/iam --no-save --no-audit --no-fund \
+    @cloud-copilot/iam-{simulate@0.1.173,data@0.21.202609261,policy@0.1.109,utils@0.1.82}
+}
+
 status=0
 from_debian &
 from_conda_forge || status=1
+iam_evaluator || status=1
 wait $! || status=1
 if [ "$tier" = release ] && [ ! -d .tmp/stand-ins ]; then
   install 'the stand-ins for public images' test/support/deploy/build.sh .tmp/stand-ins || status=1

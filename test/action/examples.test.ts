@@ -26,7 +26,7 @@ serviceOr(
   existsSync(actionlint),
   '.ci/run',
 )('the example workflows', () => {
-  it.each(globSync('docs/examples/ci/github-*.yml', { cwd: checkout }))('%s passes actionlint', (file) => {
+  it.each(globSync(['docs/examples/ci/github-*.yml', '.github/workflows/*.yml'], { cwd: checkout }))('%s passes actionlint', (file) => {
     expect(lint(read(file))).toEqual({ status: 0, output: '' })
   })
 

@@ -2,10 +2,13 @@
  * Enforces a policy in the proxy, because moto ignores conditions. The independent evaluator iam-simulate decides. This file only splits
  * each request into the checks that EC2 makes: one for each resource that it names or creates, and one for each set of tags on creation.
  */
-import { runSimulation } from '@cloud-copilot/iam-simulate'
+import { createRequire } from 'node:module'
 import { EC2 } from '@aws-sdk/client-ec2'
 import type { AwsProxy, Call } from './proxy.ts'
 import { errorReply, listOf, tagsAt, tagsFor } from './query.ts'
+
+/** The evaluator is under the AGPL, so `scripts/test-services.sh` installs it apart from the project's dependencies. */
+const requireService = createRequire(new URL('../../../.tmp/iam/', import.meta.url))
 
 export interface Check {
   action: string
@@ -97,6 +100,7 @@ export const isAllowed = async (policy: object, accountId: string, { action, res
   // The default policy of a KMS key leaves the decision to the account's identity policies.
   const delegation = { Effect: 'Allow', Principal: { AWS: `arn:aws:iam::${accountId}:root` }, Action: 'kms:*', Resource: '*' }
   const resourcePolicy = action.startsWith('kms:') ? { Version: '2012-10-17', Statement: [delegation] } : undefined
+  const { runSimulation } = requireService('@cloud-copilot/iam-simulate')
   const result = await runSimulation({ request, resourcePolicy, ...policies }, {})
   if (result.resultType === 'error') throw new Error(`${action} on ${resource}: ${JSON.stringify(result.errors)}`)
   return result.overallResult === 'Allowed'
