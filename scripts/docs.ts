@@ -37,19 +37,19 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   localBackend: { flag: null, text: 'Create the `process` backend `local` at the first start.' },
   backends: {
     flag: null,
-    text: 'A mapping of names to [declared backends](../guide/configure.md#backends-and-fleets); as JSON in the variable.',
+    text: 'A mapping of names to [declared backends](../guide/operating.md#backends-and-fleets); as JSON in the variable.',
   },
   fleets: {
     flag: null,
-    text: 'A mapping of names to [declared fleets](../guide/configure.md#backends-and-fleets); as JSON in the variable.',
+    text: 'A mapping of names to [declared fleets](../guide/operating.md#backends-and-fleets); as JSON in the variable.',
   },
   projects: {
     flag: null,
-    text: 'A mapping of names to [declared projects](../guide/configure.md#projects-and-sweeps); as JSON in the variable.',
+    text: 'A mapping of names to [declared projects](../guide/operating.md#projects-and-sweeps); as JSON in the variable.',
   },
   sweeps: {
     flag: null,
-    text: 'The [mode, interval and grace period](../guide/configure.md#projects-and-sweeps) of sweeps; as JSON in the variable.',
+    text: 'The [mode, interval and grace period](../guide/operating.md#projects-and-sweeps) of sweeps; as JSON in the variable.',
   },
   logLevel: { flag: '--log-level', text: 'The minimum log level: trace, debug, info, warn, error or silent.' },
   eventsTtlSeconds: {
@@ -120,7 +120,10 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: null,
     text: 'A list of the IP addresses or CIDR blocks of your reverse proxies. Failed sign-ins are then limited by the client address in `X-Forwarded-For`.',
   },
-  notifications: { flag: null, text: 'A mapping of names to [notification targets](../guide/notifications.md); as JSON in the variable.' },
+  notifications: {
+    flag: null,
+    text: 'A mapping of names to [notification targets](../guide/monitoring.md#notifications); as JSON in the variable.',
+  },
   oidc: { flag: null, text: 'A mapping of names to [OIDC issuers](../guide/oidc.md) for CI and sign-in; as JSON in the variable.' },
   runners: { flag: null, text: 'A mapping of names to [sets of GitHub Actions runners](../guide/runners.md); as JSON in the variable.' },
   abandon: {
@@ -228,7 +231,7 @@ const configurationPage = (): string =>
   `${head('src/model/settings/config.ts')}# Configuration
 
 A flag overrides its environment variable, which overrides \`leasehold.yml\`. An empty variable counts as unset. \`leasehold admin config\`
-shows each value and its source, and [\`leasehold init\`](../guide/configure.md) writes a commented file.
+shows each value and its source, and [\`leasehold init\`](../guide/operating.md#the-configuration-file) writes a commented file.
 
 ${table(
   ['Key', 'Variable', 'Flag', 'Default', 'Description'],
