@@ -110,7 +110,7 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     expect(times).toEqual(Array(3).fill(expect.stringMatching(/\d s {2}test\/[abc]\.test\.ts$/)))
     expect(full.lines.slice(-6)).toEqual([
       ...times,
-      'Skipped for lack of ../shared/vendor: tests in test/c.test.ts',
+      'Skipped for lack of ../shared/vendor (sources: CONTRIBUTING.md#vendor-files): tests in test/c.test.ts',
       expect.stringMatching(/^FAILED: test\/b.* frobs.*Frobnicator.*apt-get install frob$/),
       '2 passed, 1 failed, 1 skipped',
     ])

@@ -62,6 +62,8 @@ const withoutVendorFiles = (modules: readonly TestModule[]): string[] =>
     .filter((module) => [...module.children.allTests('skipped')].some((test) => test.fullName.includes('../shared/vendor')))
     .map((module) => module.relativeModuleId)
 
+const lacksVendorFiles = 'Skipped for lack of ../shared/vendor (sources: CONTRIBUTING.md#vendor-files)'
+
 const hints = {
   quick: ['This was the quick tier. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.'],
   merge: ['This was the merge tier. "npm run test:release" runs the rest.'],
@@ -98,7 +100,7 @@ export default class SummaryReporter implements Reporter {
       if (file !== undefined && file !== '') writeFileSync(file, `${summary(counts)}\n`)
       const lines = [
         ...(this.#times.length > 1 ? [`Slowest files (all are in ${timesFile}):`, ...this.#times.slice(0, 10)] : []),
-        ...(tier === 'quick' ? [] : this.#withoutVendorFiles.map((name) => `Skipped for lack of ../shared/vendor: tests in ${name}`)),
+        ...(tier === 'quick' ? [] : this.#withoutVendorFiles.map((name) => `${lacksVendorFiles}: tests in ${name}`)),
         ...(counts.passed === 0 || (tier === 'quick' && counts.skipped > 0) ? hints[tier] : []),
         ...[...this.#failures, ...left].map((text) => `FAILED: ${text}`),
         summary(counts),
