@@ -62,7 +62,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   const unfinished = isUnsaved(result.downloaded) || (result.state === 'unknown' && !wasInterrupted)
   const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
   if (isOwn && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
-  await leaveIdle(handle)
+  if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
   if (handle.isUnrenewed)
     cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
   else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)

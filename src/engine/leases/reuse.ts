@@ -101,6 +101,6 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, deadId: string | null): Pr
   if (decision.kind === 'reuse')
     return { row, warning: decision.isShort ? `${box} could not be extended, and ends in ${briefDuration(decision.leftMs)}` : null }
   const { differences, onlyKeyDiffers } = decision
-  const message = `${box} cannot be reused: ${differences.join('; ')}. Choose another name, or delete it with "leasehold stop ${row.id}"`
+  const message = `${box} cannot be reused: ${differences.join('; ')}. Repeat its options, choose another name, or delete it with "leasehold stop ${row.id}"`
   throw new LeaseholdError('reuse_conflict', message, { leaseID: row.id, onlyKeyDiffers })
 }
