@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { addHold, listHolds, removeHold } from '../../src/engine/admin/index.ts'
 import { listMachines } from '../../src/engine/cost/index.ts'
+import { explainKey } from '../../src/engine/explain/index.ts'
 import { resolveKeyOrEnded } from '../../src/engine/explain/resolve.ts'
 import { createLease, releaseLease, resolveForStop } from '../../src/engine/leases/index.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
@@ -114,6 +115,11 @@ it("refuses a slug of two machines, except to stop the caller's own newer one", 
   ])
     await expect(e[verb]('dev', actor)).rejects.toMatchObject(both)
   expect(await resolveForStop(e.engine.context, bo, 'dev')).toEqual({ id: newer.id, warnings: [expect.stringContaining(older.id)] })
+  const subjectOf = async (key) => (await explainKey(e.engine.context, root, key, new AbortController().signal)).subject
+  expect(await subjectOf('dev')).toContain(older.id)
+  await e.end(newer.id)
+  expect(await subjectOf('dev')).toContain(older.id)
+  expect(await subjectOf(newer.id)).not.toContain(older.id)
 })
 
 it('refuses to stop a slug for whoever asked for it and got a suffix', async () => {

@@ -4,7 +4,8 @@ import { updateEach } from '../../src/store/bulk.ts'
 import { listFindings, resolveFindings, sight, type NewFinding } from '../../src/store/findings.ts'
 import { everyScope, freeze, insertHold, listFreezes, listHolds, removeHold, activeHolds, unfreeze } from '../../src/store/holds.ts'
 import { closeOwners, ledgerByRef } from '../../src/store/ledger.ts'
-import { extendIdleDeadlines, liveLeasesBySlug, slugIsLive } from '../../src/store/leases.ts'
+import { extendIdleDeadlines } from '../../src/store/leases.ts'
+import { liveBearers } from '../../src/store/slugs.ts'
 import { wakeBlockedRemovals } from '../../src/store/removal-writes.ts'
 import type { Store } from '../../src/store/store.ts'
 import { eachStore, setClock } from '../support/stores.ts'
@@ -178,7 +179,7 @@ eachStore('rows of leases and of the ledger', (open) => {
     await store.write((tx) => insertRows(tx, 'leases', 1, () => ({ slug: 'web', project: 'other', expires_at: t0 }), 2))
     await expect(store.write((tx) => insertRows(tx, 'leases', 1, () => ({ slug: 'web' }), 3))).rejects.toThrow(/unique/i)
     const named = async (project: string | null, now: number): Promise<string[]> =>
-      (await store.read((session) => liveLeasesBySlug(session, 'web', project, now))).map((row) => row.project).toSorted()
+      (await store.read((session) => liveBearers(session, 'web', { project, now }))).map((row) => row.project).toSorted()
     expect(await named(null, t0 - 1)).toEqual(['default', 'other'])
     expect(await named('default', t0 - 1)).toEqual(['default'])
     // At its end it is not found by its slug any more.
@@ -186,8 +187,7 @@ eachStore('rows of leases and of the ledger', (open) => {
     await store.write(async (tx) => {
       await tx.db.updateTable('leases').set({ state: 'expired' }).where('project', '=', 'default').execute()
     })
-    expect(await store.read((session) => slugIsLive(session, 'default', 'web'))).toBe(false)
-    expect(await store.read((session) => slugIsLive(session, 'other', 'web'))).toBe(true)
+    expect(await named(null, t0 - 1)).toEqual(['other'])
     await store.write((tx) => insertRows(tx, 'leases', 1, () => ({ slug: 'web' }), 4))
   })
 

@@ -19,7 +19,8 @@ export const findLease = async (holder: Holder, identifier: string, purpose: 'ru
   if (found === 'active' || (found === 'retained' && purpose === 'inspect')) return handle
   if (found === 'not_ready') throw new CliError(`lease ${id} is not ready yet; wait with "leasehold status ${id} --wait"`)
   await holder.keeper.settle(handle.lease)
-  const next = found === 'retained' ? `; "leasehold ssh ${id}" enters its retained box` : ''
+  const reopen = handle.lease.cleanup.state === 'held' ? `; "leasehold stop ${id} --retain" opens its held box` : ''
+  const next = found === 'retained' ? `; "leasehold ssh ${id}" enters its retained box` : reopen
   throw new CliError(`lease ${id} (${slug}) has ended (state ${state})${failureError === null ? '' : `: ${failureError}`}${next}`)
 }
 

@@ -167,14 +167,15 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
   ]
 }
 
-const nextStep = ({ key, whole, removals: [newest] }: ReceiptView): string => {
+const nextStep = ({ key, whole, removals: [newest] }: ReceiptView, isDirect: boolean): string => {
   if (!whole) return 'leasehold admin audit verify  # find where the audit log was altered'
   if (newest?.state === 'gone') return 'No action is needed.'
+  if (isDirect) return 'leasehold cleanup --dry-run  # show whether it would be deleted'
   return `leasehold ${newest?.instanceID === '' ? 'prune ' : ''}explain ${newest?.removalID ?? key}  # show whether and when it will be deleted`
 }
 
 /** The result, reason and next step of the newest removal. */
-export const shortReceiptText = (cli: Pick<Cli, 'fields'>, receipt: ReceiptView): string => {
+export const shortReceiptText = (cli: Pick<Cli, 'fields'>, receipt: ReceiptView, { isDirect = false } = {}): string => {
   const [newest, ...older] = receipt.removals
   const fields: [string, string][] = [
     ...labelled('Audit log:', receipt.whole ? [] : ['FAILED VERIFICATION: records are missing or were changed']),
@@ -184,7 +185,7 @@ export const shortReceiptText = (cli: Pick<Cli, 'fields'>, receipt: ReceiptView)
     ),
     ...(newest ? removalFields(newest) : []),
     ...labelled('Discarded:', (receipt.discards ?? []).map(discardText)),
-    ['Next:', stepLine(nextStep(receipt))],
+    ['Next:', stepLine(nextStep(receipt, isDirect))],
     ...labelled('Evidence:', newest ? [`leasehold receipt ${receipt.key} --verbose`] : []),
   ]
   const subject = `${receipt.subject}${older.length > 0 ? ' (details of the newest removal)' : ''}`

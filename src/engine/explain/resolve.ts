@@ -275,7 +275,10 @@ const ofSlug = async (session: Session, actor: Actor, slug: string, now: number,
     // These routes have always answered 404 for a slug that two projects use.
     throw error instanceof LeaseholdError && error.code === 'bad_request' ? new LeaseholdError('not_found', error.message) : error
   })
-  if (found.kind === 'lease') return ofLeaseId(session, found.id)
+  if (found.kind === 'lease') {
+    const named = await ofLeaseId(session, found.id)
+    return found.warning !== null && 'subject' in named ? { ...named, subject: `${named.subject}; ${found.warning}` } : named
+  }
   if (found.message !== null) throw new LeaseholdError('not_found', found.message)
   if (found.newestId !== null) return nothing
   const box = await unleasedByName(session, slug, actor.project)

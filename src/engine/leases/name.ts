@@ -25,7 +25,7 @@ interface Request {
 }
 
 const readBearers = async (session: Session, { project }: Actor, slug: string, { use, now }: Request): Promise<BearerRow[]> => {
-  const needsRivals = use === 'stop' || use === 'hold' || use === 'discard'
+  const needsRivals = use !== 'use' && use !== 'read'
   const live = needsRivals ? [] : await liveBearers(session, slug, { project, now })
   if (live.length > 0) return live
   const rows = [...(await newestBearer(session, slug, { project, now })), ...(await existingBearers(session, [slug], { project, now }))]

@@ -84,6 +84,9 @@ export const decideName = (use: NameUse, facts: NameFacts): NameDecision => {
     return { kind: 'none', newestId: rivals.length === 0 ? meant.id : null, message }
   }
   if (rivals.length > 0) return ambiguous(slug, [meant, ...rivals])
-  const left = `"${slug}" means ${meant.id}. An older box with that slug was left: ${listed(others)}`
-  return { kind: 'lease', id: meant.id, warning: use === 'stop' && others.length > 0 ? left : null }
+  const warnings: Partial<Record<NameUse, string>> = {
+    stop: `"${slug}" means ${meant.id}. An older box with that slug was left: ${listed(others)}`,
+    explain: `another box with that slug still exists: ${listed(others)}`,
+  }
+  return { kind: 'lease', id: meant.id, warning: others.length > 0 ? (warnings[use] ?? null) : null }
 }
