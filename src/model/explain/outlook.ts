@@ -238,7 +238,15 @@ export const verdictOutlook = (input: ExplainInput, blocks: readonly Blocker[]):
     return whileBlocked(blocks, restarts ? afterQuarantine({ ...input, sweeps: undefined }) : orphanOutlook(input), now)
   }
   if (reason === 'contradiction.unknown-ref-of-ours' || reason === 'contradiction.newer-epoch')
-    return { ...outlooks.contradiction, next: [step('admin installation', 'check whether this database is a copy, then adopt or fork it')] }
+    return {
+      ...outlooks.contradiction,
+      next: [
+        step(
+          'admin installation',
+          'check whether this database is a copy, then adopt or fork it; after a restore, delete this box manually',
+        ),
+      ],
+    }
   if (reason === 'protected.keep')
     return {
       result: 'Will not be deleted while it has a keep label.',

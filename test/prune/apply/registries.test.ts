@@ -98,7 +98,7 @@ describe('registry credentials', () => {
     helper('c', 'echo credentials not found in native keychain; exit 1')
     expect(await login('a.example')).toEqual({ username: 'a.example', password: 's', serveraddress: 'a.example' })
     expect(await login('b.example')).toEqual({ identitytoken: 't', serveraddress: 'b.example' })
-    expect([await login('c.example'), await login('other.example')]).toEqual([none, none])
+    expect([await login('c.example'), await login('other.example')]).toEqual([none, { ...none, unaskedStore: 'any' }])
   })
 
   it('come only from the referenced secret if there is one', async () => {

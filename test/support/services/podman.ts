@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { until } from '../until.ts'
 import { imageName, makeImage } from './docker.ts'
@@ -20,7 +19,8 @@ network_backend = "netavark"
 
 /** The end of its PID namespace ends all its containers. */
 export const startPodman = async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'leasehold-podman-'))
+  // The tests' temporary folder may be in /dev/shm, which a mount below hides.
+  const folder = mkdtempSync('/tmp/leasehold-podman-')
   const host = `unix://${folder}/sock`
   writeFileSync(join(folder, 'containers.conf'), settings)
   const script = `ip link set lo up
