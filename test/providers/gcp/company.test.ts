@@ -105,7 +105,7 @@ it('retries a failed read, and a change only after a rejected token', async () =
   expect((await provider.create(request(), context())).kind).toBe('uncertain')
 })
 
-it('can be installed beside either current major version of google-auth-library', async () => {
+it('can be installed beside any version of google-auth-library', async () => {
   const { peerDependencies } = (await import('../../../package.json', { with: { type: 'json' } })).default
-  expect(peerDependencies['google-auth-library'].match(/(?<=\^)\d+/g)).toEqual(['10', '11'])
+  expect(peerDependencies['google-auth-library']).toBe('*')
 })
