@@ -65,7 +65,10 @@ const withoutVendorFiles = (modules: readonly TestModule[]): string[] =>
 const lacksVendorFiles = 'Skipped for lack of ../shared/vendor (sources: CONTRIBUTING.md#vendor-files)'
 
 const hints = {
-  quick: ['This was the quick tier. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.'],
+  quick: [
+    'This was the quick tier. Set CI=true to add PostgreSQL, Docker, Swarm and the slow suites.',
+    ...(process.platform === 'linux' ? [] : ['Tests of process boxes were skipped, because they need Linux.']),
+  ],
   merge: ['This was the merge tier. "npm run test:release" runs the rest.'],
   release: ['This was the release tier. "CI=true npm test" runs the rest.'],
 }

@@ -11,22 +11,20 @@ export const tierOf = ({ CI = '', LEASEHOLD_TEST_RELEASE = '' }): Tier => {
 
 export const tier = tierOf(process.env)
 
-/** Slow files that need no service. Suites that need one skip themselves in the quick tier. */
-const notQuick = [
-  'test/system/{backup,coordinator,direct-kill,install,kill,notifications,oidc,runners,soak}.test.ts',
-  'test/action/{action,oidc}.test.ts',
-  'test/cli/{aws,azure,gcp,hetzner}.test.ts',
-  'test/cli/boxes/{parallel,process}.test.ts',
-  'test/{conformance,guard}/process.test.ts',
-  'test/house/{team,tour}.test.ts',
-  'test/library/boxes.test.ts',
-  'test/leasing/endings.test.ts',
-  'test/keeping/{person,signs}.test.ts',
-  'test/providers/{gcp/guard,process/crash}.test.ts',
-  'test/prune/{apply/pairs,loop/adoption,sweep/dropped,sweep/gate,sweep/killed,sweep/removal,sweep/wanted,volumes/purge}.test.ts',
-  'test/simulation/{engine/mutants,removals/workers}.test.ts',
-  'test/store/{durability,opening}.test.ts',
+/** Every other file belongs to the merge tier. Suites that need a service skip themselves in the quick tier. */
+const quick = [
+  'test/*.test.ts',
+  'test/{lib,model}/**/*.test.ts',
+  'test/engine/{leases,pipeline,reuse,sweep}.test.ts',
+  'test/house/{docs,rooms}.test.ts',
+  'test/keeping/{backstop,cases,early,names}.test.ts',
+  'test/simulation/cases/{a-stale-view,b-ownership,d-leak,e-proof,orphans}.test.ts',
+  'test/simulation/engine/worlds.test.ts',
+  'test/prune/{render,loop/following,sweep/rollout}.test.ts',
 ]
+
+/** These use `process` boxes, which need Linux. */
+const quickOnLinux = ['test/leasing/handle.test.ts', 'test/system/strangers.test.ts']
 
 const releaseOnly = [
   'test/chaos/chaos.test.ts',
@@ -69,7 +67,8 @@ export const postgresTier = (file: string): Tier => (databaseSpecific.some((patt
 
 export const tierFiles = (root: string): { include: string[]; exclude: string[] } => {
   const all = ['test/**/*.test.ts', 'docs/examples/**/*.test.js']
-  if (tier !== 'release') return { include: all, exclude: [...releaseOnly, ...(tier === 'quick' ? notQuick : [])] }
+  if (tier === 'quick') return { include: process.platform === 'linux' ? [...quick, ...quickOnLinux] : quick, exclude: [] }
+  if (tier === 'merge') return { include: all, exclude: releaseOnly }
   const repeats = globSync(all, { cwd: root }).filter(
     (file) => postgresTier(file) === 'release' && readFileSync(`${root}/${file}`, 'utf8').includes('eachStore('),
   )

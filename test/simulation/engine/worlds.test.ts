@@ -6,7 +6,7 @@ import { openWorldDatabase, type WorldDatabase } from './database.ts'
 import { failureOf, isSound } from './failure.ts'
 import { playWorld } from './world.ts'
 
-const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? { quick: 100, merge: 100, release: 600 }[tier])
+const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? { quick: 15, merge: 100, release: 600 }[tier])
 /** Replays one world with its engines' full logs. */
 const replayed = process.env['LEASEHOLD_WORLD_SEED']
 /** The test timeout per world in ms, generous for a busy machine. */
@@ -44,7 +44,9 @@ if (replayed !== undefined) {
         if (!isSound(told)) throw new Error(failureOf(told))
         for (const [what, count] of Object.entries(told.counts)) totals[what] = (totals[what] ?? 0) + count
       }
-      // Checks that the properties are not vacuously true.
+      expect(totals['removed']).toBeGreaterThan(0)
+      if (worlds < 100) return
+      // Checks that the properties are not vacuously true. Rare events need enough worlds.
       for (const what of ['created', 'kills', 'stalls', 'holds', 'meddled', 'removed', 'swept', 'mode off', 'mode report', 'mode delete'])
         expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 20)
       for (const what of ['routine', 'vanished', 'unanswered', 'survivor changed'])
