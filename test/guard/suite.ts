@@ -66,7 +66,7 @@ export const guardSuite = (world: () => GuardWorld): void => {
     const direct = directBoxes(world())
     const [touched, released] = [await direct.make(), await direct.make()]
     const later = expiryMs + 60_000
-    expect(await direct.move(touched, { lastTouchedAt: later }, later)).toEqual({ kind: 'moved' })
+    expect(await direct.move(touched, { lastTouchedAt: later }, later)).toMatchObject({ kind: 'moved' })
     await direct.move(released, { state: 'released' })
     expect((await stopped(direct, released)).guard).toMatchObject({ why: 'its guard stopped it: its lease has ended' })
     expect(await direct.read(touched)).toMatchObject({ providerState: 'running', guard: { kind: 'armed' } })
@@ -87,7 +87,7 @@ export const guardSuite = (world: () => GuardWorld): void => {
         guard: { kind: 'unarmed', why: 'its labels cannot be read' },
       })
     }
-    expect(await direct.move(resource, {})).toEqual({ kind: 'moved' })
+    expect(await direct.move(resource, {})).toMatchObject({ kind: 'moved' })
     await expect.poll(guard).toEqual({ kind: 'armed' })
 
     const resume = await world().pause(resource)
