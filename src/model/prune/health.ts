@@ -94,6 +94,9 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[])
   const summary = { running, failures, completed: false, halted: false }
   if (healthyPlaces.size >= places) {
     if (outdated.length > 0) return { ...summary, health: 'progressing', why: 'tasks of an earlier spec are still running' }
+    // With `start-first`, a task outlives a change of placement or ports until its replacement finds a node.
+    const unplaced = current.find((one) => one.state === 'pending' && one.desiredState === 'running' && healthyPlaces.has(placeOf(one)))
+    if (unplaced !== undefined) return { ...summary, health: 'progressing', why: `a replacement task is waiting: ${unplaced.message}` }
     return { ...summary, ...healthy, completed: places > 0 && done.length >= places }
   }
   const missing = `${healthyPlaces.size} of ${places} running`

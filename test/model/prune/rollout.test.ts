@@ -119,6 +119,7 @@ describe('a commit', () => {
     ['crashes on a Swarm that keeps no task history', ['a:running', 'b:running', 'c:running']],
     ['keeps exiting with status 0', ['a:running', 'a:complete b:running', 'b:complete c:running']],
     ['still runs the old spec', ['o:running:old', 'o:running:old a:running', 'o:running:old a:running']],
+    ['fits no node, while start-first keeps its earlier task', ['o:running a:pending', 'o:running a:pending']],
     ['fits no node', ['a:pending', 'a:pending']],
   ])('never works while its service %s', (_, moments) => {
     const check = watch()
