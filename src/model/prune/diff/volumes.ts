@@ -49,7 +49,7 @@ const volumeChanges = ({ release, services }: ReleaseObjects, volume: string, de
 }
 
 const immutable =
-  'the driver, options and labels of a volume are immutable: give it a new name and copy its data, revert the change, or remove the services that mount it and delete the volume on every node'
+  'the driver, options and labels of a volume are immutable: give it a new name and copy its data, revert the change, or, if its data is remote or disposable, remove the services that mount it and delete the volume on every node'
 
 /**
  * Blocks each volume whose declared change could not take effect.
