@@ -1,5 +1,5 @@
 /** Taking over a stack that `docker stack deploy` created. It needs `adopt: true` on the release and a plan that is approved by its hash. */
-import { labelsIn, nameIn, type Listing, type LiveObject } from './diff/observed.ts'
+import { labelsIn, nameIn } from './diff/observed.ts'
 import type { JsonMap } from './document.ts'
 import type { SwarmKind } from './names.ts'
 import { keepLabelIn } from './swarm/keep-label.ts'
@@ -51,13 +51,9 @@ export const needsApproval =
   'adopting existing objects needs an approved plan: run "leasehold swarm plan", then apply it with --approve HASH'
 
 /** swarmcli-cd finds a departed release by its own records, and then deletes everything with the stack's label, whoever owns it now. */
-export const oldControllerWarning = (release: string, configs: Listing<LiveObject>): string[] => {
-  const records = (configs.ok ? configs.list : []).filter(
-    ({ Spec }) => labelsIn(Spec)['com.swarmcli.release'] === release && labelsIn(Spec)['com.swarmcli.type'] === 'release',
-  )
+export const oldControllerWarning = (release: string, records: readonly string[]): string[] => {
   if (records.length === 0) return []
-  const names = records.map(({ Spec }) => nameIn(Spec)).toSorted()
   return [
-    `swarmcli-cd can still delete stack ${release}, because its records exist: stop that controller, then run "docker config rm ${names.join(' ')}"`,
+    `swarmcli-cd can still delete stack ${release}, because its records exist: stop that controller, then run "docker config rm ${records.toSorted().join(' ')}"`,
   ]
 }

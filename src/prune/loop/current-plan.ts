@@ -25,7 +25,12 @@ export interface PlanContext {
   graceMs: number
 }
 
-type Planner = (rendered: Rendered, reading: Promise<Snapshot>) => Promise<PlannedApplication>
+export interface CurrentPlan extends PlannedApplication {
+  /** In ms of the store's clock. */
+  plannedAt: number
+}
+
+type Planner = (rendered: Rendered, reading: Promise<Snapshot>) => Promise<CurrentPlan>
 
 /** @param application as the reconciliation found it; the entry's may change meanwhile */
 export const plannerFor =
@@ -50,5 +55,5 @@ export const plannerFor =
       },
     )
     checkRollout(entry, planned, snapshot, now, context.graceMs)
-    return planned
+    return { ...planned, plannedAt: now }
   }

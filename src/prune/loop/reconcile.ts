@@ -16,7 +16,7 @@ import { readObstacles } from '../../store/obstacles.ts'
 import type { Tx } from '../../store/store.ts'
 import { createImages } from '../apply/images.ts'
 import { obstacleTo } from '../sweep/context.ts'
-import { plannerFor, type PlanContext } from './current-plan.ts'
+import { plannerFor, type CurrentPlan, type PlanContext } from './current-plan.ts'
 import { statusOf, type Entry, type Shown } from './entry.ts'
 import { imagesToDeploy, releasePlanView, releaseView, type PlannedApplication } from './plan.ts'
 import { renderApplication } from './render.ts'
@@ -73,7 +73,7 @@ const record = async (
   if (reason !== null) loop.log.warn({ application: entry.application.name, reason }, 'an application is unhealthy')
 }
 
-const planShown = (specHash: string, planned: PlannedApplication, plannedAt: number): Partial<Shown> => {
+const planShown = (specHash: string, planned: CurrentPlan): Partial<Shown> => {
   const known = planned.sync !== 'unknown'
   return {
     clusterId: planned.clusterId,
@@ -85,7 +85,7 @@ const planShown = (specHash: string, planned: PlannedApplication, plannedAt: num
     releases: planned.parts.map(releaseView),
     plan: { releases: planned.parts.map(releasePlanView), orphaned: planned.orphaned, refused: planned.refusals },
     planHash: planned.hash,
-    plannedAt,
+    plannedAt: planned.plannedAt,
     // A plan against unreadable state does not count. The previous declaration stays in force while it is valid.
     ...(known && {
       declared: planned.parts.map((one) => one.entry.name),
@@ -273,7 +273,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   })
   await record(context, entry, {
     ...entry.shown,
-    ...planShown(specHash, planned, await loop.store.now()),
+    ...planShown(specHash, planned),
     waitsForPerson: decision.kind === 'wait-for-person',
   })
   switch (decision.kind) {
@@ -310,7 +310,7 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
   const { end, outcome } = await apply(context, entry, place, planned, request, writer)
   // Plan again from the live state, also after a failure.
   const confirmed = await plan(rendered.rendered, place.snapshots.within(0))
-  await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed, await loop.store.now()), waitsForPerson: false })
+  await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed), waitsForPerson: false })
   if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
     const text = `${end.text}; changes are still pending after the sync`
     return { end: { outcome: 'failed', text, failed: true }, synced: false }

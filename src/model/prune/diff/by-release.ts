@@ -15,6 +15,8 @@ export interface ByRelease {
   tasksOf: (serviceIds: readonly string[]) => Listing<LiveTask>
   /** Returns an unknown id unchanged. */
   networkName: (id: string) => string
+  /** The names of the configs in which swarmcli-cd recorded a release. */
+  swarmcliRecords: (release: string) => string[]
 }
 
 interface Index<T> {
@@ -52,6 +54,9 @@ export const byRelease = (observed: Observed, tasks: Listing<LiveTask>, unlisted
   const configs = indexOf(observed.configs, specOf)
   const secrets = indexOf(observed.secrets, specOf)
   const networkNames = new Map(observed.networks.ok ? observed.networks.list.map((one) => [one.Id, one.Name]) : [])
+  const swarmcli = Map.groupBy(observed.configs.ok ? observed.configs.list : [], ({ Spec }) =>
+    labelOf(Spec, 'com.swarmcli.type') === 'release' ? labelOf(Spec, 'com.swarmcli.release') : null,
+  )
   return {
     of: (concern) => ({
       services: services.of(concern, concern.names.services),
@@ -61,5 +66,6 @@ export const byRelease = (observed: Observed, tasks: Listing<LiveTask>, unlisted
     }),
     tasksOf: tasksByService(tasks),
     networkName: (id) => networkNames.get(id) ?? unlisted.get(id) ?? id,
+    swarmcliRecords: (release) => (swarmcli.get(release) ?? []).map(({ Spec }) => nameIn(Spec)),
   }
 }
