@@ -118,7 +118,7 @@ const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
 const describeCoordinator = (cli: Cli, url: string, status: StatusView): string => {
   const now = Date.parse(status.now)
   // An older coordinator sends none of these.
-  const { review, running, caps = [], notificationTroubles = [] } = status as Partial<StatusView>
+  const { review, running, caps = [], notificationTroubles = [], applicationTroubles = [] } = status as Partial<StatusView>
   const unfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
   const fields = cli.fields([
     ['coordinator', `${url === directAddress ? 'none (direct)' : url}, version ${status.version}, installation ${status.installation}`],
@@ -138,6 +138,10 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
     ['open findings', status.counts.findings],
     ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
     ...notificationTroubles.map((one): [string, string] => ['notifications', printable(`${one.target}: ${one.message}`)]),
+    ...applicationTroubles.map(({ application, message }): [string, string] => [
+      'failing',
+      printable(`application ${application}: ${message}; see "leasehold swarm status ${application}"`),
+    ]),
     ...status.troubles.map((one): [string, string] => [
       one.state === 'gave-up' ? 'retries exhausted' : 'failing',
       printable(troubleText(one, now)),

@@ -74,7 +74,7 @@ describe('the commands of applications', () => {
     await controller.round()
     expect(await applied).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/^edge: applied: /) as string })
 
-    expect((await prune('history', 'edge')).out).toMatch(/web +1 +committed, running +cd\/default\/edge/)
+    expect((await prune('history', 'edge')).out).toMatch(/web +1 +committed, current +cd\/default\/edge/)
     expect(await prune('status', '--check')).toMatchObject({ status: 0, err: '' })
     expect((await prune('plan', '--check')).status).toBe(0)
     expect((await prune('plan', 'edge')).out).toMatch(/no changes\n$/)
@@ -183,6 +183,23 @@ describe('the commands of applications', () => {
     const edge = await json<ApplicationView>('status', 'edge')
     const health = applicationColumns(0).find(({ title }) => title === 'HEALTH')
     expect([health?.cell(edge), health?.cell({ ...edge, health: 'missing' })]).toEqual(['degraded', 'missing (web degraded)'])
+    fake.tasks.clear()
+  })
+
+  it('show a new version that crashes between checks, also in the plain status', async () => {
+    fake.tasks.set('web_app', [{}])
+    scratch.repository('repo').commit({ 'web.yml': compose('app:2') })
+    controller.clock.ms += 2000
+    await prune('apply', 'edge', '--no-wait')
+    await controller.round()
+    fake.tasks.get('web_app')?.unshift({ state: 'failed', desiredState: 'shutdown', error: 'exit 8' })
+    await controller.later(180_000)
+    expect(await prune('status', '--check')).toMatchObject({ status: 3, err: expect.stringMatching(/synced, healthy.*exit 8/) })
+    expect((await box.run(['status'])).out).toMatch(/^failing +application edge: service web_app: .*exit 8/m)
+    const troubles = async (token: string) => (await bench.call('GET', '/v1/status', undefined, { token })).body.status.applicationTroubles
+    expect(await troubles(await bench.token('operator', 'default'))).toEqual([])
+    await controller.later(900_000)
+    expect([await troubles(bench.admin), (await prune('status', '--check')).status]).toEqual([[], 0])
     fake.tasks.clear()
   })
 

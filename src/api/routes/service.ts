@@ -72,7 +72,13 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
     },
     async ({ actor }) => {
       const notificationTroubles = await outbox.troubles(actor)
-      return { status: await readStatus(context, actor, { version, expiryPaused: engine.liveness.paused(), notificationTroubles }) }
+      const applications = prune !== null && actor.project === null ? await prune.service.applications() : []
+      const applicationTroubles = applications.flatMap(({ name, rollout, failures, error }) => {
+        const message = (failures > 0 ? error : null) ?? (rollout.state === 'failed' ? rollout.why : null)
+        return message === null ? [] : [{ application: name, message }]
+      })
+      const expiryPaused = engine.liveness.paused()
+      return { status: await readStatus(context, actor, { version, expiryPaused, notificationTroubles, applicationTroubles }) }
     },
   )
 

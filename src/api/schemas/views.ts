@@ -383,6 +383,7 @@ export const Status = component(
     review: ReviewQueue,
     running,
     caps: Type.Array(Type.Object({ project: text(), ...money, spent: Type.Number() })),
+    applicationTroubles: Type.Array(Type.Object({ application: text(), message: text() })),
     notificationTroubles: Type.Array(Type.Object({ target: text(), state: oneOf(['stuck', 'refused']), message: text() })),
     replicas: Type.Array(ref(Replica)),
     counts: Type.Object({ leases: numbers(), instances: numbers(), removals: numbers(), findings: whole() }),

@@ -74,7 +74,7 @@ export const defineHistory = (command: Command, cli: Cli): void => {
   command
     .summary('List the release revisions of an application')
     .description(
-      'Lists the revisions of an application from its Swarm records, newest first, with the owner of each and which one is running.',
+      'Lists the revisions of an application from its Swarm records, newest first, with the owner of each and which one is current.',
     )
     .argument('<application>')
   withJson(withConnection(command))
@@ -93,7 +93,7 @@ export const defineHistory = (command: Command, cli: Cli): void => {
             [
               { title: 'RELEASE', cell: (one) => one.release },
               { title: 'REVISION', cell: (one) => one.number, align: 'right' },
-              { title: 'STATE', cell: (one) => (one.current ? `${one.state}, running` : one.state) },
+              { title: 'STATE', cell: (one) => (one.current ? `${one.state}, current` : one.state) },
               { title: 'OWNER', cell: (one) => one.owner },
               { title: 'COMMIT', cell: (one) => one.commit?.slice(0, 12) },
               { title: 'STARTED', cell: (one) => relative(one.createdAt, now) },

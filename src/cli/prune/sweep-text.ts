@@ -32,9 +32,10 @@ export const explainedText = (item: PruneItemView): string =>
 
 export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => {
   const { swarm, clusterId, mode, sweptAt, why, items, plan, pruned, residual } = sweep
-  const idle = sweep.gate === 'open' && items.length === 0
+  // An open gate says nothing about the items, each of which may wait for its own reason.
+  const state = why === 'open' && items.length === 0 ? 'nothing to delete' : why.replace(/^open\b(?:; )?/, '')
   return lines([
-    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, last swept ${relative(sweptAt, nowMs)}${mode === 'delete' ? ' with --prune on' : ''}: ${idle && why === 'open' ? 'nothing to delete' : why.replace(/^open\b/, 'not blocked')}`,
+    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, last swept ${relative(sweptAt, nowMs)}${mode === 'delete' ? ' with --prune on' : ''}: ${state}`.trimEnd(),
     ...items.flatMap(itemLines).map((line) => `  ${line}`),
     ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
     ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),

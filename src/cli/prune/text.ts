@@ -125,8 +125,10 @@ export const notWell = (status: PruneStatusView): string[] => [
   ),
   ...status.applications.flatMap((one) => {
     const axes = [one.sync === 'synced', one.health === 'healthy', one.drift === 'none']
-    const reasons = [...(one.error === null ? [] : [one.error]), ...degradedReasons(one)].join('; ')
-    return axes.every(Boolean) && one.error === null
+    // A new version that keeps crashing is healthy between its crashes.
+    const crashes = one.health === 'healthy' && rolloutIn(one)?.state === 'failed' && one.rollout.workedAt === null
+    const reasons = [one.error, ...degradedReasons(one), crashes ? one.rollout.why : null].filter((why) => why !== null).join('; ')
+    return axes.every(Boolean) && reasons === ''
       ? []
       : [`${one.name} is ${one.sync}, ${one.health}, drift ${one.drift}${reasons && `: ${reasons}`}`]
   }),

@@ -123,6 +123,8 @@ export interface StatusView {
   caps: CapView[]
   /** Targets that are stuck or recently refused an event. Empty for a project's token. */
   notificationTroubles: NotificationTroubleView[]
+  /** Swarm applications whose rollout or last reconciliation failed. Empty for a project's token. */
+  applicationTroubles: { application: string; message: string }[]
   replicas: ReplicaView[]
   counts: { leases: Record<string, number>; instances: Record<string, number>; removals: Record<string, number>; findings: number }
 }

@@ -50,6 +50,7 @@ export interface Running {
   version: string
   /** Why expiry is paused, or null. */
   expiryPaused: string | null
+  applicationTroubles?: StatusView['applicationTroubles']
   notificationTroubles?: StatusView['notificationTroubles']
 }
 
@@ -81,6 +82,7 @@ export const readStatus = async (context: EngineContext, actor: Actor, running: 
       review: await readReviewQueue(session, context, project, now),
       running: costs.running,
       caps: await readCaps(session, project, now),
+      applicationTroubles: running.applicationTroubles ?? [],
       notificationTroubles: running.notificationTroubles ?? [],
       replicas: (await shownReplicas(session, context.replicaId, now)).map((row) => ({
         id: row.id,
