@@ -59,6 +59,16 @@ withGateway('daytona', () => {
     const echoed = await box.sh('cat; echo problem >&2; exit 3', ['-q'], { input })
     expect([echoed.status, echoed.err, echoed.out === input.toString('latin1')]).toEqual([3, 'problem\n', true])
     expect(await box.start(['sh', '-c', '"$@" yes | head -1', 'sh', ...box.prefix]).ended).toMatchObject({ out: 'y\n' })
+    // The box has sent more than the client has counted when this reader leaves.
+    await box.start([
+      'sh',
+      '-c',
+      '"$@" sh -c "seq 200000; touch sent" | until [ -e "$0/sent" ]; do sleep 0.1; done',
+      gateway.folder,
+      ...box.prefix,
+    ]).ended
+    const sessions = () => execFileSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).includes(join(gateway.folder, '../../relay'))
+    await until(() => !sessions(), 'no session is left in the sandbox')
 
     const running = box.start([...box.prefix, 'sh', '-c', 'sleep 60 & trap "kill -KILL $!; echo caught; exit 9" TERM; echo ready; wait'])
     await running.printed('ready')

@@ -147,6 +147,7 @@ const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Sessio
     if (output !== 'stdout' || channel.keepsOutputOpen) return
     hasReaderLeft = true
     channel.stdout.destroy()
+    marks.bytes = Infinity
     marks.open.delete(output)
     onMark()
   })

@@ -137,7 +137,10 @@ export const collect = async (
 /** Below the size at which the wrapper waits. */
 const confirmedBytes = 200_000
 
-/** Lets a wrapper in mode `hold` exit. If this fails, the wrapper exits after an hour. Other processes ignore the signal. */
+/**
+ * Lets a wrapper in mode `hold` exit. If this fails, the wrapper exits after an hour. Other processes ignore the signal.
+ * @param marks `bytes` is infinite if output was dropped before it could be counted
+ */
 export const confirmOutput = (open: Open, { ready, bytes }: Marks): void => {
   if (ready === null || bytes < confirmedBytes) return
   open(shellWords(`kill -URG ${ready.pid}`))

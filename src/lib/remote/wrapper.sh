@@ -65,7 +65,8 @@ done
 if [ "$_lh_mode" = hold ] && [ "$_lh_bytes" -gt 250000 ]; then
   trap - HUP TERM
   sleep 3600 3>&- 4>&- > /dev/null &
-  [ -n "$_lh_received" ] || wait $!
-  kill -KILL $!
+  trap 'kill -KILL $!' URG
+  [ -z "$_lh_received" ] || kill -KILL $!
+  wait $!
 fi
 exit "$_lh_status"
