@@ -19,9 +19,11 @@ const markerOf = async ({ client }: Api, signal: AbortSignal): Promise<string> =
     (await client.call<{ ID: string }>({ method: 'GET', path: `/secrets/${marker.Name}`, signal })).body.ID
   return read().catch(async (error: unknown) => {
     if (!isStatus(error, 404)) throw error
-    // Another process may be faster.
-    await client.call({ method: 'POST', path: '/secrets/create', body: marker, signal }).catch(() => {})
-    return read()
+    const [created] = await Promise.allSettled([client.call({ method: 'POST', path: '/secrets/create', body: marker, signal })])
+    // Another process may have been faster, so a refusal counts only if there is still no marker.
+    return read().catch((missing: unknown) => {
+      throw created.status === 'rejected' ? created.reason : missing
+    })
   })
 }
 
