@@ -8,3 +8,10 @@ export const restoreCredentialsText = (scope: string): string =>
   scope.startsWith('docker:')
     ? `start the Engine ${scope} again; if it was reset, run "leasehold backend update NAME --set host=HOST" with the same host`
     : `restore the backend's credentials for ${scope}`
+
+/**
+ * Whether an update may move a backend to another scope. Naming an Engine's host again accepts the Engine that is there now. Earlier boxes
+ * keep their scope, so none counts as deleted.
+ */
+export const acceptsNewScope = (update: { isEngine: boolean; namesHost: boolean; hostBefore: unknown; hostAfter: unknown }): boolean =>
+  update.isEngine && update.namesHost && update.hostAfter === update.hostBefore

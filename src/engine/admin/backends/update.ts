@@ -1,6 +1,7 @@
 /** Changes a backend's settings. The account must stay the same, because every record of the backend refers to it. */
 import { counted } from '../../../lib/counted.ts'
 import { errorText } from '../../../lib/redact.ts'
+import { acceptsNewScope } from '../../../model/account.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import type { BackendView } from '../../../model/wire/index.ts'
 import type { Config, Provider } from '../../../providers/contract.ts'
@@ -68,9 +69,12 @@ export const updateBackend = async (
   const merged = Object.entries({ ...(JSON.parse(before.config) as Config), ...change.config }).filter(([, value]) => value !== null)
   const config = await storedConfig(provider, Object.fromEntries(merged))
   const [scope, answer] = [await ensureScope(context, before), await scopeOf(provider, config)]
-  // Naming the same host again accepts the Engine that is there now. Earlier boxes keep their scope, so none counts as deleted.
-  const acceptsReset =
-    provider.isEngine === true && change.config?.['host'] !== undefined && config['host'] === (JSON.parse(before.config) as Config)['host']
+  const acceptsReset = acceptsNewScope({
+    isEngine: provider.isEngine === true,
+    namesHost: change.config?.['host'] !== undefined,
+    hostBefore: (JSON.parse(before.config) as Config)['host'],
+    hostAfter: config['host'],
+  })
   if (answer.kind === 'unknown')
     refuse('backend_unavailable', `its account could not be read with the new settings: ${errorText(answer.error)}`)
   else if (answer.scope !== scope && !acceptsReset)
