@@ -25,6 +25,7 @@ describe.each(['direct', 'brokered'])('a reused box, %s', (mode) => {
     expect(await run('mkdir out; touch out/old out/new')).toMatchObject({ status: 0, err: expect.not.stringContaining('warning') })
     expect(await run('echo > out/new; exit 3')).toMatchObject({ status: 3, err: expect.stringMatching(/did not write.*: out.old\n/) })
     expect(await run('true', { cwd: world.root })).toMatchObject({ status: 2, err: expect.stringContaining('--reclaim') })
+    expect((await world.cli(['list'])).out).toMatch(/REUSE\n.* dev\n/)
     expect((await world.cli(['stop', '--reuse', 'other'])).status).toBe(4)
     expect((await world.cli(['stop', '--reuse', 'dev'])).out).toContain('Deletion verified')
   })

@@ -14,7 +14,7 @@ import { acquireWithProgress } from './create-lease.ts'
 import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
-import { describeLease, isHistory, isLeftToOther, leaseColumns, named } from '../output/lease-text.ts'
+import { describeLease, isHistory, isLeftToOther, leaseColumns, named, reuseColumn } from '../output/lease-text.ts'
 import { checkAccess, getLease } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
@@ -104,7 +104,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     cli.list(
       flags,
       shown,
-      [...leaseColumns(cli.io.now()), ...unknownColumn(shown)],
+      [...leaseColumns(cli.io.now()), ...reuseColumn(shown), ...unknownColumn(shown)],
       await emptyText(
         flags,
         shown,

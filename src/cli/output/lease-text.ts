@@ -68,6 +68,9 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
   { title: 'KEEP', cell: (lease) => (lease.keep ? 'keep' : '') },
 ]
 
+export const reuseColumn = (leases: readonly LeaseView[]): Column<LeaseView>[] =>
+  leases.some(({ reuse }) => reuse !== undefined) ? [{ title: 'REUSE', cell: ({ reuse }) => reuse ?? '' }] : []
+
 const time = (value: string | null, nowMs: number): string | null => (value === null ? null : `${value} (${relative(value, nowMs)})`)
 
 /** With a coordinator, `--keep` does not prevent expiry. */
@@ -79,6 +82,7 @@ export const summarizeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): str
   cli.fields([
     ['id', lease.id],
     ['slug', lease.slug],
+    ['reuse name', lease.reuse ?? null],
     ['provider', `${lease.provider} (backend ${lease.backend})`],
     ['resource', lease.cloudID],
     [
@@ -116,6 +120,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): stri
   return cli.fields([
     ['id', lease.id],
     ['slug', lease.slug],
+    ['reuse name', lease.reuse ?? null],
     ['state', isExpired ? 'active (expired, not deleted yet)' : lease.state],
     ['project', lease.project],
     ['owner', lease.ownerName ?? lease.owner],
