@@ -86,6 +86,7 @@ const compare = async (contenders): Promise<Row[]> => {
     ...steps.map(([step, what, target]) => row(`direct: ${what}`, target, figures('direct', step))),
     ...steps.map(([step, what]) => row(`coordinator: ${what}`, '-', figures('brokered', step))),
     row('reused: to the first result', '0.5', figures('reused', 'first')),
+    row('reused and renewed: to the first result', '0.5', figures('renewed', 'first')),
   ]
 }
 
@@ -116,6 +117,8 @@ export const box = async (database: BenchDatabase): Promise<Row[]> => {
       brokered: ours(brokered.options),
       shared: theirs(testcontainers, await new testcontainers.Network().start()),
       reused: ours({ ...options, reuse: 'bench' }),
+      // A round is longer than 1% of this timeout, so each reuse also writes the box's labels.
+      renewed: ours({ ...options, reuse: 'renewed', idleTimeoutSeconds: 120 }),
     })
     return [...rows, await crowd(options, 10), await crowd(options, 100)]
   } finally {

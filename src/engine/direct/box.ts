@@ -64,7 +64,9 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Box
   if (identity === null) return lookUp(runtime, record, provider)
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
   const until = await consistencyWindowEnd(runtime.context.store, from)
-  const read = await callProvider(provider, `reading ${identity.nativeId}`, (call) => provider.read(identity, config, call))
+  const read = await callProvider(provider, `reading ${identity.nativeId}`, (call) =>
+    provider.read(identity, config, { ...call, skipsDependents: true }),
+  )
   if (read.kind === 'present') return present(runtime, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
   if (read.kind === 'unknown')

@@ -2,7 +2,7 @@
 import { expiresAt, hardEnd } from '../../model/lease/clocks.ts'
 import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
 import type { MovingFacts } from '../../model/direct/labels.ts'
-import { decideTouch, type Touch } from '../../model/direct/touch.ts'
+import { decideTouch, isNegligible, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { decideExtend, isLive } from '../../model/lease/index.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -20,6 +20,8 @@ export interface DirectHeartbeat extends Touch {
   expectedProvider?: string
   /** Also extends the TTL. */
   bySeconds?: number
+  /** Saves the write to a running box that was renewed a moment ago. */
+  onlyIfDue?: true
   /** The lease is about to be used from this repository. Missing: a plain heartbeat, which may come from anywhere. */
   intent?: 'use' | 'reclaim'
 }
@@ -81,12 +83,13 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     }
     if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease`)
     const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
-    await updateLabels(runtime, record, to, to.lastTouchedAt)
+    const isFresh = input.onlyIfDue && observed.guard?.kind === 'armed' && isNegligible(observed.labels, leaseFacts(record.lease), to)
+    if (!isFresh) await updateLabels(runtime, record, to, to.lastTouchedAt)
     if (input.bySeconds !== undefined)
       await runtime.context.store.write((tx) => recordExtension(tx, runtime.actor, record.lease, to.ttlSeconds))
     const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
     file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: to.idleSeconds })
-    // Other boxes have no address to refresh, and the label update has just shown that they run.
+    // Other boxes have no address to refresh, and have just been seen running.
     if (isRemote(providerOf(runtime.context, record.lease.provider)) || record.lease.access_warning !== null)
       await runtime.refreshAccess(record.lease, record.attempt)
     const view = await viewDirect(runtime, leaseID)

@@ -22,7 +22,7 @@ export const withName = async <T>(runtime: DirectRuntime, name: string, signal: 
 export const renewDirectly =
   (runtime: DirectRuntime, intent: 'use' | 'reclaim'): RenewNamed =>
   async (lease, { ttlSeconds, idleSeconds }) => {
-    const beat: DirectHeartbeat = { intent, idleTimeoutSeconds: idleSeconds }
+    const beat: DirectHeartbeat = { intent, idleTimeoutSeconds: idleSeconds, onlyIfDue: true }
     const bySeconds = ttlSeconds - lease.ttl_seconds
     await heartbeatDirect(runtime, lease.id, bySeconds > 0 ? { ...beat, bySeconds } : beat).catch((error: unknown) => {
       if (error instanceof LeaseholdError && error.code === 'cannot_extend') return heartbeatDirect(runtime, lease.id, beat)

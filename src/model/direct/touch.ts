@@ -1,6 +1,6 @@
 /** Decides whether a direct lease can be renewed, and what its labels become. */
 import { hardEnd, isExpired, normaliseSeconds, type Clocks } from '../lease/clocks.ts'
-import type { MovingFacts } from './labels.ts'
+import { movingLabels, type MovingFacts } from './labels.ts'
 import { decideDirect } from './table.ts'
 import { surelyReached, type DirectTime } from './time.ts'
 
@@ -16,6 +16,13 @@ export type TouchDecision =
   | { kind: 'too-late'; why: string }
   /** Its TTL is over. The table's 12-hour grace period is for an unreachable owner, so it does not apply to one who is renewing. */
   | { kind: 'expire' }
+
+/** Whether a renewal changes only the time of the last use, and by less than 1% of the idle timeout. */
+export const isNegligible = (labels: Readonly<Record<string, string>>, from: Clocks, to: MovingFacts): boolean => {
+  const unmoved = Object.entries(movingLabels({ ...to, lastTouchedAt: from.lastTouchedAt }))
+  const isRecent = Math.abs(to.lastTouchedAt - from.lastTouchedAt) < (to.idleSeconds * 1000) / 100
+  return isRecent && unmoved.every(([key, value]) => labels[key] === value)
+}
 
 /** @param labels as just read from the box, so that a `keep` label that was set there is not overwritten */
 export const decideTouch = (clocks: Clocks, labels: Readonly<Record<string, string>>, touch: Touch, time: DirectTime): TouchDecision => {

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest'
+import { movingLabels } from '../../src/model/direct/labels.ts'
+import { isNegligible } from '../../src/model/direct/touch.ts'
+
+const from = { createdAt: 0, lastTouchedAt: 60_000, ttlSeconds: 5400, idleSeconds: 1800, state: 'ready', keep: false }
+
+it.each([
+  [true, { lastTouchedAt: 77_999 }, {}],
+  [false, { lastTouchedAt: 78_000 }, {}],
+  [false, { lastTouchedAt: 0 }, {}],
+  [false, { ttlSeconds: 5401 }, {}],
+  [false, { idleSeconds: 1801 }, {}],
+  [false, { state: 'running' }, {}],
+  [false, {}, { expires_at: '61' }],
+])('isNegligible is %s for the renewal %j and the labels %j', (expected, change, labels) => {
+  expect(isNegligible({ ...movingLabels(from), ...labels }, from, { ...from, ...change })).toBe(expected)
+})
