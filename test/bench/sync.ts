@@ -1,19 +1,18 @@
 /**
- * The installed `run --id ID --sync -- true` beside `git ls-files | rsync -az` and `ssh true`, each on a shared connection that is already
- * open. A real sshd is behind a relay with a 40 ms round trip and 20 Mbit/s. Needs rsync and the npm registry.
+ * The installed `run --id ID --sync -- true` with a real coordinator, beside `git ls-files | rsync -az` and `ssh true`. Each side shares one
+ * connection, which the first sync has to open. A real sshd is behind a relay with a 40 ms round trip and 20 Mbit/s. Needs rsync and the
+ * npm registry.
  */
 import { execFile } from 'node:child_process'
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { sshKeyPair } from '../../src/lib/ssh-key.ts'
+import { closeShared } from '../../src/lib/remote/shared-ssh.ts'
 import { openClaims } from '../../src/store/claims.ts'
-import { startSshBox } from '../cli/boxes/sshd.ts'
-import { leaseView, startCoordinator } from '../cli/coordinator.ts'
+import { onSshd, openWorld } from '../library/world.ts'
 import { cleanEnvironment, executable } from '../support/coordinator.ts'
 import { installedProgram } from './commands.ts'
-import { placeFor } from './served.ts'
 import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
 
 const link = { delayMs: 20, bytesPerMs: 2500 }
@@ -21,37 +20,38 @@ const manyFiles = 50_000
 
 export const sync = async (database: BenchDatabase): Promise<Row[]> => {
   if (database.name !== 'sqlite') return []
-  const { data, remove } = placeFor(database)
   const leasehold = installedProgram()
-  const key = sshKeyPair(Buffer.alloc(32, 1))
-  const box = await startSshBox(data, key.publicKey, link)
-  const coordinator = await startCoordinator()
-  const lease = leaseView()
-  coordinator.leases.set(lease.id, lease)
-  coordinator.override = ({ path }) => (path.endsWith('/access') ? { status: 200, body: { access: box.access } } : null)
+  const world = await openWorld('brokered', onSshd(link))
+  const data = world.root
+  const lease = await world.json('warmup')
   const own = openClaims(data).privateFiles(lease.id)
-  mkdirSync(own.folder, { recursive: true, mode: 0o700 })
-  writeFileSync(own.sshKey, key.privateKey, { mode: 0o600 })
-  const { port, user, hostKey, folder } = box.access
+  const { port, user, folder } = JSON.parse(readFileSync(join(data, 'address.json'), 'utf8'))
+  const hostKey = readFileSync(join(data, 'host.pub'), 'utf8').trim()
   writeFileSync(join(data, 'known'), `[127.0.0.1]:${port} ${hostKey}\n`)
   const settings = `HostName 127.0.0.1\nPort ${port}\nUser ${user}\nIdentityFile ${own.sshKey}\nUserKnownHostsFile ${data}/known`
   writeFileSync(join(data, 'config'), `${settings}\nControlMaster auto\nControlPath ${data}/shared\nControlPersist 600\n`)
-  const [tree, ssh, copy] = [join(data, 'tree'), `ssh -F ${data}/config`, join(box.home, 'copy')]
+  const [tree, ssh, copy] = [join(data, 'tree'), `ssh -F ${data}/config`, join(data, 'box-home/copy')]
   const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
-  const env = cleanEnvironment({ PATH, LEASEHOLD_DATA: data, LEASEHOLD_URL: coordinator.url, LEASEHOLD_TOKEN: 'token' })
+  const env = cleanEnvironment({ PATH, LEASEHOLD_DATA: data })
   const timed = async (script: string, cwd = tree): Promise<number> => {
     const start = performance.now()
     await promisify(execFile)('sh', ['-ec', script], { cwd, env })
     return performance.now() - start
   }
-  const ours = `${leasehold} run --id ${lease.id} --sync -- true`
+  const ours = `${leasehold} run --id ${lease.id} --reclaim --sync -- true`
   const theirs = `git ls-files -z -co --exclude-standard | rsync -az --from0 --files-from=- -e '${ssh}' . box:${copy}; ${ssh} box true`
   const forget = (): void => [folder, copy, own.synced].forEach((path) => rmSync(path, { recursive: true, force: true }))
-  const compare = async (what: string, target: string, before: () => void, times = 3 * rounds): Promise<Row> => {
+  const startAfresh = async (): Promise<void> => {
+    forget()
+    closeShared(own.folder, 'exit')
+    await timed(`[ ! -e ${data}/shared ] || ${ssh} -O exit box`)
+    await sleep(500)
+  }
+  const compare = async (what: string, target: string, before: () => unknown, times = 3 * rounds): Promise<Row> => {
     const [ms, rsyncMs] = [[], []]
-    // The first round opens the connections and fills the caches.
+    // The first round fills the caches.
     for (let round = -1; round < times; round++) {
-      before()
+      await before()
       const [reference, measured] = [await timed(theirs), await timed(ours)]
       if (round < 0) continue
       rsyncMs.push(reference)
@@ -66,7 +66,7 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
   try {
     await timed(`git clone -q ${join(executable, '../..')} ${tree}`, data)
     await settle()
-    const first = await compare('first sync of this repository', '0.8', forget)
+    const first = await compare('login and first sync of this repository', '0.8', startAfresh)
     const edited = await compare('after one edited file', '0.5', () => appendFileSync(join(tree, 'README.md'), 'An edit.\n'))
 
     forget()
@@ -86,7 +86,6 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
     unchanged.figures['peakMb'] = Math.round(kilobytes.reduce((sum, one) => sum + one) / 1000)
     return [first, edited, unchanged]
   } finally {
-    await Promise.all([box.close(), coordinator.close()])
-    remove()
+    await world.close()
   }
 }
