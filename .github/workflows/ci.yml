@@ -15,7 +15,7 @@ concurrency:
 jobs:
   merge-checks:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     # .ci/run needs root on Debian, and starts Docker Engines and a cluster of its own. Their storage cannot be on an overlay file system.
     container:
       image: node:24-bookworm
