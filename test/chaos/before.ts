@@ -1,51 +1,23 @@
-/**
- * Builds the previous version from this repository's history: the last tag or, without one, the last commit that lacks the newest
- * migration.
- */
+/** Builds the previous version from this repository's history: the newest release that has compatibility fixtures. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { migrations } from '../../src/store/migrations/index.ts'
 
 const root = resolve(import.meta.dirname, '../..')
-const folder = 'src/store/migrations'
 
 export type Before = { kind: 'found'; commit: string; what: string } | { kind: 'missing'; why: string }
 
 const git = (...args: string[]): string =>
   execFileSync('git', ['-C', root, ...args], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] }).trim()
 
-const has = (commit: string, path: string): boolean => {
-  try {
-    git('cat-file', '-e', `${commit}:${path}`)
-    return true
-  } catch {
-    return false
-  }
-}
-
-const withoutMigration = (file: string): Before => {
-  // Written and not committed yet.
-  if (!has('HEAD', file)) return { kind: 'found', commit: git('rev-parse', 'HEAD'), what: `the last commit, which lacks ${file}` }
-  const [brought] = git('log', '--first-parent', '-m', '--diff-filter=A', '--format=%H', 'HEAD', '--', file).split('\n')
-  try {
-    return { kind: 'found', commit: git('rev-parse', '--verify', '--quiet', `${brought}^1`), what: `the last commit without ${file}` }
-  } catch {
-    return { kind: 'missing', why: `the history here begins with ${file}: git fetch --unshallow --tags` }
-  }
-}
-
 /** Finds the previous version. A shallow clone or an unpacked archive has no history. */
 export const findBefore = (): Before => {
-  const newest = migrations.findLast((one) => one.mark === 'expand')
-  if (newest === undefined) return { kind: 'missing', why: 'no migration is marked expand' }
   try {
-    const [tag] = git('tag', '--merged', 'HEAD', '--no-contains', 'HEAD', '--sort=-version:refname').split('\n')
-    if (tag) return { kind: 'found', commit: git('rev-parse', `${tag}^{commit}`), what: `tag ${tag}` }
-    return withoutMigration(`${folder}/${String(newest.number).padStart(4, '0')}-${newest.name}.ts`)
+    const commit = git('rev-list', '--max-count=1', '--topo-order', ...readdirSync(join(root, 'test/compat/fixtures')))
+    return { kind: 'found', commit, what: `release ${commit.slice(0, 8)}` }
   } catch {
-    return { kind: 'missing', why: 'there is no git history here: clone the repository' }
+    return { kind: 'missing', why: 'the git history lacks the releases: clone the whole repository' }
   }
 }
 

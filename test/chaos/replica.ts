@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { closeSync, existsSync, fstatSync, globSync, openSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cleanEnvironment, executable } from '../support/coordinator.ts'
-import { until } from '../support/until.ts'
+import { patience, until } from '../support/until.ts'
 
 /** libfaketime of this machine; null: it is not installed. */
 export const fakeTimeLibrary = (): string | null => globSync('/usr/lib/*/faketime/libfaketime.so.1')[0] ?? null
@@ -54,7 +54,7 @@ const setpriv = '/usr/bin/setpriv'
 const restartMs = 300
 const stopMs = 25_000
 /** The previous version may hang at startup and cannot be fixed, so it gets a start timeout. The current version gets none. */
-const olderStartMs = 60_000
+const olderStartMs = 60_000 * patience
 
 export const startReplica = (options: ReplicaOptions): Replica => {
   const { name, port, logFile } = options
