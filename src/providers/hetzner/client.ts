@@ -162,7 +162,7 @@ export const ensure = async <T extends { name: string }, More = object>(
     if (!item) throw invalidResponse(`POST /${path}`)
     return { item, answer }
   } catch (error) {
-    if (!(error instanceof CloudError) || !['refused', 'capacity', 'quota'].includes(error.failure)) throw error
+    if (!(error instanceof CloudError) || !['refused', 'unsuitable', 'capacity', 'quota'].includes(error.failure)) throw error
     const item = await byName<T>(api, path, body.name, context).catch((cause: unknown) => {
       throw new Error(`${error.message}; an earlier request may have succeeded, but the lookup failed: ${errorText(cause)}`)
     })

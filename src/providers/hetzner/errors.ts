@@ -36,7 +36,7 @@ export const hetznerError = (status: number, { code, message, details }: ErrorBo
       'UnknownImage',
     )
   // Locations offer different types, so another one may have this type.
-  if (/server[ _]type/.test(about))
+  if (code === 'invalid_server_type' || /server[ _]type/.test(about))
     return error('capacity', `the server type cannot be used: ${text}. Choose one from "hcloud server-type list"`, 'UnknownType')
   if (/\blocation\b/.test(about)) return error('unsuitable', `the location cannot be used: ${text}. Check the backend's regions`)
   const isRefusal = status >= 400 && status < 500 && status !== 408 && !/^(?:conflict|locked|timeout)$/.test(code)

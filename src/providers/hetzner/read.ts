@@ -95,6 +95,7 @@ export const pollActions = async ({ lookups }: Project, operation: string, conte
   const failed = actions.find((action) => action?.status === 'error')
   if (failed) {
     const { failure, message } = hetznerError(400, failed.error ?? { code: 'unknown', message: 'no reason was given' }, failed.command)
+    if (failure === 'unsuitable') return { kind: 'failed', why: message, retry: 'elsewhere' }
     return { kind: 'failed', why: message, ...(failure === 'capacity' || failure === 'quota' ? { tryElsewhere: failure } : {}) }
   }
   if (actions.includes(undefined)) throw new Error(`Hetzner did not report all of the actions ${operation}`)
