@@ -16,6 +16,7 @@ const failures: readonly [RegExp, Failure][] = [
 ]
 
 /** A type that does not fit the image, and a zone without a default subnet, have only general codes. */
+const generalCodes = /^(?:InvalidParameter(?:Value|Combination)?|InvalidInput|UnsupportedOperation)$/
 const aboutPlacement = /instance type|availability zone/i
 
 export const signInAdvice =
@@ -73,7 +74,7 @@ export const awsError = (error: unknown, action: string, region: string): CloudE
     return new CloudError('quota', code, `the account's Free Plan does not allow this instance type (${code}). ${next}`, action)
   }
   const isRefusal = status >= 400 && status < 500 && status !== 408
-  const refusal = aboutPlacement.test(text) ? 'unsuitable' : 'refused'
+  const refusal = generalCodes.test(code) && aboutPlacement.test(text) ? 'unsuitable' : 'refused'
   const failure = failures.find(([pattern]) => pattern.test(code))?.[1] ?? (isRefusal ? refusal : 'failed')
   if (failure === 'denied') return denial(code, text, action, region)
   return new CloudError(failure, code, explain(failure, code, text, action, region), action)

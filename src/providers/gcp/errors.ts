@@ -29,10 +29,7 @@ export const gcpError = (status: number, code: string, message: string, permissi
   if (status === 429 || /^(?:userR|r)ateLimitExceeded$/.test(code)) return error('throttled', `${permission} was throttled: ${text}`)
   if (code === 'accessNotConfigured')
     return error('refused', `an API is disabled: ${text}. Enable it with "gcloud services enable", then retry`)
-  if (
-    /^(?:LOCATION_POLICY_VIOLATED|locationPolicyViolated|IP_SPACE_EXHAUSTED)/.test(code) ||
-    text.startsWith("Permission denied on 'locations/")
-  )
+  if (/^(?:LOCATION_POLICY_VIOLATED|IP_SPACE_EXHAUSTED)/.test(code) || text.startsWith("Permission denied on 'locations/"))
     return error('unsuitable', `${permission} failed (${code}): ${text}. Try another region`)
   const missing = /Required '([\w.]+)' permission/.exec(text)?.[1]
   if (status === 403 && missing !== undefined)

@@ -5,6 +5,7 @@ import { armError } from '../../../src/providers/azure/errors.ts'
 import { bootFailure, rejection, wasRefused } from '../../../src/providers/cloud/errors.ts'
 import { daytonaError } from '../../../src/providers/daytona/errors.ts'
 import { gcpError } from '../../../src/providers/gcp/errors.ts'
+import { ensure } from '../../../src/providers/hetzner/client.ts'
 import { hetznerError } from '../../../src/providers/hetzner/errors.ts'
 
 const errors = {
@@ -20,6 +21,7 @@ it.each([
   ['aws', 400, 'InvalidInput', "No default subnet for availability zone: 'us-east-1e'", true],
   ['aws', 400, 'PendingVerification', 'this region is being validated', true],
   ['aws', 400, 'InvalidParameterValue', 'Invalid IAM Instance Profile name', false],
+  ['aws', 400, 'TagPolicyViolation', "The tag policy does not allow this value for the key 'Instance Type'", false],
   ['azure', 400, 'BadRequest', "The selected VM size cannot boot Hypervisor Generation '1'", true],
   ['azure', 0, 'NotSupported', 'Ephemeral OS disk is not supported for VM size Standard_D2s_v5', true],
   ['azure', 400, 'LocationNotSupportAvailabilityZones', 'westus', true],
@@ -31,6 +33,7 @@ it.each([
   ['gcp', 400, 'IP_SPACE_EXHAUSTED', 'exhausted', true],
   ['gcp', 412, 'conditionNotMet', 'constraints/compute.requireOsLogin violated', false],
   ['hetzner', 422, 'invalid_input', 'image disk is bigger than server type disk', true],
+  ['hetzner', 422, 'invalid_server_type', 'deprecated', true],
   ['hetzner', 422, 'invalid_input', 'unknown location', true],
   ['hetzner', 422, 'invalid_input', 'image not found', false],
   ['daytona', 404, '', 'Region not found', true],
@@ -39,6 +42,17 @@ it.each([
 ])('%s %i %s "%s": tries elsewhere: %s', (cloud, status, code, text, elsewhere) => {
   const error = errors[cloud](status, code, text)
   expect([rejection(error).tryElsewhere === true, bootFailure(error).retry]).toEqual([elsewhere, elsewhere ? 'elsewhere' : 'never'])
+})
+
+it('finds the server of an earlier request before it accepts that Hetzner refuses a location', async () => {
+  const refusal = errors.hetzner(422, 'invalid_input', 'unknown location')
+  const create = (servers) => {
+    const listing = { servers, meta: { pagination: { next_page: null } } }
+    const send = ({ method }) => (method === 'POST' ? Promise.reject(refusal) : Promise.resolve(listing))
+    return ensure({ send }, 'servers', { name: 'box' }, {})
+  }
+  expect(await create([{ id: 1, name: 'box' }])).toEqual({ item: { id: 1, name: 'box' } })
+  await expect(create([])).rejects.toBe(refusal)
 })
 
 it.each(Object.keys(errors))('takes no server error of %s for a refusal, whatever it mentions', (cloud) => {
