@@ -22,6 +22,7 @@ export const define = (command: Command, cli: Cli): void => {
       ? ['The copy is a separate installation, and its fleets are paused. Serve it on another port.']
       : [
           `Removals of existing resources are stopped. ${coordinator === 'stopped' ? 'Start "leasehold serve", and check' : 'Check'} "leasehold list --all" and "leasehold sweep --all-projects".`,
+          'Boxes that are newer than the backup appear only in "leasehold findings", after that sweep.',
           'Protect boxes that must stay with "leasehold hold add". If no coordinator uses the original database any more, run:',
           '  leasehold admin installation adopt --original-is-stopped --reason restore',
           ...(replaced === null ? ['For a test copy beside the original, do not start this one: restore again with --fork.'] : []),

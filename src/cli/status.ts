@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
 import { directAddress } from '../model/direct/claim-file.ts'
+import { unlistedBoxesText } from '../model/installation/stop.ts'
 import { circuitText } from '../model/sweep/index.ts'
 import type { BudgetView, LeaseView, ReplicaView, StatusView, TroubleView } from '../model/wire/index.ts'
 import { keepClaims, settleAll } from './leasing/claim-keeper.ts'
@@ -157,6 +158,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
       'stopped',
       `removals in ${one.scope === '*' ? 'all scopes' : printable(one.scope)}: ${printable(one.why)}; see "leasehold admin installation"`,
     ]),
+    ['not counted', status.stops.length > 0 && url !== directAddress ? unlistedBoxesText : null],
     ...status.budgets.map((one): [string, string] => ['rate', printable(budgetText(one, now))]),
     ['rate-limited', waitingText(status.waiting)],
     ...status.circuits.map((one): [string, string] => ['circuit', printable(`${one.scope}: ${circuitText(one)}`)]),

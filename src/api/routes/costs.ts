@@ -2,6 +2,7 @@
 import { Type } from 'typebox'
 import { readLimitGaps } from '../../engine/admin/access/limit-gaps.ts'
 import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
+import { copyWarnings } from '../../engine/admin/blocks/installation.ts'
 import { listMachines, ownerWarnings, readCosts, readUsage } from '../../engine/cost/index.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { warningOf } from '../../model/lease/limit-gaps.ts'
@@ -28,7 +29,7 @@ import {
 import { Project } from '../schemas/views.ts'
 
 const tags = ['projects']
-const ownerUnknown = may(Type.Array(text(), { description: 'Set if the filter names an unknown owner.' }))
+const listWarnings = may(Type.Array(text(), { description: 'Why rows may be missing, such as an unknown owner in the filter.' }))
 const row = closed({
   day: may(text({ description: 'Only with `per=day`.' })),
   project: text(),
@@ -90,13 +91,15 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           offset: may(whole({ minimum: 0, maximum: 10_000_000 })),
         }),
         response: answers({
-          200: answer('By default, the most expensive first.', { machines: Type.Array(machine), warnings: ownerUnknown }),
+          200: answer('By default, the most expensive first.', { machines: Type.Array(machine), warnings: listWarnings }),
         }),
       },
     },
     async ({ actor, query }) => {
       const machines = await listMachines(context, actor, { sort: 'cost', order: 'desc', limit: defaultLimit, offset: 0, ...query })
-      return { machines, ...(await ownerWarnings(context, actor, query, machines)) }
+      const { warnings = [] } = await ownerWarnings(context, actor, query, machines)
+      if (!query.offset) warnings.push(...(await copyWarnings(context, actor)))
+      return { machines, ...(warnings.length > 0 ? { warnings } : {}) }
     },
   )
   app.get(
@@ -117,7 +120,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
         response: answers({
           200: answer('Sorted by project and owner.', {
             usage: closed({ from: time(), to: time(), rows: Type.Array(row) }),
-            warnings: ownerUnknown,
+            warnings: listWarnings,
           }),
         }),
       },

@@ -27,6 +27,9 @@ export const stopText = (code: StopCode, scope: string): string =>
     ? `a pause on deletions, because this database may be a copy (${hint})`
     : `a pause on deletions in ${scope}, because this database lacks records of managed resources (${hint})`
 
+export const unlistedBoxesText =
+  'boxes that are newer than a backup or copy are not listed or counted; find them with "leasehold sweep --all-projects", then "leasehold findings"'
+
 const leftTo = 'the fork of this database: it belongs to installation'
 
 /**

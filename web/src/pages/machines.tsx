@@ -7,7 +7,7 @@ import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
 import { Choice, filter, Mine, ProjectChoice, Search } from '../filters.tsx'
 import { count, readable, sentence } from '../format.ts'
 import { changedQuery, linkOfTarget, route } from '../route.ts'
-import { Badge, Empty, Load, Page, Table, Time, type Columns, type Order } from '../ui.tsx'
+import { Badge, Empty, Load, Notice, Page, Table, Time, type Columns, type Order } from '../ui.tsx'
 
 const pageSize = 50
 
@@ -59,7 +59,6 @@ export const Machines = (): JSX.Element => {
   const empty =
     search || kind || owner || project || offset ? (
       <Empty>
-        {loaded.data?.warnings?.map((text) => `${sentence(text)}. `)}
         No running machine matches. The <a href={withQuery('#/leases', { search, show: 'all' })}>leases</a> also include deleted ones.
       </Empty>
     ) : (
@@ -67,6 +66,9 @@ export const Machines = (): JSX.Element => {
     )
   return (
     <Page title="Machines" lead={lead}>
+      {loaded.data?.warnings?.map((text) => (
+        <Notice tone="warn">{sentence(text)}</Notice>
+      ))}
       <section class="card">
         <header class="filters">
           <Search name="search" label="Search machines" hint="Search by name, owner or cloud id" />

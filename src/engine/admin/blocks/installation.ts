@@ -5,7 +5,7 @@
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { describePlace, type Place } from '../../../model/installation/place.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { leftByForkText } from '../../../model/installation/stop.ts'
+import { leftByForkText, unlistedBoxesText } from '../../../model/installation/stop.ts'
 import type { InstallationView, StopView } from '../../../model/wire/installation.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { lockInstallation, readInstallation, updateInstallation, type InstallationRow } from '../../../store/installation.ts'
@@ -35,6 +35,12 @@ export const visibleStops = async (session: Session, actor: Actor): Promise<Stop
   if (actor.project === null) return rows.map(stopView)
   const own = await scopesOfProject(session, actor.project)
   return rows.filter((row) => row.scope === everywhere || own.has(row.scope)).map(stopView)
+}
+
+/** For lists of machines, which are incomplete if this database is a copy. */
+export const copyWarnings = async ({ store }: EngineContext, actor: Actor): Promise<string[]> => {
+  const stops = await store.read((session) => visibleStops(session, actor))
+  return stops.length === 0 ? [] : [`this database may have been restored or copied: ${unlistedBoxesText}`]
 }
 
 const viewOf = async (session: Session, actor: Actor, place: Place): Promise<InstallationView> => {
