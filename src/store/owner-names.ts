@@ -2,6 +2,9 @@
 import { sql, type RawBuilder } from 'kysely'
 import type { Session, Tx } from './store.ts'
 
+/** No token has a colon in its name, so other owners need no query. */
+const mayBePerson = (owner: string | null): boolean => owner?.includes(':') === true
+
 /** Also renames the person's earlier leases, and tells namesakes apart. */
 export const recordOwnerName = async ({ db }: Tx, owner: string, name: string): Promise<void> => {
   await db
@@ -19,6 +22,7 @@ export const recordOwnerName = async ({ db }: Tx, owner: string, name: string): 
 }
 
 export const ownerNameOf = async ({ db }: Session, owner: string): Promise<string | null> => {
+  if (!mayBePerson(owner)) return null
   const row = await db.selectFrom('owner_names').select('shown').where('owner', '=', owner).executeTakeFirst()
   return row?.shown ?? null
 }
@@ -28,8 +32,7 @@ export const withOwnerNames = async <Row extends { owner: string | null }>(
   { db }: Session,
   rows: Row[],
 ): Promise<(Row & { ownerName?: string })[]> => {
-  // No token has a colon in its name.
-  if (!rows.some(({ owner }) => owner?.includes(':'))) return rows
+  if (!rows.some(({ owner }) => mayBePerson(owner))) return rows
   const names = new Map((await db.selectFrom('owner_names').selectAll().execute()).map(({ owner, shown }) => [owner, shown]))
   return rows.map((row) => {
     const ownerName = names.get(row.owner ?? '')

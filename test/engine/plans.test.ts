@@ -4,6 +4,7 @@ import { receiptText } from '../../src/cli/output/receipt-text.ts'
 import { readReceipt } from '../../src/engine/receipt/index.ts'
 import type { Actor } from '../../src/engine/actor.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
+import { recordOwnerName } from '../../src/store/owner-names.ts'
 import type { Store } from '../../src/store/store.ts'
 import { drain, runSweep } from '../support/drain.ts'
 import { ann, root } from '../support/engine.ts'
@@ -151,6 +152,18 @@ eachStore('a plan', (open) => {
     expect(await approve(bea)).toMatch(/^plan_not_waiting: .*approved by bea|^plan_not_waiting: .*begun/)
     await drain(w.engine)
     expect(standing(w), 'both go').toBe(0)
+  })
+
+  it('names the person who created it, also in the receipt', async () => {
+    const w = await world('report')
+    const [orphan] = await ripe(w, 2)
+    await w.store.write((tx) => recordOwnerName(tx, 'sso:17', 'sso:kim'))
+    const [plan] = await makePlans(w.engine.context, { ...root, owner: 'sso:17' }, {}, forever)
+    w.settings.mode = 'delete'
+    const creator = { madeBy: 'sso:17', madeByName: 'sso:kim' }
+    expect([plan, await approvePlan(w.engine.context, bea, plan.id, 'reviewed')]).toMatchObject([creator, creator])
+    await drain(w.engine)
+    expect(receiptText(await readReceipt(w.engine.context, root, orphan.key)).join()).toContain('plan created by sso:kim')
   })
 
   it('is not approved under fourEyes by another run of the repository that created it', async () => {

@@ -10,6 +10,7 @@ import { compactOld, defaultRetain } from '../../src/engine/background/retention
 import { hex } from '../../src/lib/ids.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
 import type { LeaseView } from '../../src/model/wire/index.ts'
+import { recordOwnerName } from '../../src/store/owner-names.ts'
 import type { Store } from '../../src/store/store.ts'
 import { drain } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
@@ -84,6 +85,18 @@ eachStore('an ended lease', (open) => {
     expect(await codeOf(putLease(context, ann, id, long))).toBe('lease_id_conflict')
     expect(await codeOf(explainKey(context, { ...ann, project: 'other' }, id, signal))).toBe('not_found')
     expect(await codeOf(getLease(context, ann, id))).toBe('not_found')
+  })
+
+  it('names its owner after it is compacted', async () => {
+    const w = await world()
+    const { id } = await ended(w)
+    await w.store.write(async (tx) => {
+      await tx.db.updateTable('leases').set({ owner: 'sso:17' }).execute()
+      await recordOwnerName(tx, 'sso:17', 'sso:kim')
+    })
+    await advance(w.store, 91 * day)
+    await compact(w)
+    expect((await explainKey(w.engine.context, root, id, signal)).tree.fact).toMatch(/of sso:kim .*compacted/)
   })
 
   it('is not compacted while it has a retained box, a removal that needs review or an open finding; nor is a live lease', async () => {

@@ -31,6 +31,11 @@ describe('admission', () => {
     expect(ask(live, {})).toBeNull()
   })
 
+  it('counts by owner, and shows the name', () => {
+    const live = [{ owner: 'sso:17', provisioning: false, endsAt: now }]
+    expect(admit(live, { ...noCaps, leasesPerOwner: 1 }, 'ci', 'sso:17', now, 'sso:kim')?.message).toMatch(/^sso:kim has 1 live lease/)
+  })
+
   it('never lets a project or an owner past a cap, and refuses only where one is reached', () => {
     const cap = fc.option(fc.integer({ min: 1, max: 6 }))
     const caps = fc.record({ leasesPerProject: cap, leasesPerOwner: cap, createsPerProject: cap, createsPerOwner: cap })

@@ -153,7 +153,7 @@ const found = nullable<ReceiptFoundView>(
     planID: textOrNull(),
     planSize: wholeOrNull(),
     planApproval: nullable(
-      { approvedBy: text(), approvedAt: time(), reason: textOrNull(), madeBy: text() },
+      { approvedBy: text(), approvedAt: time(), reason: textOrNull(), madeBy: text(), madeByName: Type.Optional(text()) },
       'Who approved the plan. Null: the plan was within the limits, or the approver was not recorded.',
     ),
     proofs: Type.Array(Type.Object({ resource: text(), attemptID: text(), by: text(), text: text() })),

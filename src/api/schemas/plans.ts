@@ -63,7 +63,7 @@ export const Plan = component(
     warning: may(text({ description: 'For a newly approved plan, what currently blocks its removals.' })),
     oursInScope: whole({ description: 'The number of managed resource groups in the account at planning time.' }),
     madeBy: text(),
-    madeByName: may(text({ description: 'On reads, if a person with single sign-on created it.' })),
+    madeByName: may(text({ description: 'Set if a person with single sign-on created it.' })),
     madeAt: time(),
     seenAt: time(),
     approvedBy: textOrNull(),

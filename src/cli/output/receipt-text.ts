@@ -52,7 +52,7 @@ const foundLines = (found: ReceiptFoundView): string[] => [
     ...(found.planApproval === null
       ? []
       : [
-          `approved by ${found.planApproval.approvedBy} at ${found.planApproval.approvedAt}: ${found.planApproval.reason ?? 'no reason given'}; plan created by ${found.planApproval.madeBy}`,
+          `approved by ${found.planApproval.approvedBy} at ${found.planApproval.approvedAt}: ${found.planApproval.reason ?? 'no reason given'}; plan created by ${found.planApproval.madeByName ?? found.planApproval.madeBy}`,
         ]),
     ...found.proofs.map((proof) => `ownership: ${proof.resource}: ${proof.text} (${proof.attemptID})`),
     ...found.facts.map((fact) => `fact: ${fact.fact} (${fact.source}${fact.at === null ? '' : `, ${fact.at}`})`),

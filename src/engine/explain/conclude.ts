@@ -207,9 +207,11 @@ const concludePending = (owner: Owner, now: number): Conclusion => {
 }
 
 /** Only instances whose deletion was verified are compacted. */
-const concludeCompacted = (row: CompactedRow): Conclusion => {
+const concludeCompacted = (row: CompactedRow & { ownerName?: string }): Conclusion => {
   const what =
-    row.lease_id === null ? `box ${row.instance_id}` : `lease ${row.lease_id} (${row.slug}) of ${row.owner ?? 'an unknown owner'}`
+    row.lease_id === null
+      ? `box ${row.instance_id}`
+      : `lease ${row.lease_id} (${row.slug}) of ${row.ownerName ?? row.owner ?? 'an unknown owner'}`
   return {
     verdict: 'gone',
     reason: null,

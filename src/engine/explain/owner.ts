@@ -15,6 +15,7 @@ import { findInstance, type InstanceRow } from '../../store/instances.ts'
 import { leftByFork, readInstallation } from '../../store/installation.ts'
 import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { ledgerByRef, type LedgerRow } from '../../store/ledger.ts'
+import { withOwnerNames } from '../../store/owner-names.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { listStops, type StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
@@ -29,7 +30,7 @@ export interface Owner {
   instance: InstanceRow | null
   lease: LeaseRow | null
   /** The summary that remains after the instance and lease are compacted. */
-  compacted: CompactedRow | null
+  compacted: (CompactedRow & { ownerName?: string }) | null
   /** Oldest first. */
   attempts: AttemptRow[]
   removals: RemovalRow[]
@@ -110,7 +111,8 @@ export const loadOwner = async (session: Session, ref: string, now: number): Pro
     session,
     removals.map((row) => row.id),
   )
-  const compacted = instance === null ? ((await compactedByRef(session, ref)) ?? null) : null
+  const summary = instance === null ? await compactedByRef(session, ref) : undefined
+  const [compacted = null] = await withOwnerNames(session, summary ? [summary] : [])
   const provider = instance?.provider ?? lease?.provider ?? compacted?.provider ?? ''
   const keys = attempts.flatMap((row) => keyOfAttempt(provider, row) ?? [])
   // A hold on any member, such as a disk, blocks its removal.

@@ -263,7 +263,8 @@ const requireRoom = async (tx: Tx, { caps }: EngineContext, actor: Actor, projec
     provisioning: row.state === 'provisioning',
     endsAt: row.expires_at,
   }))
-  const refusal = admit(live, caps, project, ownerOf(actor), tx.now)
+  const owner = ownerOf(actor)
+  const refusal = admit(live, caps, project, owner, tx.now, (await ownerNameOf(tx, owner)) ?? owner)
   if (refusal !== null) throw refusal
 }
 

@@ -8,6 +8,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { ReceiptRecordView, ReceiptView } from '../../model/wire/audit.ts'
 import { recordsOfRemovals, tornOfRefs, type TornOfRef } from '../../store/audit.ts'
 import { rowsIn } from '../../store/bulk.ts'
+import { ownerNameOf } from '../../store/owner-names.ts'
 import type { Session } from '../../store/store.ts'
 import { requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -50,6 +51,13 @@ const receiptsOf = async (session: Session, { asked, all }: RequestedRemovals): 
       sweeps,
     }),
   )
+}
+
+const addCreatorNames = async (session: Session, removals: ReceiptView['removals']): Promise<void> => {
+  for (const approval of removals.flatMap(({ found }) => found?.planApproval ?? [])) {
+    const name = await ownerNameOf(session, approval.madeBy)
+    if (name !== null) approval.madeByName = name
+  }
 }
 
 const isUnaltered = ({ chain }: ReceiptRecordView): boolean => chain === 'verified' || chain === 'unsealed'
@@ -114,6 +122,7 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
         `no receipt found for "${key}", or this token cannot read it; specify a removal, lease, instance, ref or provider/location/native-id`,
       )
     const removals = await receiptsOf(session, asked)
+    await addCreatorNames(session, removals)
     const issued = (await rowsIn(session, 'ledger', 'ref', [...asked.refs])).map((row) => row.issued_at)
     const range = { project: asked.project, refs: asked.refs, since: issued.length === 0 ? 0 : Math.min(...issued) }
     const torn = await tornOfRefs(session, range)

@@ -41,12 +41,13 @@ export const admit = (
   project: string,
   owner: string,
   now: number,
+  ownerName: string = owner,
 ): LeaseholdError | null => {
   const mine = live.filter((lease) => lease.owner === owner)
   const checks: [keyof AdmissionCaps, readonly LiveLease[], string][] = [
-    ['leasesPerOwner', mine, `${owner} has`],
+    ['leasesPerOwner', mine, `${ownerName} has`],
     ['leasesPerProject', live, `project "${project}" has`],
-    ['createsPerOwner', mine.filter((lease) => lease.provisioning), `${owner} has`],
+    ['createsPerOwner', mine.filter((lease) => lease.provisioning), `${ownerName} has`],
     ['createsPerProject', live.filter((lease) => lease.provisioning), `project "${project}" has`],
   ]
   for (const [name, counted, who] of checks) {

@@ -113,7 +113,7 @@ export interface ReceiptFoundView {
   planID: string | null
   planSize: number | null
   /** Who approved the plan and who made it. Null if it needed no approval, or this was not recorded. */
-  planApproval: { approvedBy: string; approvedAt: string; reason: string | null; madeBy: string } | null
+  planApproval: { approvedBy: string; approvedAt: string; reason: string | null; madeBy: string; madeByName?: string } | null
   proofs: { resource: string; attemptID: string; by: string; text: string }[]
   facts: { fact: string; source: string; at: string | null }[]
 }

@@ -53,6 +53,12 @@ const namedView = async (session: Session, row: PlanRow): Promise<PlanView> => {
   return { ...view(row), ...(madeByName === null ? {} : { madeByName }) }
 }
 
+const namedViews = async (session: Session, rows: readonly PlanRow[]): Promise<PlanView[]> => {
+  const views: PlanView[] = []
+  for (const row of rows) views.push(await namedView(session, row))
+  return views
+}
+
 export const planNotFound = (key: string): LeaseholdError =>
   new LeaseholdError('not_found', `no plan "${key}" exists, or this token cannot read it; "leasehold plans" lists them`)
 
@@ -97,7 +103,8 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
       return planById(tx, id)
     })
   })
-  return made.flatMap((row) => (row ? [view(row)] : []))
+  const rows = made.flatMap((row) => (row ? [row] : []))
+  return context.store.read((session) => namedViews(session, rows))
 }
 
 export const listPlans = async (
@@ -109,9 +116,7 @@ export const listPlans = async (
   return context.store.read(async (session) => {
     const project = await requireKnown(context, session, actor, input)
     const rows = await list(session, { project, backend: input.backend ?? null, state: input.state ?? null, limit: input.limit })
-    const views: PlanView[] = []
-    for (const row of rows) views.push(await namedView(session, row))
-    return views
+    return namedViews(session, rows)
   })
 }
 
@@ -203,5 +208,6 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
   })
   context.signals.wake('sweep')
   const warning = await stoppedText(context, approved)
-  return { ...view(approved), ...(warning === null ? {} : { warning }) }
+  const plan = await context.store.read((session) => namedView(session, approved))
+  return { ...plan, ...(warning === null ? {} : { warning }) }
 }
