@@ -197,7 +197,9 @@ export const Extend = ({ lease: { id, owner, idleTimeoutSeconds: idle, createdAt
 /** Shown only if a discard would delete something. That takes a read at the provider, which only an approver may ask for. */
 export const Discard = ({ id }: { id: string }): JSX.Element | null => {
   const mayRead = ['approver', 'admin'].includes(viewer.use()?.role ?? '')
-  const keeping = useData<{ keeping: KeepingView }>(mayRead ? at`/keeping/${id}` : null, 'once').data?.keeping
+  const { data, error } = useData<{ keeping: KeepingView }>(mayRead ? at`/keeping/${id}` : null, 'once')
+  if (error && error.code !== 'not_found') return <Notice tone="warn">Discard is unavailable: {error.message}</Notice>
+  const keeping = data?.keeping
   if (!keeping || discardRefusal(keeping) !== null) return null
   const { members, deletes = members, signs, fingerprint, isOrphan } = keeping
   return (
@@ -223,13 +225,18 @@ export const Resolve = ({ finding }: { finding: FindingView }): JSX.Element => (
   />
 )
 
-export const PlanActions = ({ plan, held }: { plan: PlanView; held: readonly string[] }): JSX.Element => {
-  const send = (verb: string) => async (reason: string) =>
-    (await call<{ plan: PlanView }>('POST', at`/plans/${plan.id}/${verb}`, { reason })).plan.warning
+/** What an approval would delete, such as `2 machines`. */
+export const pendingText = (plan: PlanView, held: readonly string[] = []): string => {
   const due = plan.removals.filter(({ target }) => plan.pending.includes(target) && !held.includes(target))
   const areMachines = due.every(({ kind }) => ['machine', 'instance', 'vm', 'server'].includes(kind))
   const groups = count(due.length, plan.provider === 'swarm' ? 'release' : areMachines ? 'machine' : 'resource')
-  const what = due.some(({ rule }) => rule.endsWith('undeclared')) ? `objects of ${groups}` : groups
+  return due.some(({ rule }) => rule.endsWith('undeclared')) ? `objects of ${groups}` : groups
+}
+
+export const PlanActions = ({ plan, held }: { plan: PlanView; held: readonly string[] }): JSX.Element => {
+  const send = (verb: string) => async (reason: string) =>
+    (await call<{ plan: PlanView }>('POST', at`/plans/${plan.id}/${verb}`, { reason })).plan.warning
+  const what = pendingText(plan, held)
   return (
     <>
       <Action

@@ -90,6 +90,8 @@ export const KeepButtons = ({
 }): JSX.Element | null => {
   const holds = useData<{ holds: HoldView[] }>(withQuery('/holds', { target: id })).data?.holds
   const verdict = explained.error?.code === 'not_found' ? 'gone' : explained.data?.explanation.verdict
+  // A retained box is deleted with Stop, and the coordinator refuses to discard it.
+  const isKept = (verdict === 'held' || verdict === 'protected') && explained.data?.explanation.reason !== 'held.retained'
   if (!holds) return null
   if (holds.length > 0)
     return (
@@ -102,7 +104,7 @@ export const KeepButtons = ({
   return (
     <>
       {verdict !== 'gone' && verdict !== 'foreign' && <AddHold type={type} id={id} />}
-      {(verdict === 'held' || verdict === 'protected') && <Discard key={explained.data?.explanation.tree.fact} id={id} />}
+      {isKept && <Discard key={explained.data?.explanation.tree.fact} id={id} />}
     </>
   )
 }

@@ -13,10 +13,23 @@ const stateOf = (plan: PlanView, held: string[], { target }: PlannedRemoval): st
   return plan.pending.includes(target) ? 'pending' : 'started'
 }
 
-const Reason = ({ removal: { why, rule, states, proof, provider } }: { removal: PlannedRemoval }): JSX.Element => (
+/** `states` has the form `KIND ID: STATE, ...; WARNING`. The orphan's own kind comes first. */
+const Resources = ({ removal: { states = '', kind } }: { removal: PlannedRemoval }): JSX.Element => {
+  const [list = '', warning] = states.split('; ')
+  const members = list.split(', ').toSorted((a, b) => Number(b.startsWith(`${kind} `)) - Number(a.startsWith(`${kind} `)))
+  return (
+    <div class="members">
+      {members.map((member) => (
+        <p>{member.replace(/: (.+)/, ' ($1)')}</p>
+      ))}
+      {warning && <strong>{sentence(warning)}</strong>}
+    </div>
+  )
+}
+
+const Reason = ({ removal: { why, rule, proof, provider } }: { removal: PlannedRemoval }): JSX.Element => (
   <>
     <p>{sentence(why ?? verdictReasons[rule as VerdictReason]?.text ?? words(rule))}</p>
-    {states && <small class="muted">Deletes {states.replaceAll(/: ([^,;]+)/g, ' ($1)')}</small>}
     <details open={provider === 'swarm'}>
       <summary>Evidence</summary>
       <ul class="facts">
@@ -37,7 +50,7 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
       title={`Plan ${shortPlanId(plan.id)}`}
       badge={plan.state}
       back={['#/review', 'Review']}
-      lead={plan.why && sentence(plan.why)}
+      lead={plan.why && sentence(plan.state === 'waiting' ? `needs approval: ${plan.why}` : plan.why)}
       actions={plan.state === 'waiting' && <PlanActions plan={plan} held={held} />}
     >
       {plan.warning && <Notice tone="warn">{sentence(plan.warning)}</Notice>}
@@ -51,9 +64,12 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
                 <small class="muted mono">{target}</small>
               </>
             ),
+            ...(plan.removals.some(({ states }) => states)
+              ? { Resources: (removal: PlannedRemoval) => <Resources removal={removal} /> }
+              : {}),
             'Why it may be deleted': (removal) => <Reason removal={removal} />,
             Deletion: (removal) => <Badge text={stateOf(plan, held, removal)} />,
-            Since: ({ firstSeenAt }) => <Time at={firstSeenAt} />,
+            'First seen': ({ firstSeenAt }) => <Time at={firstSeenAt} />,
           }}
         />
       </Card>

@@ -3,11 +3,11 @@ import type { JSX } from 'preact'
 import { findingCodes } from '../../../src/model/codes.ts'
 import type { FindingView, HoldView, PlanView, StatusView } from '../../../src/model/wire/index.ts'
 import type { RemovalView } from '../../../src/model/wire/removals.ts'
-import { Freeze, LiftFreeze, LiftHold } from '../action.tsx'
+import { Freeze, LiftFreeze, LiftHold, pendingText } from '../action.tsx'
 import { useData, withQuery } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
-import { count, sentence, shortPlanId } from '../format.ts'
+import { sentence, shortPlanId } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Load, NotFound, Notice, Page, Table, Time } from '../ui.tsx'
 
@@ -96,8 +96,7 @@ export const Review = (): JSX.Element => {
               rows={data.plans}
               columns={{
                 Plan: ({ id }) => <a href={link('plans', id)}>{shortPlanId(id)}</a>,
-                Deletes: ({ pending, backend, provider }) =>
-                  `${count(pending.length, provider === 'swarm' ? 'release' : 'machine')} on ${backend}`,
+                Deletes: (plan) => sentence(`${pendingText(plan)} on ${plan.backend}`),
                 Why: ({ why }) => why && sentence(why),
                 Since: ({ madeAt }) => <Time at={madeAt} />,
               }}
