@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { listPids, processEnvironment, processStat } from '../../src/lib/host.ts'
 import { command, output, typed } from './screen.ts'
 
-const executable = resolve(import.meta.dirname, '../../bin/leasehold')
+const fromSources = resolve(import.meta.dirname, '../../bin/leasehold')
 
 export interface Ran {
   status: number | null
@@ -57,7 +57,7 @@ const environment = (settings: Record<string, string>): Record<string, string | 
 })
 
 /** @param settings added to the folder and port settings, such as the sweep interval and mode */
-export const makeStage = async (settings: Record<string, string>): Promise<Stage> => {
+export const makeStage = async (settings: Record<string, string>, executable: string = fromSources): Promise<Stage> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-demo-'))
   const data = join(folder, 'data')
   mkdirSync(data, { mode: 0o700 })

@@ -51,7 +51,12 @@ export const checkLooks = async (page, name) => {
   for (const [look, [width, theme]] of Object.entries(looks).toReversed()) {
     await page.setViewportSize({ width, height: 800 })
     await page.evaluate((chosen) => void (document.documentElement.dataset.theme = chosen), theme)
-    const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'] }))
+    // The dark theme changes only colours.
+    const rules = theme === 'dark' ? { runOnly: ['color-contrast', 'link-in-text-block'] } : {}
+    const violations = await page.evaluate(async (options) => (await window.axe.run(options)).violations, {
+      ...rules,
+      resultTypes: ['violations'],
+    })
     for (const { id, impact, nodes } of violations) if (/serious|critical/.test(impact)) found.push(`${look}: ${id} at ${nodes[0].html}`)
     const overflows = () => [...document.querySelectorAll('html, .card')].some((one) => one.scrollWidth > one.clientWidth)
     if (await page.evaluate(overflows)) found.push(`${look}: content is wider than its box`)

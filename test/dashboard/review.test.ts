@@ -4,6 +4,7 @@ import { addForgotten, dashboardSettings, populate, prepare } from '../../script
 import { mute } from '../../scripts/demo/screen.ts'
 import { makeStage } from '../../scripts/demo/stage.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
+import { executable } from '../support/coordinator.ts'
 import { patience, until } from '../support/until.ts'
 import { browserSuite, checkLooks, useBrowser } from './browser.ts'
 
@@ -14,7 +15,7 @@ browserSuite('the dashboard', () => {
   const open = useBrowser()
   beforeAll(async () => {
     mute()
-    stage = await makeStage(dashboardSettings)
+    stage = await makeStage(dashboardSettings, executable)
     stopSwarm = await prepare(stage)
     await stage.serve()
     await addForgotten(stage)
@@ -23,8 +24,8 @@ browserSuite('the dashboard', () => {
   afterAll(async () => (await stage?.clear(), stopSwarm?.()))
 
   const newLink = async (...flags) => JSON.parse((await stage.run('dashboard', '--json', ...flags)).out).url
-  const signIn = async (...flags) => {
-    const opened = await open(await newLink(...flags))
+  const signIn = async (link?) => {
+    const opened = await open(link ?? `http://127.0.0.1:${stage.port}/${(await stage.ask('/v1/sign-in-links', {})).fragment}`)
     await opened.page.getByRole('heading', { name: 'Overview' }).waitFor()
     return opened
   }
@@ -162,6 +163,7 @@ browserSuite('the dashboard', () => {
     const { cloudID } = await first('leases?search=deploy-test')
     const row = await page.getByRole('row', { name: /deploy-test/ }).innerText()
     expect(row).toMatch(new RegExp(`Duplicate.*Lease deploy-test.* uses ${cloudID}, which is not affected`))
+    expect(row).toMatch(/machine \S+ \(running\)\n+disk /)
     expect(row).not.toContain('busy')
     await confirm(page, 'Approve, delete 2 machines', 'both are leaks')
     await go(page, orphan)
@@ -239,7 +241,11 @@ browserSuite('the dashboard', () => {
     cloud.attach({ member: disk.id, target: lease.cloudID, onEnd: 'keep' })
     await stage.ask(`/v1/leases/${lease.id}/release`, {})
     await until(async () => (await stage.ask(`/v1/leases/${lease.id}`)).lease.cleanup.remaining?.length === 1, 'only the disk remains')
+    await page.route('**/keeping/*', (call) => call.fulfill({ status: 503, json: { error: 'backend_unavailable', message: 'no answer' } }))
     await go(page, `resources/${encodeURIComponent(`simulated/${disk.location}/${disk.id}`)}`)
+    await page.getByText('Discard is unavailable: no answer').waitFor()
+    await page.unrouteAll()
+    await page.reload()
     const buttons = () => page.locator('.page-head button').allInnerTexts()
     await expect.poll(buttons).toEqual(['Hold, block deletion', 'Discard, delete 1 resource'])
     expect(await checkLooks(page, 'kept-disk')).toEqual([])
@@ -271,7 +277,7 @@ browserSuite('the dashboard', () => {
   })
 
   it('shows new events without a reload, and a banner while the connection is lost', async () => {
-    const { page } = await signIn('--read-only')
+    const { page } = await signIn(await newLink('--read-only'))
     await go(page, 'events')
     await stage.ask('/v1/tokens', { name: 'newcomer', role: 'user' })
     await page.getByText('token newcomer').waitFor()
