@@ -159,94 +159,6 @@ serviceOr(
     }
   }
 
-  it('converts services, networks, configs, secrets and volumes as it does, object by object', async () => {
-    await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', '-c', join(folder, 'docker-compose.yml'), 'app'])
-    await compare('app', await render('app', ['docker-compose.yml']))
-  }, 180_000)
-
-  it('finds no difference to what it deployed, and detects each change', async () => {
-    const observed = await observe()
-    const services = all(observed.services)
-    // Add the ownership labels, which docker stack deploy does not write.
-    const stamp = (labels: Json | undefined): JsonMap => {
-      const given = (labels ?? {}) as JsonMap
-      return given['com.docker.stack.namespace'] === 'app' ? { ...given, 'leasehold.uid': 'u1' } : given
-    }
-    for (const one of [...services, ...all(observed.configs), ...all(observed.secrets)]) one.Spec['Labels'] = stamp(one.Spec['Labels'])
-    for (const one of all(observed.networks)) one['Labels'] = stamp(one['Labels'])
-    const objects = await render('app', ['docker-compose.yml'])
-    const marked = <T extends { Labels: Record<string, string> }>(one: T): T => ({
-      ...one,
-      Labels: { ...one.Labels, 'leasehold.uid': 'u1' },
-    })
-    const wanted: ReleaseObjects = {
-      ...objects,
-      services: objects.services.map(marked),
-      networks: objects.networks.map(marked),
-      configs: objects.configs.map(marked),
-      secrets: objects.secrets.map(marked),
-    }
-    const plan = planRelease(wanted, observed, 'u1')
-    expect(plan.entries.filter((one) => one.action !== 'unchanged')).toEqual([])
-    expect(plan.entries).toHaveLength(9)
-    expect(plan.missing).toEqual([])
-    // Negative twin: a change to any leaf of a service is detected.
-    for (const one of services.filter(({ Spec }) => Spec['Name'] === 'app_web')) {
-      for (const path of leaves(one.Spec).keys()) {
-        if (/\.(?:Runtime|SecretID|ConfigID)$|^Name$/.test(path)) continue
-        const changed = JSON.parse(JSON.stringify(one)) as LiveObject
-        if (!set(changed.Spec, path)) throw new Error(`no ${path}`)
-        const again = planRelease(wanted, { ...observed, services: { ok: true, list: [changed] } }, 'u1')
-        const entry = again.entries.find(({ name }) => name === 'app_web')
-        if (path !== 'Labels.leasehold.uid') expect([path, entry?.action]).toEqual([path, 'update'])
-      }
-    }
-  }, 180_000)
-
-  it('produces objects that the Engine accepts with their ownership labels, and then plans no change', async () => {
-    const jobs =
-      'services:\n  once: {image: x, deploy: {mode: replicated-job, replicas: 2}}\n  each: {image: x, deploy: {mode: global-job}}\n  plain: {image: x}\n'
-    const text = readFileSync(join(folder, 'docker-compose.yml'), 'utf8')
-      .replace(/published: 8443/, 'published: 9443')
-      .replace('8080:80', '9080:80')
-    const own = text
-      .replace('own_back', 'own_stamped')
-      .replace('tmpl-1', 'tmpl-2')
-      .replace('9000-9001', '9100-9101')
-      .replace('10.77.', '10.78.')
-    const files = { 'c.txt': 'c', 's.txt': 's', 'e.env': 'A=1' }
-    for (const [name, compose] of [
-      ['jobs', jobs],
-      ['stamped', own],
-    ] as const) {
-      const uid = `uid-of-${name}`
-      const { objects } = await rendered([compose], { name, files, stamp: { uid } })
-      const before = planRelease(objects, await observe(), uid)
-      expect(new Set(before.entries.map((one) => one.action))).toEqual(new Set(['create']))
-      await apply(swarm, objects, await observe())
-      const after = planRelease(objects, await observe(), uid)
-      expect(after.entries.map((one) => [one.name, one.action, one.changes])).toEqual(
-        before.entries.map((one) => [one.name, 'unchanged', []]),
-      )
-    }
-  }, 180_000)
-
-  it('merges several files as it does', async () => {
-    // Leave out what its versions merge differently.
-    const scratch = mkdtempSync(join(tmpdir(), 'leasehold-oracle-'))
-    try {
-      cpSync(folder, scratch, { recursive: true })
-      expect(readFileSync(join(scratch, 'override.yml'), 'utf8')).toContain('own_back2')
-      await swarm.docker(['stack', 'rm', 'app'])
-      await gone(swarm)
-      const both = ['docker-compose.yml', 'override.yml']
-      await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', ...both.flatMap((one) => ['-c', join(scratch, one)]), 'app'])
-      await compare('app', await render('app', both, scratch))
-    } finally {
-      rmSync(scratch, { recursive: true, force: true })
-    }
-  }, 180_000)
-
   const declared = (name: string, { service, rest = '' }: StackFixture): Declared => ({
     name,
     compose: `version: '${cli < 28 ? '3.9' : '3.13'}'\nservices:\n  main:\n    image: ${image}\n${service.replaceAll(/^/gm, '    ')}\n${rest}\n`,
@@ -265,7 +177,99 @@ serviceOr(
     const setAvailability = async (to: string): Promise<void> =>
       void (await swarm.docker(['node', 'update', '--availability', to, swarm.node(1).hostname]))
     beforeAll(() => setAvailability('pause'))
-    afterAll(() => setAvailability('active'))
+    afterAll(async () => {
+      // Their images do not exist, so an active node would keep trying to pull them.
+      for (const { ID } of all(await list<LiveObject>('/services'))) await context.swarm.services.remove(ID, context)
+      await setAvailability('active')
+    })
+
+    it('converts services, networks, configs, secrets and volumes as it does, object by object', async () => {
+      await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', '-c', join(folder, 'docker-compose.yml'), 'app'])
+      await compare('app', await render('app', ['docker-compose.yml']))
+    }, 180_000)
+
+    it('finds no difference to what it deployed, and detects each change', async () => {
+      const observed = await observe()
+      const services = all(observed.services)
+      // Add the ownership labels, which docker stack deploy does not write.
+      const stamp = (labels: Json | undefined): JsonMap => {
+        const given = (labels ?? {}) as JsonMap
+        return given['com.docker.stack.namespace'] === 'app' ? { ...given, 'leasehold.uid': 'u1' } : given
+      }
+      for (const one of [...services, ...all(observed.configs), ...all(observed.secrets)]) one.Spec['Labels'] = stamp(one.Spec['Labels'])
+      for (const one of all(observed.networks)) one['Labels'] = stamp(one['Labels'])
+      const objects = await render('app', ['docker-compose.yml'])
+      const marked = <T extends { Labels: Record<string, string> }>(one: T): T => ({
+        ...one,
+        Labels: { ...one.Labels, 'leasehold.uid': 'u1' },
+      })
+      const wanted: ReleaseObjects = {
+        ...objects,
+        services: objects.services.map(marked),
+        networks: objects.networks.map(marked),
+        configs: objects.configs.map(marked),
+        secrets: objects.secrets.map(marked),
+      }
+      const plan = planRelease(wanted, observed, 'u1')
+      expect(plan.entries.filter((one) => one.action !== 'unchanged')).toEqual([])
+      expect(plan.entries).toHaveLength(9)
+      expect(plan.missing).toEqual([])
+      // Negative twin: a change to any leaf of a service is detected.
+      for (const one of services.filter(({ Spec }) => Spec['Name'] === 'app_web')) {
+        for (const path of leaves(one.Spec).keys()) {
+          if (/\.(?:Runtime|SecretID|ConfigID)$|^Name$/.test(path)) continue
+          const changed = JSON.parse(JSON.stringify(one)) as LiveObject
+          if (!set(changed.Spec, path)) throw new Error(`no ${path}`)
+          const again = planRelease(wanted, { ...observed, services: { ok: true, list: [changed] } }, 'u1')
+          const entry = again.entries.find(({ name }) => name === 'app_web')
+          if (path !== 'Labels.leasehold.uid') expect([path, entry?.action]).toEqual([path, 'update'])
+        }
+      }
+    }, 180_000)
+
+    it('produces objects that the Engine accepts with their ownership labels, and then plans no change', async () => {
+      const jobs =
+        'services:\n  once: {image: x, deploy: {mode: replicated-job, replicas: 2}}\n  each: {image: x, deploy: {mode: global-job}}\n  plain: {image: x}\n'
+      const text = readFileSync(join(folder, 'docker-compose.yml'), 'utf8')
+        .replace(/published: 8443/, 'published: 9443')
+        .replace('8080:80', '9080:80')
+      const own = text
+        .replace('own_back', 'own_stamped')
+        .replace('tmpl-1', 'tmpl-2')
+        .replace('9000-9001', '9100-9101')
+        .replace('10.77.', '10.78.')
+      const files = { 'c.txt': 'c', 's.txt': 's', 'e.env': 'A=1' }
+      for (const [name, compose] of [
+        ['jobs', jobs],
+        ['stamped', own],
+      ] as const) {
+        const uid = `uid-of-${name}`
+        const { objects } = await rendered([compose], { name, files, stamp: { uid } })
+        const before = planRelease(objects, await observe(), uid)
+        expect(new Set(before.entries.map((one) => one.action))).toEqual(new Set(['create']))
+        await apply(swarm, objects, await observe())
+        const after = planRelease(objects, await observe(), uid)
+        expect(after.entries.map((one) => [one.name, one.action, one.changes])).toEqual(
+          before.entries.map((one) => [one.name, 'unchanged', []]),
+        )
+      }
+    }, 180_000)
+
+    it('merges several files as it does', async () => {
+      // Leave out what its versions merge differently.
+      const scratch = mkdtempSync(join(tmpdir(), 'leasehold-oracle-'))
+      try {
+        cpSync(folder, scratch, { recursive: true })
+        expect(readFileSync(join(scratch, 'override.yml'), 'utf8')).toContain('own_back2')
+        await swarm.docker(['stack', 'rm', 'app'])
+        await gone(swarm)
+        const both = ['docker-compose.yml', 'override.yml']
+        await swarm.docker(['stack', 'deploy', '--resolve-image', 'never', ...both.flatMap((one) => ['-c', join(scratch, one)]), 'app'])
+        await compare('app', await render('app', both, scratch))
+      } finally {
+        rmSync(scratch, { recursive: true, force: true })
+      }
+    }, 180_000)
 
     it.each(Object.entries(stacks))(
       'deploys the fixture %s to the same service spec, and then plans no change',

@@ -1,4 +1,5 @@
 /** A second stack file is refused with nothing changed, or applied whole with only the planned restarts: on the fake Swarm and a real one. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { createEngineClient } from '../../../src/lib/docker/client.ts'
 import { serviceSpec } from '../../../src/prune/apply/specs.ts'
@@ -22,7 +23,7 @@ const stateOf = async (context) => {
 
 /** Waits until the declared services are healthy. @returns the ids of the wanted tasks, by service */
 const settledTasks = async (context, declared): Promise<Record<string, string[]>> => {
-  const isHealthy = async () => (await planTest(context, declared)).health.health === 'healthy'
+  const isHealthy = async () => (await planTest(context, declared)).health.health === 'healthy' || sleep(200, false)
   await until(isHealthy, `${declared.name} is healthy`, 60_000)
   const tasks = (await context.swarm.tasks({}, context)).objects.filter((one) => one.desiredState === 'running')
   const services = await listed(context, 'services')
@@ -82,10 +83,11 @@ const forcedUpdate = async (context, edit) => {
 }
 
 describe('on the fake Swarm', () => {
-  it('300 random pairs of stack files are applied whole or not at all', async () => {
+  it('random pairs of stack files are applied whole or not at all', async () => {
+    const count = tier === 'release' ? 300 : 60
     const outcomes = { applied: 0, refused: 0 }
-    for (const pair of stackPairs('app:1', 300)) outcomes[await checkPair(await testContext(new FakeSwarm().engine), pair)]++
-    expect(Math.min(outcomes.applied, outcomes.refused)).toBeGreaterThan(80)
+    for (const pair of stackPairs('app:1', count)) outcomes[await checkPair(await testContext(new FakeSwarm().engine), pair)]++
+    expect(Math.min(outcomes.applied, outcomes.refused)).toBeGreaterThan((count * 4) / 15)
   })
 
   it.each(Object.entries(rejectedEdits))('the plan refuses %s, and names the service and the rule', async (_name, [edit, reason]) => {

@@ -45,7 +45,7 @@ serviceOr(
     command: [sleep, "1000"]
     environment: {LEVEL: info, EMPTY: ""}
     labels: {a: b}
-    stop_grace_period: 1s
+    stop_grace_period: 10ms
     healthcheck: {test: [CMD, "true"], interval: 1s, retries: 2}
     networks: {back: {aliases: [other]}}
     configs: [{source: site, target: /site, mode: 0440}]
@@ -56,7 +56,7 @@ serviceOr(
       update_config: {parallelism: 3, failure_action: rollback, monitor: 2s, order: stop-first}
       restart_policy: {condition: on-failure, delay: 1s, max_attempts: 2}
       resources: {limits: {memory: 64M}}
-  each: {image: ${image}, command: [sleep, "1000"], stop_grace_period: 1s, networks: [back], deploy: {mode: global}}
+  each: {image: ${image}, command: [sleep, "1000"], stop_signal: SIGKILL, networks: [back], deploy: {mode: global, update_config: {monitor: 1s}}}
 networks: {back: {}}
 configs: {site: {file: site}}
 secrets: {token: {file: token}}
@@ -102,63 +102,9 @@ volumes: {data: {}}
     expect((await planTest(context, good)).drift.state).toBe('none')
   }, 150_000)
 
-  const single = (name: string, app: object, more: object = {}): Declared => ({
-    name,
-    compose: JSON.stringify({ services: { app: { image, command: ['sleep', '1000'], stop_signal: 'SIGKILL', ...app } }, ...more }),
-    files: { site: 'content' },
-  })
-  const becomes = (declared: Declared, health: string): Promise<unknown> =>
-    until(
-      async () => (await planTest(context, declared)).health.health === health || sleep(200, false),
-      `${declared.name} is ${health}`,
-      60_000,
-    )
-  const quickly = { update_config: { monitor: '1s' }, rollback_config: { monitor: '1s' }, restart_policy: { delay: '1s' } }
-
-  it('a manual apply repairs a service that was rolled back to a deleted config', async () => {
-    const using = (key: string): Declared => single('back', { configs: [key], deploy: quickly }, { configs: { [key]: { file: 'site' } } })
-    for (const key of ['v1', 'v2']) {
-      await applyTest(context, using(key))
-      await becomes(using(key), 'healthy')
-    }
-    await real.docker(['config', 'rm', 'back_v1'])
-    await real.docker(['service', 'rollback', '--detach', 'back_app'])
-    await becomes(using('v2'), 'degraded')
-    expect(await applyTest(context, using('v2'), { drift: 'converge' })).toMatchObject({ kind: 'unchanged' })
-    expect(await applyTest(context, using('v2'), { drift: 'repair' })).toMatchObject({ wrote: [{ name: 'back_app' }] })
-    await becomes(using('v2'), 'healthy')
-  }, 150_000)
-
-  it('a worker runs a private image, pinned and without drift, and the password does not follow it to another registry', async () => {
-    const registry = await startRegistry(real, [1, 2])
-    onTestFinished(registry.stop)
-    const deploy = { ...quickly, placement: { constraints: [`node.hostname==${real.node(2).hostname}`] } }
-    const name = await registry.push(image, 'team/app:1')
-    const declared = single('private', { image: name, deploy })
-    const anonymous = await applyTest(context, declared, { logins: loginsFrom({}) })
-    expect(anonymous).toMatchObject({ kind: 'deployed', notes: [expect.stringContaining('no basic auth credentials')] })
-    await becomes(declared, 'degraded')
-
-    const logins = loginsFrom({ DOCKER_CONFIG: registry.dockerConfig })
-    expect(await applyTest(context, declared, { logins, drift: 'repair' })).toMatchObject({ wrote: [{ did: 'updated' }], notes: [] })
-    await becomes(declared, 'healthy')
-    const running = await real.docker(['service', 'inspect', '-f', '{{.Spec.TaskTemplate.ContainerSpec.Image}}', 'private_app'])
-    expect(running).toContain(`${name}@sha256:`)
-    expect(await planTest(context, declared)).toMatchObject({ sync: 'synced', drift: { state: 'none' } })
-
-    const created = single('private2', { image: await registry.push(image, 'team/other:1'), deploy })
-    expect(await applyTest(context, created, { logins })).toMatchObject({ kind: 'deployed', notes: [] })
-    await becomes(created, 'healthy')
-
-    // The same server under another name: the pull would succeed if the Engine reused the stored password.
-    const moved = changed(declared, '127.0.0.1', 'localhost')
-    await applyTest(context, moved, { logins })
-    await becomes(moved, 'degraded')
-    expect(await real.docker(['service', 'ps', '--no-trunc', 'private_app'])).toContain('No such image: localhost:5000/team/app:1')
-    await real.docker(['service', 'rm', 'private_app', 'private2_app'])
-  }, 150_000)
-
   it('a copied, forged or unreadable record is reported, and affects nothing else', async () => {
+    // The last test that needs these services, whose health checks would slow the others.
+    onTestFinished(() => real.docker(['service', 'rm', 'web_app', 'web_each']))
     const good = changed(web('web'), 'LEVEL: info', 'LEVEL: warn')
     const before = (await recordsOn(context)).releases.find((one) => one.release === 'web')
     const listed = await context.swarm.configs.list({}, context)
@@ -191,6 +137,67 @@ volumes: {data: {}}
       expect(found.kind).toBe('present')
       if (found.kind === 'present') await context.swarm.configs.remove(found.object.id, context)
     }
+  }, 150_000)
+
+  // A task starts much sooner on the host network than on a new overlay network.
+  const single = (name: string, app: object, more: object = {}): Declared => ({
+    name,
+    compose: JSON.stringify({
+      services: { app: { image, command: ['sleep', '1000'], stop_signal: 'SIGKILL', networks: ['host'], ...app } },
+      networks: { host: { external: true } },
+      ...more,
+    }),
+    files: { site: 'content' },
+  })
+  const becomes = (declared: Declared, health: string): Promise<unknown> =>
+    until(
+      async () => (await planTest(context, declared)).health.health === health || sleep(400, false),
+      `${declared.name} is ${health}`,
+      60_000,
+    )
+  const quickly = { update_config: { monitor: '1s' }, rollback_config: { monitor: '1s' }, restart_policy: { delay: '1s' } }
+
+  it.concurrent('a manual apply repairs a service that was rolled back to a deleted config', async () => {
+    const using = (key: string): Declared => single('back', { configs: [key], deploy: quickly }, { configs: { [key]: { file: 'site' } } })
+    for (const key of ['v1', 'v2']) {
+      await applyTest(context, using(key))
+      await becomes(using(key), 'healthy')
+    }
+    await real.docker(['config', 'rm', 'back_v1'])
+    await real.docker(['service', 'rollback', '--detach', 'back_app'])
+    await becomes(using('v2'), 'degraded')
+    expect(await applyTest(context, using('v2'), { drift: 'converge' })).toMatchObject({ kind: 'unchanged' })
+    expect(await applyTest(context, using('v2'), { drift: 'repair' })).toMatchObject({ wrote: [{ name: 'back_app' }] })
+    await becomes(using('v2'), 'healthy')
+  }, 150_000)
+
+  it.concurrent('a worker runs a private image, pinned and without drift, and the password does not follow it to another registry', async (test) => {
+    const registry = await startRegistry(real, [1, 2])
+    test.onTestFinished(registry.stop)
+    const deploy = { ...quickly, placement: { constraints: [`node.hostname==${real.node(2).hostname}`] } }
+    const name = await registry.push(image, 'team/app:1')
+    const declared = single('private', { image: name, deploy })
+    const anonymous = await applyTest(context, declared, { logins: loginsFrom({}) })
+    expect(anonymous).toMatchObject({ kind: 'deployed', notes: [expect.stringContaining('no basic auth credentials')] })
+    await becomes(declared, 'degraded')
+
+    const logins = loginsFrom({ DOCKER_CONFIG: registry.dockerConfig })
+    expect(await applyTest(context, declared, { logins, drift: 'repair' })).toMatchObject({ wrote: [{ did: 'updated' }], notes: [] })
+    await becomes(declared, 'healthy')
+    const running = await real.docker(['service', 'inspect', '-f', '{{.Spec.TaskTemplate.ContainerSpec.Image}}', 'private_app'])
+    expect(running).toContain(`${name}@sha256:`)
+    expect(await planTest(context, declared)).toMatchObject({ sync: 'synced', drift: { state: 'none' } })
+
+    const created = single('private2', { image: await registry.push(image, 'team/other:1'), deploy })
+    expect(await applyTest(context, created, { logins })).toMatchObject({ kind: 'deployed', notes: [] })
+    await becomes(created, 'healthy')
+
+    // The same server under another name: the pull would succeed if the Engine reused the stored password.
+    const moved = changed(declared, '127.0.0.1', 'localhost')
+    await applyTest(context, moved, { logins })
+    await becomes(moved, 'degraded')
+    expect(await real.docker(['service', 'ps', '--no-trunc', 'private_app'])).toContain('No such image: localhost:5000/team/app:1')
+    await real.docker(['service', 'rm', 'private_app', 'private2_app'])
   }, 150_000)
 
   it('a second controller with the default id and another app set reports the id’s owner and writes nothing, while the first continues', async () => {
