@@ -178,6 +178,8 @@ const runningCounted = async ({ database, cloud, watch }: World): Promise<void> 
 
 export const judgeEnd = async (world: World): Promise<void> => {
   const { database, cloud, watch } = world
+  // With wrong times a world never settles, which takes thousands of leaps to find out.
+  timesOf(world)
   const settled = await settle(world)
   const says = (invariant: string, what: string): void => void watch.violations.push({ invariant, what })
   const ledger = new Set(database.rows<{ ref: string }>('select ref from ledger').map((row) => row.ref))

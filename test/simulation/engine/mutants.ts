@@ -192,7 +192,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'explain',
     who: 'explains a hold without its end',
-    seed: 36,
+    seed: 445,
     mutant: {
       explain: (context) => ({ ...context, store: rowsAs(/from "holds"/, (row) => ({ ...row, until_at: null })).store!(context.store) }),
     },
