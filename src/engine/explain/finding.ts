@@ -83,7 +83,7 @@ const textOf = (value: unknown): string => (typeof value === 'string' ? value : 
 
 const evidenceNodes = (row: FindingRow): ExplanationNode[] =>
   Object.entries(JSON.parse(row.evidence) as Record<string, unknown>)
-    .filter(([key]) => !['verdict', 'judgedAt', 'members', 'token', 'why', 'error'].includes(key))
+    .filter(([key]) => !['verdict', 'judgedAt', 'members', 'token', 'why', 'error', 'isRetagged'].includes(key))
     .map(([key, value]) => {
       const factNode = (text: string): ExplanationNode => node('finding', row.last_seen_at, text)
       if (!Array.isArray(value)) return factNode(`${key}: ${textOf(value)}`)
@@ -179,6 +179,12 @@ const outlookOf = (row: FindingRow): Outlook | undefined => {
     : undefined
 }
 
+/** No sweep deletes an orphan whose ownership tags were changed. */
+const retaggedOutlook = ({ message }: FindingRow): Outlook => ({
+  result: `Will not be deleted automatically: ${message}.`,
+  next: outlooks.contradiction.next,
+})
+
 const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly Blocker[]): Explained => {
   const { verdict, change } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', change: 'resolving the finding' }
   const text = `${row.message} (${findingCodes[row.code as FindingCode] ?? row.code})`
@@ -197,7 +203,7 @@ const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undef
 }
 
 export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Explained> => {
-  const evidence = JSON.parse(row.evidence) as { ref?: string; removal?: string }
+  const evidence = JSON.parse(row.evidence) as { ref?: string; removal?: string; isRetagged?: boolean }
   const ref = row.ref ?? (evidence.removal === undefined ? undefined : evidence.ref)
   const owner = ref === undefined ? undefined : await loadOwner(session, ref, now)
   const mine = owner?.project === row.project ? owner : undefined
@@ -234,7 +240,8 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   }
   const kept = verdict.reason === 'protected.keep' && mine?.lease?.keep === 1 ? ` Lease ${mine.lease.id} was created with --keep.` : ''
   const tree = { ...verdictTree, fact: `${verdictTree.fact}${kept}`, children: [...verdictTree.children, ...around] }
-  const answer = explanationOf(row, { ...explained, tree, verdict: verdict.kind, reason: verdict.reason })
+  const outlook = evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : explained.outlook
+  const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && isOwn && members.some(({ kind }) => kind === scene.provider?.ownerKind)
   const isPostponed = stops.length > 0 || (attempt?.backstop === 'moved' && verdict.kind === 'protected') || attempt?.power != null
   const orphan = verdict.kind === 'orphan' ? row.target_id : undefined

@@ -247,23 +247,23 @@ const recordContradiction = async (
 }
 
 /** Keeps the verdict, and adds to its facts why the finding is still open. */
-const withWhy = (row: FindingRow, why: string, now: number): Record<string, unknown> => {
+const withWhy = (row: FindingRow, { why, hidden }: Recheck, now: number): Record<string, unknown> => {
   const before = JSON.parse(row.evidence) as { verdict?: { facts: Fact[] }; unlisted?: string }
   const facts = before.verdict?.facts.filter((one) => one.fact !== before.unlisted) ?? []
   const verdict = before.verdict && { verdict: { ...before.verdict, facts: [...facts, fact('listing', now, why)] } }
-  return { ...before, ...verdict, unlisted: why }
+  return { ...before, ...verdict, unlisted: why, isRetagged: !hidden }
 }
 
 /** Keeps the finding of an unlisted resource open, with the reason. Its quarantine restarts with the next listing that shows it. */
-const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: Recheck): Promise<void> =>
+const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> =>
   reportFinding(tx, {
     code: row.code as FindingCode,
     project: row.project,
     scope: row.scope,
     target: { type: row.target_type, id: row.target_id, name: row.target_name },
-    message: why,
-    evidence: withWhy(row, why, tx.now),
-    fingerprint: sha256(why),
+    message: recheck.why,
+    evidence: withWhy(row, recheck, tx.now),
+    fingerprint: sha256(recheck.why),
     sweep: {
       backend: sweep.work.backend.name,
       ref: row.ref,
@@ -276,14 +276,14 @@ const recordUnlisted = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: R
   })
 
 /** A listing that hides a member classifies only part of the group, so the finding and its quarantine stay unchanged. */
-const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, { why }: Recheck): Promise<void> =>
+const recordHidden = (tx: Tx, sweep: SweepContext, row: FindingRow, recheck: Recheck): Promise<void> =>
   reportFinding(tx, {
     code: row.code as FindingCode,
     project: row.project,
     scope: row.scope,
     target: { type: row.target_type, id: row.target_id, name: row.target_name },
     message: row.message,
-    evidence: withWhy(row, why, tx.now),
+    evidence: withWhy(row, recheck, tx.now),
     fingerprint: row.fingerprint,
     sweep: {
       backend: sweep.work.backend.name,

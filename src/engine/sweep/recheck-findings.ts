@@ -5,10 +5,11 @@
  */
 import { sql } from 'kysely'
 import { withDeadline } from '../../lib/deadline.ts'
-import { errorText } from '../../lib/redact.ts'
+import { errorText, redact } from '../../lib/redact.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { Inventory } from '../../model/sweep/inventory.ts'
 import { reasonOf } from '../../model/sweep/verdict-reasons.ts'
+import type { OwnershipTags } from '../../providers/contract.ts'
 import { among } from '../../store/bulk.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
@@ -65,14 +66,16 @@ const isManaged = (row: FindingRow, member: Member, records: Records): boolean =
 
 const nameOf = ({ kind = 'resource', nativeId = '?' }: Member): string => `${kind} ${nativeId}`
 
+type Tags = Pick<OwnershipTags, 'ref' | 'installation'>
+
+/** The changed tag that keeps a resource from being listed as managed. Null: the listing should have shown it. */
+const tagChange = ({ ref, installation }: Tags, own: Tags): string | null => {
+  if (ref !== own.ref) return ref === null ? 'without its ref tag' : `with the ref ${ref}, which is not its own`
+  return installation === null || installation === own.installation ? null : `with the tag of installation ${redact(installation)}`
+}
+
 /** Null: the resource is gone, or another one has its name. */
-const readOne = async (
-  work: SweepWork,
-  scope: string,
-  ref: string | null,
-  member: Member,
-  signal: AbortSignal,
-): Promise<Recheck | null> => {
+const readOne = async (work: SweepWork, scope: string, own: Tags, member: Member, signal: AbortSignal): Promise<Recheck | null> => {
   const { location = '', kind = '', nativeId = '', immutableId, facts = {} } = member
   const identity = { scope: scope as ScopeId, location, kind, nativeId, immutableId, facts }
   const unknown = (error: string): Recheck => ({
@@ -86,10 +89,9 @@ const readOne = async (
     )
     if (read.kind === 'unknown') return unknown(read.error)
     if (read.kind !== 'present' || read.found.existence === 'gone') return null
-    const shown = read.found.tags.ref
-    const tag = shown === ref ? 'with its own ref' : shown === null ? 'without its ref tag' : `with the ref ${shown}, which is not its own`
-    const why = `${nameOf(member)} is no longer listed as managed, but a lookup by id finds it ${tag}`
-    return { why, hidden: shown === ref, members: [member] }
+    const change = tagChange(read.found.tags, own)
+    const why = `${nameOf(member)} is no longer listed as managed, but a lookup by id finds it ${change ?? 'with its own ref'}`
+    return { why, hidden: change === null, members: [member] }
   } catch (error) {
     rethrowIfDeferred(error)
     return unknown(errorText(error))
@@ -154,7 +156,7 @@ export const recheckFindings = async (
       for (const member of members) {
         // If the whole group is unlisted, one remaining member is enough.
         if (!listed && still.length > 0) break
-        const one = await readOne(work, scope, row.ref, member, signal)
+        const one = await readOne(work, scope, { ref: row.ref, installation: context.installation.installation_id }, member, signal)
         if (one !== null) still.push(one)
       }
       rechecks.set(row.id, together(still))

@@ -7,6 +7,7 @@ import { addBackend } from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import { createLease } from '../../../src/engine/leases/index.ts'
 import { insertProject } from '../../../src/store/projects.ts'
+import { answer } from '../../keeping/support.ts'
 import { eventually } from '../../support/drain.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -89,6 +90,20 @@ eachStore('a reported resource that is no longer listed as managed', (open) => {
     one.cloud.setTags(id, { ...without(tagsOf(one, id), 'leasehold_mac', 'leasehold_installation'), leasehold_ref: 'raaaaaaaaaaa' })
     await stays(one, id)
     expect((await finding(one))?.message).toContain('with the ref raaaaaaaaaaa, which is not its own')
+  })
+
+  it("with another installation's tag, its finding says so, its quarantine ends, and sweeps stay clean", async () => {
+    const one = await cases.open(await open())
+    const { cloudID: id } = await one.orphan()
+    await one.store.write(({ db }) => db.updateTable('attempts').set({ outcome: 'absent', native_id: null, immutable_id: null }).execute())
+    await one.sweep()
+    one.cloud.addTags(id, { leasehold_installation: 'another1' })
+    await stays(one, id)
+    expect([(await one.sweep()).outcome, await finding(one)]).toMatchObject([
+      'clean',
+      { message: expect.stringContaining('installation another1'), complete_sightings: 0 },
+    ])
+    expect([...(await answer(one, id)), ...(await answer(one, id, 'then'))].join()).toMatch(/not be deleted automatically.*another1/)
   })
 
   it("it stays reported in its own project if it gets another project's tags", async () => {

@@ -30,8 +30,8 @@ const told = (target: string): string =>
   `exists (select 1 from removals h where h.ref = ${target}.ref and h.held_by is not null and h.state <> 'gone')
   or exists (select 1 from findings f where f.state = 'open' and f.code in ('contradiction', 'removal-needs-person') and f.evidence like '%' || ${target}.ref || '%'
     and json_extract(f.evidence, '$.refusal') is null)`
-/** An orphan whose tags now name another installation stays reported, and must not be deleted. */
-const retagged = "exists (select 1 from findings u where u.state = 'open' and u.code = 'untracked' and u.target_id = o.target_id)"
+/** An orphan whose tags now name another installation must not be deleted. Its finding says so, and its quarantine has ended. */
+const retagged = `(o.standing_since is null and o.message like '%installation ${rescuer}')`
 const openRows = `select
   (select count(*) from instances i where (state in ('pending', 'provisioning') or (state = 'terminating' and gave_up_at is null)) and not (${told('i')})) as instances,
   (select count(*) from removals r where state not in ('gone', 'gave-up', 'closed') and not (${told('r')})) as removals,
