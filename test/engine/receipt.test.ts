@@ -6,7 +6,8 @@ import { silentLog } from '../../src/engine/context.ts'
 import { createEngine } from '../../src/engine/engine.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
 import type { ReceiptRemovalView } from '../../src/model/wire/audit.ts'
-import { receiptText } from '../../src/cli/output/receipt-text.ts'
+import { receiptText, shortReceiptText } from '../../src/cli/output/receipt-text.ts'
+import { wrapProvider } from '../keeping/support.ts'
 import { elapseUntil } from '../support/elapse.ts'
 import { verify } from '../support/audit-chain.ts'
 import { ann, leaseOn, leaseWhen, root } from '../support/engine.ts'
@@ -192,6 +193,24 @@ eachStore('the receipt of a deletion', (open) => {
       danglingCount: 1,
       dangling: [{ removalID: one.removalID, removalState: 'gone' }],
     })
+  })
+
+  it.each([
+    ['remains', false],
+    ['exited', true],
+  ])('of a container that was read as %s credits Leasehold: %s', async (providerState, isCredited) => {
+    const w = await start()
+    const lease = await leaseOn(w.engine, long)
+    wrapProvider(w, (real) => ({
+      async read(...given) {
+        const read = await real.read(...given)
+        return read.kind === 'present' ? { ...read, found: { ...read.found, providerState } } : read
+      },
+    }))
+    await releaseLease(w.engine.context, ann, lease.id, {})
+    await leaseWhen(w.engine, lease.id, (view) => view.cleanup.state === 'gone')
+    const text = shortReceiptText({ fields: String }, await receipt(w, lease.id))
+    expect([text.includes('Deleted by Leasehold'), text.includes('was already gone')]).toEqual([isCredited, !isCredited])
   })
 
   it('of a running, blocked or failing removal says what is open and claims nothing', async () => {

@@ -1,5 +1,6 @@
 /** What is kept can be entered, ended and bounded. */
 import { describe, expect, it } from 'vitest'
+import { shortReceiptText } from '../../src/cli/output/receipt-text.ts'
 import { addHold, createFleet, removeHold } from '../../src/engine/admin/index.ts'
 import { accessTo, createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { readReceipt } from '../../src/engine/receipt/index.ts'
@@ -116,6 +117,9 @@ describe('a discard', () => {
     await e.pass(4)
     await expect(discardNow(e, box.machine)).rejects.toThrow('no sign to discard')
     expect(e.leftovers()).toEqual([box.member])
+    const receipt = await readReceipt(e.engine.context, root, box.member)
+    expect(receipt.summary).toContain(`not asked to delete disk simulated/sim-a/${box.member};`)
+    expect(shortReceiptText({ fields: String }, receipt)).toContain('Partly deleted')
     await discardNow(e, box.member)
     await e.pass(2)
     expect(e.leftovers()).toEqual([])

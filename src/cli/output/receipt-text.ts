@@ -138,6 +138,13 @@ const results: Record<ReceiptRemovalView['verdict'], string> = {
 
 const partly = 'All resources are gone. Leasehold deleted some; for those under "Unconfirmed", no delete call is confirmed.'
 
+const resultText = ({ verdict, absences, calls, proofs, resources }: ReceiptRemovalView): string => {
+  if (verdict === 'deleted' && absences.length > 0) return partly
+  const gone = new Set(proofs.map(({ resource }) => resource.immutableID))
+  const isPartial = calls.every(({ resource }) => gone.has(resource.immutableID)) && resources.some((one) => !gone.has(one.immutableID))
+  return verdict === 'called' && isPartial ? 'Partly deleted: some resources remain.' : results[verdict]
+}
+
 const mostShown = 4
 
 const firstFew = (lines: readonly string[]): readonly string[] =>
@@ -154,10 +161,7 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
   }
   const resources = one.resources.map((resource) => `${resource.kind} ${resource.nativeID} in ${resource.location}${remark(resource)}`)
   return [
-    [
-      'Result:',
-      `${one.verdict === 'deleted' && one.absences.length > 0 ? partly : results[one.verdict]}${one.goneAt === null || one.verdict === 'unknown' ? '' : ` Verified at ${one.goneAt}.`}`,
-    ],
+    ['Result:', `${resultText(one)}${one.goneAt === null || one.verdict === 'unknown' ? '' : ` Verified at ${one.goneAt}.`}`],
     ...labelled('Resources:', firstFew(resources)),
     ...labelled('Unconfirmed:', one.absences),
     ['Reason:', reasonText(one)],

@@ -210,6 +210,18 @@ const deletedByCalls = (
   return resources.filter((one) => deleted.has(one))
 }
 
+/** Leaves out the calls for other members of the group, unless those delete one of the subjects by cascade. */
+const callsFor = (
+  removal: RemovalRow,
+  resources: readonly ReceiptResourceView[],
+  subjects: readonly ReceiptResourceView[],
+  calls: readonly ReceiptCallView[],
+): readonly ReceiptCallView[] => {
+  if (subjects.length === resources.length) return calls
+  const isSubject = (one: ReceiptResourceView): boolean => subjects.some((other) => isSame(one, other))
+  return calls.filter((call) => [call.resource, ...deletedByCalls(removal, resources, [call])].some(isSubject))
+}
+
 /** The resources that the summary names. It leaves out those that others deleted and, for an unfinished removal, those already gone. */
 const subjectsOf = (
   removal: RemovalRow,
@@ -228,6 +240,12 @@ const subjectsOf = (
   return remaining.length === 0 ? all : { about: remaining, byOthers: [] }
 }
 
+/** Docker reports a box without its container as `remains`. Only the first read counts: a later one may follow a partly successful call. */
+const lostContainer = ([first]: readonly ReceiptCallView[]): string[] =>
+  first?.readState === 'remains'
+    ? [`the container of ${first.resource.nativeID} was already gone; Leasehold's call was only for its network and volumes`]
+    : []
+
 /** A call accounts for its own resource, and for those that were deleted with it: not for one that was already gone. */
 const absencesOf = (
   removal: RemovalRow,
@@ -243,6 +261,7 @@ const absencesOf = (
   const unconfirmed = proofs.filter((proof) => !isAccountedFor(proof))
   const absentKinds = baselineOf(removal)?.absentKinds ?? []
   return [
+    ...lostContainer(calls),
     ...unconfirmed.map(({ resource, proof }) => `${resource.kind} ${resource.nativeID}: ${proof}`),
     ...absentKinds.map((kind) => `${kind}: the group had none when the removal began; ${unknownCause}`),
   ]
@@ -266,6 +285,8 @@ const summaryOf = (
     case 'already-absent':
       return `nothing was deleted: ${what} was already gone, and no provider call was made; ${proved}`
     case 'called':
+      if (calls.length === 0)
+        return `part of the group is gone, but the provider was not asked to delete ${what}; the removal ${removalStateTexts[removal.state]}`
       return `deletion of ${what} was requested (${asked}) but is not verified; the removal ${removalStateTexts[removal.state]}`
     case 'not-called':
       return `nothing was deleted: the provider was not asked to delete ${what}; the removal ${removalStateTexts[removal.state]}`
@@ -316,12 +337,13 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
   const { about, byOthers } = subjectsOf(removal, verdict, resources, calls)
   const namesOf = (some: readonly ReceiptResourceView[]): string => some.map((one) => `${one.kind} ${keyOf(removal, one)}`).join(', ')
   const what = resources.length === 0 ? `the box of ${removal.name}` : namesOf(about)
-  const others = byOthers.length === 0 ? '' : `; no confirmed delete call for ${namesOf(byOthers)}`
+  const others = byOthers.length === 0 ? [] : [`no confirmed delete call for ${namesOf(byOthers)}`]
+  const counting = verdict === 'called' ? callsFor(removal, resources, about, calls) : calls
   return {
     removalID: removal.id,
     state: removal.state,
     verdict,
-    summary: `${summaryOf(removal, verdict, what, calls, proofs)}${others}`,
+    summary: [summaryOf(removal, verdict, what, counting, proofs), ...others, ...lostContainer(calls)].join('; '),
     name: removal.name,
     ref: removal.ref,
     project: removal.project,
