@@ -152,3 +152,10 @@ it('lists an orphan with its backstop, unless that is postponed', async () => {
   await e.hold(name, ana)
   expect(await e.machines()).toMatchObject([{ endedBy: expect.stringContaining('lifting its hold') }])
 })
+
+it('lists the hold of a retained box, and of no other', async () => {
+  const e = await world()
+  const hold = await holdLease(e, await retain(e, await e.named('dev', ana)))
+  await e.named('exp', ana)
+  expect((await e.machines()).map(({ endedBy }) => endedBy)).toEqual([`"leasehold stop" (blocked by hold ${hold.id})`, 'release or expiry'])
+})
