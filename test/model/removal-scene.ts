@@ -155,6 +155,11 @@ export const changes = {
   'unknown account': set('reads', { account: { why: 'timeout', reached: null } }),
   'account lost after a read': (s) => Object.assign(s, { accountError: 'other' }),
   'just created': all(set('attempt', { deadlineAt: now }), set('row', { opened_at: now })),
+  'just ordered': set('row', { opened_at: now - 9999 }),
+  versions: all(set('m', { version: '1' }), set('d', { version: '2' })),
+  'unlisted disks': (s) => Object.assign(s.provider.topology, { maybeUnlisted: ['disk'] }),
+  'disk not in the plan': set('row', { planned: [m] }),
+  'machine reclaimed': set('answers', { m: { ...absent, terminated: { reason: 'spot' } } }),
   'stop on absence': set('config', { onMissingMember: 'stop' }),
   'absence acknowledged': set('row', { acknowledged: [{ ...d, by: 'ann', reason: 'seen', at: 0 }] }),
   hold: (s) => s.holds.push({ id: 'hd', targetType: 'lease', targetId: 'lh' }),
@@ -165,6 +170,7 @@ export const changes = {
   'disks wait': (s) => Object.assign(s.row.baseline, { vanished: { disksUntil: now + 1 } }),
   'direct expiry': set('row', { cause: 'expired', evidence: { direct: { at: now } } }),
   'idle host': all(set('row', { cause: 'host-idle', lease_id: null }), set('provider', { hostKind: 'machine' })),
+  host: set('provider', { hostKind: 'machine' }),
   'host release off': set('facts', { hostPolicy: { deletes: true, releasesHosts: false } }),
   'backend deleted': all(set('row', { lease_id: null }), set('facts', { backendMissing: true })),
   'other attempt': set('attempt', { ref: 'other' }),
@@ -203,10 +209,15 @@ const decide = (s) => {
   }
 }
 
-/** @param names of `changes`, separated by commas. @returns the first step that is no read, in a few words */
-export const stepAfter = (names) => {
+/** @param names of `changes`, separated by commas. @returns the first step that is no read */
+export const decideAfter = (names) => {
   const scene = plainScene()
   for (const name of names.split(', ').filter(Boolean)) changes[name](scene)
-  const { kind, what, reason, member, identity, members = [member ?? identity] } = decide(scene)
+  return decide(scene)
+}
+
+/** That step in a few words. */
+export const stepAfter = (names) => {
+  const { kind, what, reason, member, identity, members = [member ?? identity] } = decideAfter(names)
   return [what ?? reason ?? kind, ...members.flatMap((one) => one?.nativeId ?? [])].join(' ')
 }

@@ -1,6 +1,8 @@
 /** The conditions of a delete step, each beside the case in which the deletion proceeds. */
 import { expect, it } from 'vitest'
-import { stepAfter } from './removal-scene.ts'
+import { isUntagged, lacksOwnershipTags, whyNotInternal } from '../../src/model/removal/ownership.ts'
+import { disk, machine } from './keeping/build.ts'
+import { decideAfter, stepAfter } from './removal-scene.ts'
 
 it.each([
   ['', 'binding m d'],
@@ -18,6 +20,12 @@ it.each([
   ['flag off, bound, disk has the saved label, saved label recorded', 'delete m'],
   ['alone, machine absent', 'finish'],
   ['lost response', 'machine'],
+  ['alone, host, orphan', 'delete m'],
+  ['alone, host, host release off', 'delete m'],
+  ['alone, orphan, host release off', 'delete m'],
+  ['alone, machine absent, just ordered', 'finish'],
+  ['alone, machine absent, direct expiry', 'finish'],
+  ['orphan, disk not in the plan, unlisted disks', 'binding m d'],
   ['alone, no cascade', 'binding m'],
   ['orphan, lost response', 'binding m d'],
 ])('after "%s" the removal proceeds: %s', (changes, step) => expect(stepAfter(changes)).toBe(step))
@@ -116,5 +124,44 @@ it.each([
   ['orphan, bound, disks wait', 'failed'],
   ['bound, stop on absence, exhausted', 'exhausted'],
   ['alone, machine deleted', 'failed'],
+  ['alone, host, orphan, host release off', 'blocked'],
+  ['alone, machine absent, direct expiry, just ordered', 'invisible'],
+  ['orphan, disk not in the plan', 'drop'],
+  ['no cascade, orphan, disk not in the plan, unlisted disks', 'drop'],
+  ['unrecorded disk, orphan, disk not in the plan, unlisted disks', 'drop'],
   ['unrecorded disk, orphan, second disk from the launch', 'drop'],
 ])('after "%s" nothing is deleted: %s', (changes, step) => expect(stepAfter(changes)).toBe(step))
+
+it.each([
+  ['machine absent', ['d']],
+  ['machine reclaimed', []],
+  ['orphan, machine absent', undefined],
+  ['disk absent', undefined],
+])('after "%s" these disks wait in case someone is rescuing them: %j', (changes, ids) => {
+  const { what, waitingDisks } = decideAfter(`no cascade, ${changes}`)
+  expect([what, waitingDisks?.map(({ nativeId }) => nativeId)]).toEqual(['binding', ids])
+})
+
+it.each([
+  ['bound, versions', [{ nativeId: 'd', version: '2' }]],
+  ['no cascade, bound, versions', []],
+  ['bound', []],
+])('after "%s" the delete call requires these versions of its cascade: %j', (changes, along) => {
+  expect(decideAfter(changes).along).toEqual(along)
+})
+
+it.each([
+  [null, {}, true, true],
+  [null, { team: 'db' }, true, false],
+  [null, null, false, false],
+  [null, undefined, false, false],
+  ['other', {}, false, false],
+])('a disk with the ref %s and the labels %j lacks ownership tags: %s; is untagged: %s', (ref, labels, ...expected) => {
+  const found = { tags: { ref, installation: null }, labels }
+  expect([lacksOwnershipTags(found), isUntagged(found)]).toEqual(expected)
+})
+
+it('an untagged disk is a member only if it is attached to its machine alone', () => {
+  const isMember = (attachedTo) => whyNotInternal(disk({ attachedTo, fixedAttemptToken: 'token' }), machine(), 'token') === null
+  expect([['m'], ['other'], ['m', 'other'], undefined].map(isMember)).toEqual([true, false, false, false])
+})

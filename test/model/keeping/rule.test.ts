@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { planDiscard, withDiscarded } from '../../../src/model/keeping/discard.ts'
 import { findSigns } from '../../../src/model/keeping/rule.ts'
+import { scratchLabelOf } from '../../../src/model/keeping/scratch.ts'
 import { effects, idOfSign, signKey } from '../../../src/model/keeping/signs.ts'
 import { address, disk, factsOf, flagOff, keep, machine, now, orphan, recorded, savedLabel } from './build.ts'
 
@@ -88,6 +89,19 @@ const cases = [
 
 it.each(cases)('finds the signs of %s', (_name, members, more, expected) => {
   expect(short(findSigns(factsOf(members, more)))).toBe(expected)
+})
+
+it.each([
+  [{ createdAt: now, labels: { ttl: '1h', created_at: '1' } }, now + 3_600_000, 'label ttl=1h'],
+  [{ labels: { ttl: '1h', created_at: String(now / 1000) } }, now + 3_600_000, 'label ttl=1h'],
+  [{ labels: { ttl: '1h' } }, null, 'label ttl=1h, which is not a readable time'],
+])("counts an orphan's lifetime label from its creation: %j", (more, until, detail) => {
+  expect(findSigns(factsOf([machine(more)], orphan))).toMatchObject([{ code: 'expiry-label', until, detail }])
+})
+
+it('takes only KEY=VALUE for a scratch label', () => {
+  const given = ['role=scratch', 'role', 'role=', '=scratch', 'a role=scratch', 'role=scratch disk', ['role=scratch'], undefined]
+  expect(given.filter((scratchLabel) => scratchLabelOf({ scratchLabel }))).toEqual(['role=scratch'])
 })
 
 it('has a case for every sign', () => {
