@@ -10,7 +10,7 @@ import { rowsIn } from '../../store/bulk.ts'
 import { endOrphanCharges } from '../../store/costs.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { recordMachineGone } from '../keeping/machine-gone.ts'
+import { endMachine, recordMachineGone } from '../keeping/machine-gone.ts'
 import { membersOf } from '../reports/member-snapshot.ts'
 import { openFindingsOf } from './findings.ts'
 import type { Inspected } from './inspected.ts'
@@ -72,7 +72,13 @@ export const recordOrphanCharges = async (tx: Tx, work: SweepWork, { classified,
 
 const mostReads = 100
 
-/** A removal that is blocked or waits for review reads nothing, so it would not notice that its machine has ended. */
+const isContradicted = sql`r.failures > 0 and exists (select 1 from findings f where f.state = 'open' and f.code = 'contradiction'
+  and f.target_type = 'resource' and f.target_id = r.provider || '/' || a.location || '/' || a.native_id)`
+
+/**
+ * A removal that is blocked or waits for review reads nothing, so it would not notice that its machine has ended. One that finds another
+ * resource under the machine's name only keeps failing.
+ */
 export const endVanishedCharges = async (
   context: EngineContext,
   work: SweepWork,
@@ -82,8 +88,8 @@ export const endVanishedCharges = async (
   const { provider, config, backend } = work
   const { inventory, classified } = inspected
   const query = sql<AttemptRow>`select a.* from removals r cross join attempts a
-    where r.state not in ('gone', 'gave-up', 'closed') and (r.held_by is not null or r.due_at is null) and a.id = r.attempt_id
-      and a.project = ${backend.project} and a.backend = ${backend.name} and a.scope = ${inspected.scope}
+    where r.state not in ('gone', 'gave-up', 'closed') and (r.held_by is not null or r.due_at is null or (${isContradicted}))
+      and a.id = r.attempt_id and a.project = ${backend.project} and a.backend = ${backend.name} and a.scope = ${inspected.scope}
       and a.outcome = 'bound' and a.machine_ended_at is null and a.deadline_at < ${inventory.startedAt - work.marginMs}`
   const listed = new Set(classified.flatMap(({ group }) => group.members.map(({ resource }) => resource.immutableId)))
   const unlisted = (await context.store.read(({ db }) => query.execute(db))).rows.filter((row) => !listed.has(row.immutable_id ?? ''))
@@ -94,5 +100,6 @@ export const endVanishedCharges = async (
       provider.read(identity, config, { signal: inner }),
     ).catch(() => null)
     if (read?.kind === 'absent') await context.store.write((tx) => recordMachineGone(tx, attempt, identity, read.terminated?.at))
+    if (read?.kind === 'replaced') await context.store.write((tx) => endMachine(tx, attempt, tx.now))
   }
 }

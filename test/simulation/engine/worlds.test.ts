@@ -30,6 +30,7 @@ if (replayed !== undefined) {
   describe('invariants with engine crashes, stalls and a faulty cloud (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness; explain)', () => {
     it.each([
       [180, 'a retained machine vanishes after the warning about its backstop'],
+      [389, 'another machine takes the name of one that is being deleted'],
       [1779, 'a machine vanishes before its create is recorded'],
       [2696, 'the name of a deleted member is reused'],
     ])('hold in world %i, where %s', { timeout: 60_000 }, async (seed) => {
