@@ -48,6 +48,8 @@ export interface Command extends Pick<Started, 'signal' | 'signalAfterGroup' | '
 export const graceMs = 10_000
 /** For killed processes to exit, and for their last output to arrive. */
 const settleMs = 5000
+/** A process that left the group could write forever. */
+const mostDrainMs = 60_000
 const pollMs = 100
 /** The longest delay of a timer. */
 const mostMs = 2 ** 31 - 1
@@ -72,6 +74,21 @@ const endGroup = async (command: Started): Promise<void> => {
   if (!(await isGoneWithin(settleMs))) throw new Error('a process is still running after SIGKILL')
 }
 
+/** The exit status follows the output that is buffered on the way, so this waits for as long as that keeps arriving. */
+const drain = async (command: Started): Promise<CommandEnd> => {
+  let before = command.receivedBytes?.()
+  const idle = setInterval(() => {
+    const received = command.receivedBytes?.()
+    if (received === before) command.abandon()
+    before = received
+  }, settleMs)
+  const limit = setTimeout(() => command.abandon(), mostDrainMs)
+  const end = await command.ended
+  clearInterval(idle)
+  clearTimeout(limit)
+  return end
+}
+
 const terminate = async (command: Started): Promise<CommandEnd> => {
   command.unblock?.()
   try {
@@ -84,9 +101,7 @@ const terminate = async (command: Started): Promise<CommandEnd> => {
       problem: `failed to terminate the command: ${messageOf(error)}; it may still be running`,
     }
   }
-  const timer = setTimeout(() => command.abandon(), settleMs)
-  const end = await command.ended
-  clearTimeout(timer)
+  const end = await drain(command)
   // SIGKILL can also end the wrapper that reports the status.
   return end.state === 'unknown' || end.evidence === 'lost'
     ? { ...end, state: 'ended', evidence: 'signalled', status: killedStatus, problem: null }

@@ -119,6 +119,7 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
   const sender = Promise.withResolvers<SendSignal | null>()
   let state: CommandState = 'not-started'
   let wasKilled = false
+  let received = 0
 
   let passing: Promise<unknown> = Promise.resolve()
   const signal: StartedCommand['signal'] = (name) => {
@@ -141,7 +142,10 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
       state = 'unknown'
     },
     passSignals: sender.resolve,
-    write: (output, data, from) => writer.write(output, data, from),
+    write(output, data, from) {
+      received += data.length
+      writer.write(output, data, from)
+    },
     onReaderLeft: (listener) => void writer.listeners.push(listener),
     sendInput(to, onEnd) {
       const { stdin } = stdio
@@ -182,5 +186,5 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     writer.close()
     if (tty) process.stdin.setRawMode(false)
   })
-  return { ended, signal, unblock: () => writer.unblock(), abandon: () => abandoned.abort() }
+  return { ended, signal, unblock: () => writer.unblock(), receivedBytes: () => received, abandon: () => abandoned.abort() }
 }

@@ -112,6 +112,8 @@ export interface StartedCommand {
    * the one that sends a signal.
    */
   unblock?(): void
+  /** How much output has arrived, including any that was dropped. */
+  receivedBytes?(): number
   /** Stops waiting and lets go of the streams. The command may keep running. */
   abandon(): void
 }
