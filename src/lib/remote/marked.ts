@@ -2,7 +2,17 @@
 import { hex } from '../ids.ts'
 import { shellScript } from '../shell-script.ts'
 import { quote } from '../shell-variables.ts'
-import { collect, confirmOutput, type Marks, readMarks, shellWords, variablesName, wrapped, type Wrapping } from './marks.ts'
+import {
+  collect,
+  confirmOutput,
+  discardLaterOutput,
+  type Marks,
+  readMarks,
+  shellWords,
+  variablesName,
+  wrapped,
+  type Wrapping,
+} from './marks.ts'
 import { type Relay, relayCommand, type SendSignal } from './relay.ts'
 import {
   type Channel,
@@ -153,6 +163,7 @@ const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Sessio
   })
   const code = await Promise.race([channel.closed, complete.promise])
   if (endpoint.mode === 'hold' && !relay.tty) confirmOutput(plainOpen(endpoint), marks)
+  if (channel.blocksAfterClose && marks.open.size === 0) await discardLaterOutput(plainOpen(endpoint), channel, marks)
   // Closing stdout can take the mark on stderr with it. The connection's status then needs a check of the box.
   if (hasReaderLeft && code !== null) marks.end ??= { status: code, how: 'signalled' }
   const isWhole = marks.open.size === 0 || relay.tty || hasReaderLeft

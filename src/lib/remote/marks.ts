@@ -2,6 +2,7 @@
  * What ssh, an Engine or a cluster reports about a program does not show that it started, that it ended by itself, or that its output
  * arrived. So `wrapper.sh` reports that from the box, in marks inside the program's output.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { shellScript } from '../shell-script.ts'
 import type { Channel, Open, Output } from './transport.ts'
 
@@ -144,6 +145,27 @@ const confirmedBytes = 200_000
 export const confirmOutput = (open: Open, { ready, bytes }: Marks): void => {
   if (ready === null || bytes < confirmedBytes) return
   open(shellWords(`kill -URG ${ready.pid}`))
+    .then((channel) => collect(channel, '', AbortSignal.timeout(20_000)))
+    .catch(() => {})
+}
+
+/** A wrapper normally exits this soon after its last mark, unless background jobs have its pipes. */
+const exitMs = 500
+
+/**
+ * Kills the two `dd` of a wrapper that stays, which then discards the output of background jobs. Only they have its descriptor 4, their
+ * stderr on 6, and their parent's 7. Call this only after the end marks have arrived.
+ */
+export const discardLaterOutput = async (open: Open, { closed }: Channel, { ready }: Marks): Promise<void> => {
+  const timer = new AbortController()
+  const hasExited = await Promise.race([closed.then(() => true), sleep(exitMs, false, { signal: timer.signal })])
+  timer.abort()
+  if (hasExited || ready === null) return
+  const script = `cd /proc && for pid in [0-9]*; do
+  [ "$pid/fd/4" -ef ${ready.pid}/fd/4 ] && [ "$pid/fd/2" -ef "$pid/fd/6" ] || continue
+  read -r _ _ _ parent _ < "$pid/stat" && [ "$pid/fd/7" -ef "$parent/fd/7" ] && kill -KILL "$pid"
+done`
+  await open(shellWords(script))
     .then((channel) => collect(channel, '', AbortSignal.timeout(20_000)))
     .catch(() => {})
 }

@@ -38,6 +38,8 @@ export interface Channel {
   closed: Promise<number | null>
   /** Destroying `stdout` does not close the command's output, so it is sent SIGPIPE instead. */
   keepsOutputOpen?: true
+  /** After `close`, a write in the box blocks instead of failing, as under containerd. */
+  blocksAfterClose?: true
   /** Drops the connection. */
   close(): void
 }

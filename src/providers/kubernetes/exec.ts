@@ -49,6 +49,10 @@ const exitStatusOf = ({ status, details }: ExecStatus): number | null => {
   return status === 'Success' ? 0 : code === undefined ? null : Number(code)
 }
 
+/** A runtime that could not start the program says so only in text. After any other failure, the program may be running. */
+const notStarted = /OCI runtime exec failed/
+const cannotExecuteStatus = 126
+
 /** Exec takes no UID precondition, so the command checks the UID itself in case the pod was replaced since it was read. */
 const samePod = `[ "$${uidVariable}" = "$0" ] || { echo 'another pod now has this name' >&2; exit 125; }; unset ${uidVariable}; ${ensureHome}; exec "$@"`
 
@@ -79,6 +83,7 @@ export const execIn = async ({ kube, namespace }: Credentials, pod: string, uid:
       const said = JSON.parse(data.toString()) as ExecStatus
       status = exitStatusOf(said)
       if (status === null) stderr.push(`${withoutCommand(redact(said.message ?? ''))}\n`)
+      if (status === null && notStarted.test(said.message ?? '')) status = cannotExecuteStatus
       return true
     }
     const path = `/api/v1/namespaces/${namespace}/pods/${pod}/exec?${query.toString()}`
@@ -128,6 +133,7 @@ export const execIn = async ({ kube, namespace }: Credentials, pod: string, uid:
       stderr: tty ? null : stderr,
       closed: Promise.all([new Promise((resolve) => opened.on('close', resolve)), ...ended]).then(() => status),
       keepsOutputOpen: true,
+      blocksAfterClose: true,
       close: () => opened.terminate(),
       resize: (Width, Height) => send(stream.resize, Buffer.from(JSON.stringify({ Width, Height }))),
     }

@@ -1,0 +1,35 @@
+/** The real wrapper, on a local connection that stops reading when it is closed, as containerd does. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { PassThrough } from 'node:stream'
+import { expect, it, onTestFinished } from 'vitest'
+import { markedCommands } from '../../src/lib/remote/marked.ts'
+
+it.runIf(process.platform === 'linux')("discards a background job's output, but not that of another command", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/lh-background-`)
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const open = async ([program, ...words]) => {
+    const child = spawn(program, words, { env: { PATH: process.env.PATH, HOME: folder } })
+    const { stdin, stdout, stderr } = child
+    const closed = once(child, 'close').then(([status]) => status)
+    onTestFinished(async () => {
+      for (const stream of [stdin, stdout, stderr]) stream.destroy()
+      await closed
+    })
+    return { stdin, stdout, stderr, closed, blocksAfterClose: true, close: () => [stdout, stderr].forEach((one) => one.pause()) }
+  }
+  const commands = markedCommands({ name: 'shell', where: 'here', mode: 'hold', open }, { env: {} })
+  const start = (script) => {
+    const stdio = { stdin: null, stdout: new PassThrough(), stderr: new PassThrough() }
+    return { ...stdio, ...commands.start({ words: ['sh', '-c', script], variables: {}, folder, stdio }) }
+  }
+  const wait = 'until [ -e go ]; do sleep 0.1; done'
+  const other = start(`echo first; ${wait}; echo last`)
+  await once(other.stdout, 'readable')
+  const { status } = await start(`(${wait}; seq 200000 && seq 200000 >&2 && touch survived) &`).ended
+  writeFileSync(`${folder}/go`, '')
+  await expect.poll(() => existsSync(`${folder}/survived`)).toBe(true)
+  expect([status, (await other.ended).status, String(other.stdout.read())]).toEqual([0, 0, 'first\nlast\n'])
+})
