@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe } from 'vitest'
 import { installsChart } from '../deploy/chart.ts'
 import { runsCommands, worksInPodFromCode } from '../providers/kubernetes/commands.ts'
-import { meetsCompanyRules } from '../providers/kubernetes/company.ts'
+import { followsGuide, meetsCompanyRules } from '../providers/kubernetes/company.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
 import { endsTruthfullyInPod } from '../providers/kubernetes/endings.ts'
 import { keepsClaims } from '../providers/kubernetes/keeping.ts'
@@ -30,6 +30,7 @@ kubernetesSuite('on a real cluster', () => {
     keepsClaims(() => cluster)
   })
   describe.runIf(tier === 'release')('commands', () => {
+    followsGuide(() => cluster)
     runsCommands(() => cluster)
     worksInPodFromCode(() => cluster)
     endsTruthfullyInPod(() => cluster)

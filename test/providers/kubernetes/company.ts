@@ -28,15 +28,6 @@ export const meetsCompanyRules = (cluster) => {
     expect([await w.objects(), proxy.tunnels.length > 0]).toEqual([[], true])
   })
 
-  it("runs the guide's first command after a setup script, also without root", async () => {
-    const w = await kubernetesWorld(cluster(), { runAsUser: 1000 })
-    const box = boxAt(w.root, null, { LEASEHOLD_DATA: w.root, KUBECONFIG: w.kubeconfig })
-    box.write({ 'setup.sh': 'touch "/work/by-$(id -u)"' })
-    const add = ['backend', 'add', 'k8s', ...addBackend('kubernetes', w.settings).slice(3), '--setup-file', 'setup.sh']
-    expect(await box.cli(add)).toMatchObject({ status: 0 })
-    expect(await box.cli(firstRunOf('kubernetes'))).toMatchObject({ status: 0, out: 'by-1000\nsetup.sh\n' })
-  })
-
   it('applies the tags and the overlay, and protects the pod from autoscalers', async () => {
     const tolerations = [{ key: 'ci', operator: 'Exists' }]
     const containers = [{ name: 'box', env: [{ name: 'A', value: '1' }], resources: { limits: { cpu: '2' } } }]
@@ -74,5 +65,16 @@ export const meetsCompanyRules = (cluster) => {
     const lease = await w.when(id, ({ state }) => state === 'failed', 300_000)
     expect([lease.failureCode, JSON.stringify(lease)]).toEqual(['capacity', expect.stringContaining('0/1 nodes are available')])
     expect(await w.store.read(({ db }) => db.selectFrom('attempts').select('id').execute())).toHaveLength(1)
+  })
+}
+
+export const followsGuide = (cluster) => {
+  it("runs the guide's first command after a setup script, also without root", async () => {
+    const w = await kubernetesWorld(cluster(), { runAsUser: 1000 })
+    const box = boxAt(w.root, null, { LEASEHOLD_DATA: w.root, KUBECONFIG: w.kubeconfig })
+    box.write({ 'setup.sh': 'touch "/work/by-$(id -u)"' })
+    const add = ['backend', 'add', 'k8s', ...addBackend('kubernetes', w.settings).slice(3), '--setup-file', 'setup.sh']
+    expect(await box.cli(add)).toMatchObject({ status: 0 })
+    expect(await box.cli(firstRunOf('kubernetes'))).toMatchObject({ status: 0, out: 'by-1000\nsetup.sh\n' })
   })
 }
