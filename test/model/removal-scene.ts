@@ -73,6 +73,7 @@ const plainScene = () => ({
 })
 
 const set = (part, values) => (scene) => Object.assign(scene[part], values)
+const topology = (values) => (scene) => Object.assign(scene.provider.topology, values)
 const all =
   (...steps) =>
   (scene) =>
@@ -98,7 +99,7 @@ export const changes = {
   ),
   'unrecorded disk': set('attempt', { companions: [] }),
   'lost response': set('attempt', { machine: null }),
-  'internal disks': (s) => Object.assign(s.provider.topology, { internal: ['disk'] }),
+  'internal disks': topology({ internal: ['disk'] }),
   'untagged disk': set('d', { tags: noTags, labels: {} }),
   orphan(s) {
     const members = present(s).map((one) => ({ ...snapshotOf(one), state: one.providerState, power: one.power }))
@@ -110,7 +111,7 @@ export const changes = {
     })
   },
   bound(s) {
-    const { members, baseline } = decide(s)
+    const { members, baseline } = decide(s).step
     Object.assign(s.row, { identity: members, baseline })
   },
   'machine deleted': all(set('answers', { m: absent }), set('row', { progress: ['m'] }), (s) => s.called.push(m)),
@@ -130,6 +131,9 @@ export const changes = {
   'machine badly signed': set('m', { signatureError: 'bad' }),
   'machine has a foreign disk': (s) => Object.assign(s.m, { takesAlong: [...s.m.takesAlong, 'theirs'] }),
   'machine has an attachment': set('m', { leavesBehind: ['theirs'] }),
+  'machine attached to its disk': set('m', { attachedTo: ['d'] }),
+  'machine shares a volume': set('m', { dependents: [{ kind: 'volume', nativeId: 'v', usedBy: ['other'] }] }),
+  'machine absent beside a clone': set('answers', { m: { ...absent, contradictions: [{ nativeId: 'clone' }] } }),
   'flag off': set('m', { takesAlong: [] }),
   'disk absent': set('answers', { d: absent }),
   'disk unreadable': set('answers', { d: { kind: 'unknown', error: 'timeout' } }),
@@ -144,6 +148,9 @@ export const changes = {
   'disk in another account': set('d', { resource: { ...d, scope: 'cloud:2' } }),
   'disk moved': set('d', { attachedTo: ['other'] }),
   'disk detached': set('d', { attachedTo: [] }),
+  'disk attached later': set('d', { attachedAt: 31_000 }),
+  'second disk': extra({}),
+  'second disk behind the first': all(extra({}), set('m', { takesAlong: ['d'] }), set('d', { takesAlong: ['x'] })),
   'second disk from the launch': extra({ attachedAt: 1000, createdAt: 1000 }),
   'second disk attached later': extra({ attachedAt: 31_000 }),
   'second disk created earlier': extra({ attachedAt: 0, createdAt: -31_000 }),
@@ -151,13 +158,24 @@ export const changes = {
   'unknown launch time': set('m', { launchedAt: null }),
   'group unreadable': set('reads', { group: { windowEnd: null, error: 'timeout' } }),
   'group lacks the disk': (s) => Object.assign(s.reads, { group: { windowEnd: null, members: [s.m] } }),
+  'group empty': set('reads', { group: { windowEnd: null, members: [] } }),
+  'group new': (s) => Object.assign(s.reads, { group: { windowEnd: now + 1, members: present(s) } }),
+  'group reversed': (s) => Object.assign(s.reads, { group: { windowEnd: null, members: present(s).toReversed() } }),
+  'all deleted': all(set('answers', { m: absent, d: absent }), set('row', { progress: ['m', 'd'] })),
+  'no inspection': set('provider', { inspects: false }),
+  'disks optional': topology({ companions: [] }),
+  'address required': topology({ companions: ['disk', 'ip'] }),
+  'no edges allowed': topology({ edges: [] }),
+  'address gone earlier': set('reads', { goneEarlier: [resourceOf('ip', 'a')] }),
+  'disk gone earlier': set('reads', { goneEarlier: [d] }),
+  'plan in another account': set('row', { planned: [{ ...m, scope: 'cloud:2' }] }),
   'other account': set('reads', { account: { why: 'other', reached: 'cloud:2' } }),
   'unknown account': set('reads', { account: { why: 'timeout', reached: null } }),
   'account lost after a read': (s) => Object.assign(s, { accountError: 'other' }),
   'just created': all(set('attempt', { deadlineAt: now }), set('row', { opened_at: now })),
   'just ordered': set('row', { opened_at: now - 9999 }),
   versions: all(set('m', { version: '1' }), set('d', { version: '2' })),
-  'unlisted disks': (s) => Object.assign(s.provider.topology, { maybeUnlisted: ['disk'] }),
+  'unlisted disks': topology({ maybeUnlisted: ['disk'] }),
   'disk not in the plan': set('row', { planned: [m] }),
   'machine reclaimed': set('answers', { m: { ...absent, terminated: { reason: 'spot' } } }),
   'stop on absence': set('config', { onMissingMember: 'stop' }),
@@ -179,7 +197,9 @@ export const changes = {
   'in review': set('row', { due_at: null }),
   'version 1': set('row', { version: 1 }),
   'version 3': set('row', { version: 3 }),
-  ...Object.fromEntries(['identity', 'planned', 'baseline', 'progress'].map((name) => [`corrupt ${name}`, set('row', { [name]: '{' })])),
+  ...Object.fromEntries(
+    ['identity', 'planned', 'baseline', 'progress', 'stopped'].map((name) => [`corrupt ${name}`, set('row', { [name]: '{' })]),
+  ),
 }
 
 const decide = (s) => {
@@ -202,19 +222,23 @@ const decide = (s) => {
   }
   const block = blockOf(removal, { ...s, target: { ...key, resourceKeys: [], leaseId: 'lh' } }, s.facts.mode)
   const reads = {}
+  const facts = { ...s.facts, removal, block, provider: s.provider, reads, now }
   for (;;) {
-    const step = nextStep({ ...s.facts, removal, block, provider: s.provider, reads, now })
-    if (step.kind !== 'read' || step.of in reads) return step
+    const step = nextStep(facts)
+    if (step.kind !== 'read' || step.of in reads) return { step, facts }
     reads[step.of] = step.of in known ? known[step.of] : step.members.map(stateOf)
   }
 }
 
-/** @param names of `changes`, separated by commas. @returns the first step that is no read */
-export const decideAfter = (names) => {
+/** @param names of `changes`, separated by commas. @returns the first step that is no read, and its facts */
+const passAfter = (names) => {
   const scene = plainScene()
   for (const name of names.split(', ').filter(Boolean)) changes[name](scene)
   return decide(scene)
 }
+
+export const decideAfter = (names) => passAfter(names).step
+export const factsAfter = (names) => passAfter(names).facts
 
 /** That step in a few words. */
 export const stepAfter = (names) => {

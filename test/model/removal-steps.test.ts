@@ -28,6 +28,19 @@ it.each([
   ['orphan, disk not in the plan, unlisted disks', 'binding m d'],
   ['alone, no cascade', 'binding m'],
   ['orphan, lost response', 'binding m d'],
+  ['bound, all deleted', 'finish'],
+  ['bound, all deleted, machine replaced', 'finish'],
+  ['exhausted, machine absent, disk absent', 'finish'],
+  ['machine reclaimed, disk absent, group new', 'finish'],
+  ['no inspection', 'binding m d'],
+  ['unrecorded disk, orphan, no inspection', 'binding m d'],
+  ['second disk', 'binding m d x'],
+  ['orphan, disk not in the plan, unlisted disks, group reversed', 'binding m d'],
+  ['unrecorded disk, second disk from the launch, group reversed', 'binding m d x'],
+  ['disk without a token, disk attached later', 'binding m d'],
+  ['unrecorded disk, disk attached later', 'binding m d'],
+  ['unrecorded disk, disk absent, flag off', 'binding m'],
+  ['orphan, stop on absence', 'binding m d'],
 ])('after "%s" the removal proceeds: %s', (changes, step) => expect(stepAfter(changes)).toBe(step))
 
 it.each([
@@ -130,6 +143,37 @@ it.each([
   ['no cascade, orphan, disk not in the plan, unlisted disks', 'drop'],
   ['unrecorded disk, orphan, disk not in the plan, unlisted disks', 'drop'],
   ['unrecorded disk, orphan, second disk from the launch', 'drop'],
+  ['bound, all deleted, machine unreadable', 'failed'],
+  ['bound, all deleted, machine replaced, stop on absence', 'failed'],
+  ['exhausted, machine absent', 'exhausted'],
+  ['exhausted, machine absent, disk absent, group unreadable', 'exhausted'],
+  ['exhausted, machine absent, disk absent, unknown account', 'exhausted'],
+  ['exhausted, machine absent, disk absent, other account', 'other-account'],
+  ['exhausted, machine absent, disk absent, backend deleted', 'exhausted'],
+  ['orphan, exhausted, machine absent, group empty', 'exhausted'],
+  ['bound, exhausted, machine absent, group empty', 'exhausted'],
+  ['machine absent, orphan, machine reappeared, disk absent, exhausted, group empty', 'exhausted'],
+  ['no cascade, unrecorded disk, machine absent, disk without a token', 'failed'],
+  ['second disk behind the first', 'failed'],
+  ['orphan, disk absent, stop on absence, disks optional', 'drop'],
+  ['no cascade, orphan, machine absent, disk relabelled', 'drop'],
+  ['machine labelled, group unreadable', 'blocked'],
+  ['machine absent, disk absent, group new', 'failed'],
+  ['unrecorded disk, machine reclaimed, disk absent, group new', 'failed'],
+  ['unrecorded disk, disk absent, flag off, group new', 'failed'],
+  ['no edges allowed, group new', 'review'],
+  ['machine attached to its disk, group new', 'review'],
+  ['address required, machine absent, stop on absence', 'review'],
+  ['machine absent, version 1, address gone earlier', 'review'],
+  ['plan in another account', 'review'],
+  ['alone, corrupt stopped', 'review'],
+  ['bound, machine going, machine attached', 'failed'],
+  ['bound, disk absent, version 1', 'review'],
+  ['unrecorded disk, bound, lost response, disk absent, stop on absence', 'review'],
+  ['alone, orphan, machine has a foreign disk', 'drop'],
+  ['alone, orphan, machine shares a volume', 'drop'],
+  ['orphan, bound, disk moved, machine labelled', 'drop'],
+  ['unrecorded disk, flag off, bound, disk has the saved label', 'labelled d'],
 ])('after "%s" nothing is deleted: %s', (changes, step) => expect(stepAfter(changes)).toBe(step))
 
 it.each([
@@ -165,3 +209,27 @@ it('an untagged disk is a member only if it is attached to its machine alone', (
   const isMember = (attachedTo) => whyNotInternal(disk({ attachedTo, fixedAttemptToken: 'token' }), machine(), 'token') === null
   expect([['m'], ['other'], ['m', 'other'], undefined].map(isMember)).toEqual([true, false, false, false])
 })
+
+const disputed = { reason: 'failed', refusal: 'blocked' }
+const proof = (nativeId) => ({ identity: { nativeId }, proof: expect.stringContaining('not found') })
+const contradictions = [{ nativeId: 'clone' }]
+
+it.each([
+  ['machine untagged', disputed],
+  ['alone, machine replaced', disputed],
+  ['alone, vanished', disputed],
+  ['bound, disk of another ref', disputed],
+  ['bound, all deleted, machine reappeared', disputed],
+  ['disk absent', { gone: [{ nativeId: 'd' }] }],
+  ['group new, disk absent', { gone: [] }],
+  ['disk gone earlier', { gone: [] }],
+  ['disk absent, stop on absence, disks optional', { gone: [] }],
+  ['machine absent beside a clone, disk absent', { proofs: [proof('m'), proof('d')], contradictions }],
+  ['alone, call accepted, machine absent beside a clone', { proofs: [proof('m')], contradictions }],
+  ['alone', { isAlone: true }],
+  ['bound', { isAlone: false }],
+  ['alone, orphan, machine stopped', { seenPower: 'stopped' }],
+  ['orphan, machine has a foreign disk, group reversed', { seenPower: 'running' }],
+  ['machine labelled', { signs: [{ code: 'keep-label' }] }],
+  ['bound, machine deleted, disk has the saved label, saved label recorded', { signs: [{ code: 'saved' }] }],
+])('after "%s" the step carries what later decisions need', (changes, step) => expect(decideAfter(changes)).toMatchObject(step))

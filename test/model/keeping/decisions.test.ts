@@ -6,6 +6,7 @@ import {
   listedSigns,
   nextLookAt,
   postponesBackstop,
+  restartedDeadline,
   restoredDeadline,
   retryLookAt,
 } from '../../../src/model/keeping/backstop.ts'
@@ -60,6 +61,7 @@ it('looks before a backstop is due, and never restores one to the next minutes',
   expect([300_001, 300_000, -1].map((left) => restoredDeadline(now + left, now) - now)).toEqual([300_001, 3_600_000, 3_600_000])
   expect([undefined, now, now + 1].map((after) => hasMoved({ before: now, after, wanted: now + 86_400_000 }))).toEqual([false, false, true])
   expect([undefined, now + 150_000, now + 150_001].map((at) => isLaterThanRecorded(at, now))).toEqual([false, false, true])
+  expect([undefined, now + 150_000, now + 150_001].map((at) => restartedDeadline(now, at) - now)).toEqual([0, 0, 150_001])
 })
 
 it('tells the signs of a listing apart', () => {
@@ -69,7 +71,7 @@ it('tells the signs of a listing apart', () => {
 
 it('wipes only an unchanged box', () => {
   for (const members of [stopped, [machine(keep)], [machine({ leavesBehind: ['x'] })]])
-    expect(whyNotReusable(factsOf(members))).toEqual(expect.any(String))
+    expect(whyNotReusable(factsOf(members))).toMatch(/\w/)
   expect(whyNotReusable(factsOf([machine(), disk()], { block: 'hold' }))).toBeNull()
 })
 

@@ -129,6 +129,20 @@ describe('a discard', () => {
     )
   })
 
+  it('covers no other attachment', () => {
+    expect(after([address({ attachedTo: ['third'] })], discardOf([address(moved)]))).toBe('attached-elsewhere a')
+    const discard = discardOf([machine({ leavesBehind: ['x'] })], orphan)
+    expect(['x', 'y'].map((id) => after([machine({ leavesBehind: [id] })], discard, orphan))).toEqual(['', 'foreign-attachment m'])
+  })
+
+  it('is refused for a saved disk that an earlier one left to another machine', () => {
+    const { covered, firm } = planDiscard(
+      factsOf([disk({ ...savedLabel, ...moved })], { discard: discardOf([disk(moved)], unrecorded) }),
+      'd',
+    )
+    expect([short(covered), short(firm)]).toEqual(['', 'attached-elsewhere d'])
+  })
+
   it('never overrides a hold, a protection or another user', () => {
     const members = [withClaim({ usedBy: ['pod x'] }, { protection: 'on' })]
     expect(after(members, discardOf(members, { block: 'hold' }), { block: 'hold' })).toBe('blocked, protection m, used-elsewhere c')
