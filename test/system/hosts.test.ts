@@ -103,7 +103,7 @@ guestSuite('under systemd', () => {
     expect(existsSync(guest.inGuest('default.txt')), read('log')).toBe(true)
     const check = (name) => JSON.parse(read(`${name}.json`)).find((one) => one.name === 'process: systemd')
     expect([read('shipped.txt'), check('shipped').level]).toEqual(['alive\n', 'ok'])
-    expect(read('default.txt')).toContain('cannot enter the box')
+    expect(read('default.txt')).toMatch(/cannot enter box .* no longer running/)
     expect(check('default')).toMatchObject({ level: 'warning', message: expect.stringContaining('KillMode=control-group') })
   })
 })
