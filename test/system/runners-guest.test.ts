@@ -27,7 +27,7 @@ for name in compose-v2 buildx; do
   printf '#!/bin/sh\\ncat << END\\n{"SchemaVersion": "0.1.0", "Vendor": "test"}\\nEND\\n' > $name/usr/libexec/docker/cli-plugins/docker-\${name%-v2}
   chmod -R 755 $name
   dpkg-deb --build $name
-  { cat $name/DEBIAN/control; printf 'Filename: ./%s.deb\\nSize: %s\\n\\n' $name $(stat -c %s $name.deb); } >> Packages
+  { cat $name/DEBIAN/control; printf 'Filename: ./%s.deb\\nSize: %s\\nSHA256: %s\\n\\n' $name $(stat -c %s $name.deb) $(sha256sum $name.deb | cut -c1-64); } >> Packages
 done
 echo 'deb [trusted=yes] file:/plugins ./' >> /etc/apt/sources.list
 systemctl start apt-daily.timer
