@@ -56,7 +56,8 @@ export const clearBox = async (api: Api, box: Box, graceSeconds: number, { signa
   if (!stands()) return { kind: 'failed', why: lost }
   const labels = before.Config.Labels ?? {}
   try {
-    await inBox(api, before.Id, emptyScript, [folder, guardFolder], signal)
+    // Podman keeps /dev/shm over a restart.
+    await inBox(api, before.Id, emptyScript, [folder, guardFolder, '/dev/shm'], signal)
     await furnish(api, before.Id, { env: '', folder, user: labels[note.user] ?? '' }, signal)
   } catch (error) {
     return { kind: 'failed', why: `its volumes could not be emptied: ${errorText(error)}` }
@@ -75,17 +76,23 @@ const changesOf = async (api: Api, container: Container, signal: AbortSignal): P
   return (body ?? []).map((one) => one.Path).filter((path) => !own(path))
 }
 
+interface ProcessList {
+  Processes: string[][] | null
+}
+
 /** All processes except the backstop and its `sleep`. */
 const processesOf = async (api: Api, container: Container, signal: AbortSignal): Promise<string[]> => {
   // Podman gives the container's own process ids, and would run the image's ps for options.
   const isPodman = await api.client.isPodman(signal)
-  const { body } = await api.client.call<{ Titles: string[]; Processes: string[][] | null }>({
+  const { body } = await api.client.call<ProcessList | string>({
     method: 'GET',
     path: `/containers/${container.Id}/top`,
     query: { ps_args: isPodman ? 'pid,ppid,args' : '-eo pid,ppid,args' },
     signal,
   })
-  const seen = (body.Processes ?? []).map(([pid = '', parent = '', words = '']) => ({ pid, parent, words }))
+  // Podman sends this answer without a content type.
+  const list = typeof body === 'string' ? (JSON.parse(body) as ProcessList) : body
+  const seen = (list.Processes ?? []).map(([pid = '', parent = '', words = '']) => ({ pid, parent, words }))
   const clock = isPodman ? '1' : String(container.State.Pid)
   if (!seen.some(({ pid }) => pid === clock)) throw new Error('the process list does not include the init process')
   const sleeper = seen.find(({ parent, words }) => parent === clock && /^sleep \d+$/.test(words))
