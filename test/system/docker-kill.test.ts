@@ -39,7 +39,7 @@ withDocker(`kill -9 of the coordinator, ${rounds} times under load, with boxes o
       },
       async check(active, installation) {
         const { containers, networks, volumes } = await hand.parts(`leasehold.installation=${installation}`)
-        expect([containers.length, networks.length, volumes.length]).toEqual(Array.from({ length: 3 }, () => active.length))
+        expect([containers.length, networks.length, volumes.length]).toEqual([active.length, active.length, 2 * active.length])
         for (const id of containers) expect(await hand.exists(id), `container ${id} runs`).toBe(true)
       },
     }

@@ -10,7 +10,7 @@ import { cloudGuest } from '../support/guest/cloud.ts'
 import { guestSuite } from '../support/guest/index.ts'
 import { startHetzner } from '../support/hetzner/server.ts'
 import { runHere } from '../support/run-here.ts'
-import { until } from '../support/until.ts'
+import { patience, until } from '../support/until.ts'
 
 const built = join(import.meta.dirname, '../../.tmp')
 /**
@@ -35,7 +35,7 @@ echo '{"iptables": false, "bridge": "none", "storage-driver": "vfs"}' > /etc/doc
 systemd-run python3 -c 'import fcntl, time; f = open("/var/lib/apt/lists/lock", "w"); fcntl.lockf(f, fcntl.LOCK_EX); time.sleep(6)'`
 
 guestSuite('runners with a guest', () => {
-  it('check a bare machine, prepare another, and run a job that outlives the controller', { timeout: 400_000 }, async () => {
+  it('check a bare machine, prepare another, and run a job that outlives the controller', { timeout: 400_000 * patience }, async () => {
     const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-runners-guest-')))
     const [cloud, github, machine] = [
       await startHetzner(),

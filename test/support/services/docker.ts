@@ -133,6 +133,8 @@ export const makeImage = async (
   mkdirSync(join(folder, 'bin'), { recursive: true })
   mkdirSync(join(folder, 'etc'))
   writeFileSync(join(folder, 'etc', 'passwd'), 'root:x:0:0:root:/:/bin/sh\nguest:x:1234:1234:guest:/:/bin/sh\n')
+  // Podman would add this file, which a wipe takes for a change.
+  writeFileSync(join(folder, 'etc', 'group'), 'root:x:0:\nguest:x:1234:\n')
   writeFileSync(join(folder, 'etc', 'notes'), 'of the image\n')
   const copied = new Set<string>()
   const copy = (from: string, to = from): void => {
