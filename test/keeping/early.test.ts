@@ -1,6 +1,6 @@
 /** A sign moves the backstop when it is first seen, and lifting it moves the backstop back. */
 import { expect, it } from 'vitest'
-import { addFreeze, closeRemoval, removeFreeze, removeHold } from '../../src/engine/admin/index.ts'
+import { addFreeze, addHold, closeRemoval, removeFreeze, removeHold } from '../../src/engine/admin/index.ts'
 import { postponeForRetention } from '../../src/engine/backstop/warnings.ts'
 import { extendLease } from '../../src/engine/leases/extend.ts'
 import { createLease } from '../../src/engine/leases/index.ts'
@@ -37,6 +37,24 @@ it.each(Object.keys(signs))('%s postpones the backstop within minutes, and lifti
   await lift()
   await e.pass(3)
   expect(await hoursLeft(e, box)).toBe(5)
+})
+
+it('a hold on a disk that no record names postpones the backstop of its machine only', async () => {
+  const e = await simulated({ cascade: 'keep' })
+  const boxes = [await e.box(hours(4)), await e.box(hours(4))]
+  const left = async () => {
+    await e.pass(1)
+    return Promise.all(boxes.map((box) => hoursLeft(e, box)))
+  }
+  expect(await left()).toEqual([4, 4])
+  const { id } = await addHold(e.engine.context, root, {
+    targetType: 'resource',
+    targetID: `simulated/sim-a/${boxes[0].member}`,
+    reason: 'wanted',
+  })
+  expect(await left()).toEqual([24, 4])
+  await removeHold(e.engine.context, root, id)
+  expect(await left()).toEqual([4, 4])
 })
 
 it('an extension during the restore of a backstop is not lost', async () => {

@@ -115,7 +115,12 @@ export const postponeForFreeze = async (context: EngineContext, scope: string): 
 export const restoreAfterFreeze = async (context: EngineContext, scope: string): Promise<void> =>
   restoreSoon(context, await frozenMachines(context, scope))
 
-const heldMachines = async (context: EngineContext, { id, targetType, targetID }: HoldView): Promise<Watched[]> => {
+/** @param isAlsoHeld for a held resource that no record names, such as a disk */
+const heldMachines = async (
+  context: EngineContext,
+  { id, targetType, targetID }: HoldView,
+  isAlsoHeld: (attempt: AttemptRow) => boolean,
+): Promise<Watched[]> => {
   const candidates = await machinesAmong(context, (session) => {
     if (targetType === 'lease') return attemptsOfLease(session, targetID)
     return targetType === 'instance' ? attemptsOf(session, [targetID]) : watchedAttempts(session, targetType === 'scope' ? targetID : null)
@@ -123,14 +128,16 @@ const heldMachines = async (context: EngineContext, { id, targetType, targetID }
   // A sweep's finding knows the members of an orphan, which its attempt may not have recorded.
   const findings = targetType === 'resource' ? await context.store.read((session) => findingsAbout(session, 'resource', targetID)) : []
   const holds = [{ id, targetType, targetId: targetID }]
-  return candidates.filter(({ target, attempt }) => holdAmong(holds, target) ?? findings.some((row) => row.attempt_id === attempt.id))
+  const isFound = (attempt: AttemptRow): boolean => findings.some((row) => row.attempt_id === attempt.id)
+  return candidates.filter(({ target, attempt }) => holdAmong(holds, target) ?? (isFound(attempt) || isAlsoHeld(attempt)))
 }
 
 export const restoreAfterHold = async (context: EngineContext, hold: HoldView): Promise<void> =>
-  restoreSoon(context, await heldMachines(context, hold))
+  restoreSoon(context, await heldMachines(context, hold, (attempt) => attempt.kept_since !== null))
 
-export const postponeForHold = async (context: EngineContext, hold: HoldView): Promise<string | null> => {
-  const held = await heldMachines(context, hold)
+/** @param origin the ref or attempt token that a read of the held resource showed */
+export const postponeForHold = async (context: EngineContext, hold: HoldView, origin?: string | null): Promise<string | null> => {
+  const held = await heldMachines(context, hold, ({ ref, token }) => origin === ref || origin === token)
   if (!context.direct) return unmovedWarning(await postponeNow(context, held))
   const live = held.filter(isInUse)
   return [guardWarning(live), limitWarning(live)].filter((warning) => warning !== null).join('; ') || null

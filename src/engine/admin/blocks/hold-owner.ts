@@ -46,6 +46,8 @@ export interface Ownership {
   owners: string[]
   /** The provider reported the resource, whoever owns it. */
   exists: boolean
+  /** The ref or attempt token of a resource without a record. */
+  origin?: string | null
 }
 
 /** Call this before taking any lock: it may scan tables and call the provider. */
@@ -60,5 +62,5 @@ export const ownersOf = async (context: EngineContext, actor: Actor, target: str
     if (ref !== null) return ownersOfRefs(session, [ref])
     return token === null ? [] : ownersOfToken(session, token)
   })
-  return { owners, exists: true }
+  return { owners, exists: true, origin: ref ?? token }
 }

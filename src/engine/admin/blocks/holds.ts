@@ -110,7 +110,8 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
   // The error lists the locations of all projects, so only global operators get it. Others can hold only their own resources anyway.
   if (name !== null && actor.project === null) await requireLocation(context, name)
-  const { owners, exists } = name === null ? { owners: [], exists: false } : await ownersOf(context, actor, input.targetID, name)
+  const { owners, exists, origin } =
+    name === null ? { owners: [], exists: false, origin: null } : await ownersOf(context, actor, input.targetID, name)
   await context.catchUp()
   const { row, seen } = await context.store.write(async (tx) => {
     const target = await targetOf(tx, actor, input, owners)
@@ -142,7 +143,7 @@ export const addHold = async (context: EngineContext, actor: Actor, given: HoldI
     return { row: hold, seen: name === null || exists || owners.length > 0 || (await wasSeen(tx, input.targetID, name)) }
   })
   const hold = holdView(row)
-  const unmoved = seen ? await postponeForHold(context, hold) : notSeenYet(row.target_id)
+  const unmoved = seen ? await postponeForHold(context, hold, origin) : notSeenYet(row.target_id)
   const late = await context.store.read((session) => tooLateWarning(session, hold))
   const warning = [late, unmoved].filter((one) => one !== null).join('; ')
   return warning === '' ? hold : { ...hold, warning }
