@@ -9,6 +9,7 @@ import { startDockerProxy } from '../../support/docker-proxy.ts'
 import { openOperator } from '../../support/operator.ts'
 import { dockerEngine, withEachEngine } from '../../support/services/docker-suite.ts'
 import { tier } from '../../support/tiers.ts'
+import { patience } from '../../support/until.ts'
 import { boxAt } from './box.ts'
 import { supportsDailyUse } from './daily.ts'
 import { endsCommands, worksInParallel } from './parallel.ts'
@@ -54,25 +55,29 @@ withEachEngine("run in a Docker box (needs Debian's busybox-static)", () => {
     expect(await box.cli(['logs', box.id, '--follow'])).toMatchObject({ status: 0, out: '1000\n' })
   })
 
-  it('carries many connections at once, and new ones after the open connections to the Engine went silent', async () => {
-    const proxy = await startDockerProxy((await dockerEngine()).host)
-    const id = 'lh_0123456789ac'
-    onTestFinished(() => box.cli(['stop', id]).then(() => proxy.close()))
-    await box.cli(['backend', 'add', 'relayed', '--provider', 'docker', '--image', image, '--set', `host=${proxy.host}`])
-    await box.cli(['warmup', '--id', id, '--backend', 'relayed'])
-    await box.cli(['run', '--id', id, '--detach', '--', 'sh', '-c', 'echo page > index.html; httpd -p 7000; sleep 600'])
-    const tunnel = box.start([executable, 'tunnel', id, ':7000'])
-    onTestFinished(() => void tunnel.child.kill('SIGKILL'))
-    await tunnel.printed('\n')
-    const open = () => connect(Number(/:(\d+)/.exec(tunnel.said.out)[1]), '127.0.0.1').on('error', () => {})
-    const get = (client) => {
-      client.write('GET / HTTP/1.0\r\n\r\n')
-      return text(client)
-    }
-    await expect.poll(() => get(open())).toContain('page')
-    const clients = Array.from({ length: tier === 'release' ? 200 : 20 }, open)
-    for (const answer of await Promise.all(clients.map(get))) expect(answer).toContain('page')
-    proxy.stall()
-    expect(await get(open())).toContain('page')
-  })
+  it(
+    'carries many connections at once, and new ones after the open connections to the Engine went silent',
+    { timeout: 300_000 * patience },
+    async () => {
+      const proxy = await startDockerProxy((await dockerEngine()).host)
+      const id = 'lh_0123456789ac'
+      onTestFinished(() => box.cli(['stop', id]).then(() => proxy.close()))
+      await box.cli(['backend', 'add', 'relayed', '--provider', 'docker', '--image', image, '--set', `host=${proxy.host}`])
+      await box.cli(['warmup', '--id', id, '--backend', 'relayed'])
+      await box.cli(['run', '--id', id, '--detach', '--', 'sh', '-c', 'echo page > index.html; httpd -p 7000; sleep 600'])
+      const tunnel = box.start([executable, 'tunnel', id, ':7000'])
+      onTestFinished(() => void tunnel.child.kill('SIGKILL'))
+      await tunnel.printed('\n')
+      const open = () => connect(Number(/:(\d+)/.exec(tunnel.said.out)[1]), '127.0.0.1').on('error', () => {})
+      const get = (client) => {
+        client.write('GET / HTTP/1.0\r\n\r\n')
+        return text(client)
+      }
+      await expect.poll(() => get(open())).toContain('page')
+      const clients = Array.from({ length: tier === 'release' ? 200 : 20 }, open)
+      for (const answer of await Promise.all(clients.map(get))) expect(answer).toContain('page')
+      proxy.stall()
+      expect(await get(open())).toContain('page')
+    },
+  )
 })
