@@ -95,8 +95,8 @@ withAws('provider aws in the CLI and the API', () => {
   ])('gives one error for run %j', async (flags, message) => {
     const proxy = await account()
     const { status, stderr } = await cli(proxy.env, 'run', '--provider', 'aws', ...flags, '--', 'true')
-    // The progress line of a rollback also gives the reason, and appears only if a progress update falls within it.
-    const errors = stderr.split('\n').filter((line) => message.test(line) && !line.includes('rolling back, because'))
+    // The progress line of a retry or rollback also gives the reason, and appears only if a progress update falls within it.
+    const errors = stderr.split('\n').filter((line) => message.test(line) && !/rolling back, because|failed, trying again/.test(line))
     expect([status === 0, errors.length], stderr).toEqual([false, 1])
     expect(proxy.calls.filter(({ action }) => !/^(Describe|Get)/.test(action))).toEqual([])
   })

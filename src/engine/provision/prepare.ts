@@ -12,7 +12,6 @@ import { retryAfter } from './lookup.ts'
 
 const reportMs = 500
 
-/** Sets the text that a waiting client sees, unless the lease was loaded with it. */
 /** Why the attempt before the current one failed. */
 const retryReason = ({ attempts }: ProvisionWork): string | null => {
   const { number, error = null } = attempts.at(-2) ?? {}
