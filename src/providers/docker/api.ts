@@ -25,7 +25,7 @@ export interface Container {
   Name: string
   State: { Status: string; Running: boolean; Pid: number; ExitCode: number; OOMKilled: boolean }
   Config: { Labels: Labels | null }
-  HostConfig: { NetworkMode: string; Tmpfs?: Record<string, string> | null }
+  HostConfig: { NetworkMode: string; IpcMode?: string; Tmpfs?: Record<string, string> | null }
   NetworkSettings: NonNullable<ListedContainer['NetworkSettings']>
   Mounts: { Type: string; Name?: string; Destination: string }[] | null
 }

@@ -56,8 +56,9 @@ export const clearBox = async (api: Api, box: Box, graceSeconds: number, { signa
   if (!stands()) return { kind: 'failed', why: lost }
   const labels = before.Config.Labels ?? {}
   try {
-    // Podman keeps /dev/shm over a restart.
-    await inBox(api, before.Id, emptyScript, [folder, guardFolder, '/dev/shm'], signal)
+    // Podman keeps /dev/shm over a restart. Its configuration can also make that the host's own, which must not be emptied.
+    const ownMemory = ['private', 'shareable'].includes(before.HostConfig.IpcMode ?? '') ? ['/dev/shm'] : []
+    await inBox(api, before.Id, emptyScript, [folder, guardFolder, ...ownMemory], signal)
     await furnish(api, before.Id, { env: '', folder, user: labels[note.user] ?? '' }, signal)
   } catch (error) {
     return { kind: 'failed', why: `its volumes could not be emptied: ${errorText(error)}` }
