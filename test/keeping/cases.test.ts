@@ -10,7 +10,7 @@ import { drain } from '../support/drain.ts'
 import { ann, root } from '../support/engine.ts'
 import { seal } from '../support/receipts.ts'
 import { aws, gcp, hetzner, simulated } from './clouds.ts'
-import { answer, codes, events, forgetCreate, holdLease, never, priced, reportOnly, retain, short } from './support.ts'
+import { answer, codes, events, forgetCreate, holdLease, never, priced, reportOnly, retain, short, wrapProvider } from './support.ts'
 
 describe('a label that Leasehold set', () => {
   it.each([
@@ -204,6 +204,19 @@ describe('what is kept', () => {
     box.deleteMachine()
     await e.pass(90, 30)
     expect(await events(e, 'keeping.machine-gone')).toHaveLength(1)
+  })
+
+  it.each([true, false])('ends the charge of a replaced machine only if the read proves that it is gone: %s', async (isOriginalGone) => {
+    const e = await simulated()
+    const box = await e.box(short)
+    await holdLease(e, box.lease)
+    await e.pass(30, 10)
+    box.deleteMachine()
+    wrapProvider(e, () => ({ read: async () => ({ kind: 'replaced', why: 'it differs', isOriginalGone }) }))
+    await e.pass(90, 30)
+    await e.sweep(3)
+    const ended = await e.store.read(({ db }) => db.selectFrom('attempts').select('id').where('machine_ended_at', 'is not', null).execute())
+    expect(ended).toHaveLength(isOriginalGone ? 1 : 0)
   })
 })
 

@@ -100,6 +100,6 @@ export const endVanishedCharges = async (
       provider.read(identity, config, { signal: inner }),
     ).catch(() => null)
     if (read?.kind === 'absent') await context.store.write((tx) => recordMachineGone(tx, attempt, identity, read.terminated?.at))
-    if (read?.kind === 'replaced') await context.store.write((tx) => endMachine(tx, attempt, tx.now))
+    if (read?.kind === 'replaced' && read.isOriginalGone) await context.store.write((tx) => endMachine(tx, attempt, tx.now))
   }
 }

@@ -30,7 +30,8 @@ const getMember = async (arm: Arm, kind: Kind, base: string): Promise<ArmResourc
   return resource
 }
 
-export type Exact = Located & ({ is: 'present'; resource: ArmResource } | { is: 'absent' } | { is: 'replaced'; why: string })
+export type Exact = Located &
+  ({ is: 'present'; resource: ArmResource } | { is: 'absent' } | { is: 'replaced'; why: string; isOriginalGone: boolean })
 
 /** Azure addresses resources by a reusable name, so every change is preceded by this comparison. */
 export const readExact = async (arm: Arm, identity: Contract.ResourceIdentity): Promise<Exact> => {
@@ -42,6 +43,7 @@ export const readExact = async (arm: Arm, identity: Contract.ResourceIdentity): 
   return {
     ...located,
     is: 'replaced',
+    isOriginalGone: id !== identity.immutableId,
     why: `${identity.nativeId} is ${id} in ${region}, not ${identity.immutableId} in ${identity.location}`,
   }
 }
@@ -76,7 +78,7 @@ const bootOf = async (arm: Arm, base: string, vm: ArmResource): Promise<Partial<
 export const readResource = async (arm: Arm, identity: Contract.ResourceIdentity): Promise<Contract.ReadOutcome> => {
   const exact = await readExact(arm, identity)
   if (exact.is === 'absent') return { kind: 'absent', proof: `Azure has no ${exact.id}`, contradictions: [] }
-  if (exact.is === 'replaced') return { kind: 'replaced', why: exact.why }
+  if (exact.is === 'replaced') return { kind: 'replaced', why: exact.why, isOriginalGone: exact.isOriginalGone }
   const boot = exact.kind === 'vm' ? await bootOf(arm, exact.base, exact.resource) : {}
   return { kind: 'present', found: { ...describe(arm, exact.kind, exact.resource), ...boot }, contradictions: [] }
 }

@@ -31,8 +31,8 @@ export type ReadOutcome = Rated &
          */
         terminated?: { reason: string | null; boot?: BootFailure; at?: number }
       }
-    /** The name now belongs to a different resource. */
-    | { kind: 'replaced'; why: string }
+    /** What exists does not match the identity. `isOriginalGone`: another immutable id has the name, and resources cannot be renamed. */
+    | { kind: 'replaced'; why: string; isOriginalGone?: boolean }
     | { kind: 'unknown'; error: string }
   )
 

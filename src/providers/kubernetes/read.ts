@@ -72,7 +72,7 @@ export const readResource = async (
   { skipsDependents }: Contract.CallContext,
 ): Promise<Contract.ReadOutcome> => {
   const exact = await readExact(cluster, identity)
-  if (exact.is === 'replaced') return { kind: 'replaced', why: exact.why }
+  if (exact.is === 'replaced') return { kind: 'replaced', why: exact.why, isOriginalGone: true }
   if (exact.is === 'absent')
     return { kind: 'absent', proof: `${identity.kind} ${identity.nativeId} was not found, and its namespace exists`, contradictions: [] }
   const { kind, object } = exact

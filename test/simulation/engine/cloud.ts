@@ -164,7 +164,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     }
     const same = living().find((thing) => thing.resource.nativeId === resource.nativeId && thing.resource.location === resource.location)
     if (same === undefined) return { kind: 'absent', proof: `the cloud answers "not found" for ${resource.nativeId}`, contradictions: [] }
-    if (same.resource.immutableId !== resource.immutableId) return { kind: 'replaced', why: 'another immutable id' }
+    if (same.resource.immutableId !== resource.immutableId) return { kind: 'replaced', why: 'another immutable id', isOriginalGone: true }
     return { kind: 'present', found: found(same), contradictions: [] }
   }
   const remove = async (resource: ResourceIdentity): Promise<RemoveOutcome> => {
