@@ -200,6 +200,10 @@ describe('the commands of applications', () => {
     expect(await troubles(await bench.token('operator', 'default'))).toEqual([])
     await controller.later(900_000)
     expect([await troubles(bench.admin), (await prune('status', '--check')).status]).toEqual([[], 0])
+    // A restart after the commit has worked is routine.
+    fake.tasks.get('web_app')?.unshift({ state: 'failed', desiredState: 'shutdown', error: 'exit 9' })
+    await controller.later(180_000)
+    expect([await troubles(bench.admin), (await prune('status', '--check')).status]).toEqual([[], 0])
     fake.tasks.clear()
   })
 

@@ -69,6 +69,11 @@ browserSuite('the dashboard', () => {
     await apply('app:3', async () => problems.push(...(await checkLooks(page, 'apply'))))
     await expect.poll(async () => (await rowsOf('Recent commits'))[0]).toMatch(/web, revision 2\s+current/)
     expect([problems, await page.getByRole('button', { name: 'Apply' }).count()]).toEqual([[], 0])
+
+    repository.commit({ 'web.yml': 'services: {app: {image: x, pid: host}}' })
+    await controller.later(3_600_000)
+    await page.getByRole('navigation').getByRole('link', { name: 'Overview' }).click()
+    await page.getByText('Application edge is failing').waitFor()
   })
 
   it('loads no more leases than it shows, however many there are', async () => {

@@ -4,6 +4,7 @@ import { databaseTrouble, readStatus, runDoctor } from '../../engine/admin/index
 import { readCosts } from '../../engine/cost/index.ts'
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
+import { rolloutFailure } from '../../model/prune/rollout/failure.ts'
 import { readCleanupHealth } from '../../store/cleanup-health.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { apiDocument } from '../openapi.ts'
@@ -73,9 +74,9 @@ export const serviceRoutes = (app: Api, { context, engine, version, metrics, dat
     async ({ actor }) => {
       const notificationTroubles = await outbox.troubles(actor)
       const applications = prune !== null && actor.project === null ? await prune.service.applications() : []
-      const applicationTroubles = applications.flatMap(({ name, rollout, failures, error }) => {
-        const message = (failures > 0 ? error : null) ?? (rollout.state === 'failed' ? rollout.why : null)
-        return message === null ? [] : [{ application: name, message }]
+      const applicationTroubles = applications.flatMap((one) => {
+        const message = (one.failures > 0 ? one.error : null) ?? rolloutFailure(one)
+        return message === null ? [] : [{ application: one.name, message }]
       })
       const expiryPaused = engine.liveness.paused()
       return { status: await readStatus(context, actor, { version, expiryPaused, notificationTroubles, applicationTroubles }) }

@@ -2,6 +2,7 @@
 import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { faultLine, type Fault } from '../../model/prune/fault.ts'
+import { rolloutFailure } from '../../model/prune/rollout/failure.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
 import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, SwarmView } from '../../prune/wire.ts'
 import type { Cli } from '../support/cli.ts'
@@ -125,9 +126,8 @@ export const notWell = (status: PruneStatusView): string[] => [
   ),
   ...status.applications.flatMap((one) => {
     const axes = [one.sync === 'synced', one.health === 'healthy', one.drift === 'none']
-    // A new version that keeps crashing is healthy between its crashes.
-    const crashes = one.health === 'healthy' && rolloutIn(one)?.state === 'failed' && one.rollout.workedAt === null
-    const reasons = [one.error, ...degradedReasons(one), crashes ? one.rollout.why : null].filter((why) => why !== null).join('; ')
+    const degraded = degradedReasons(one)
+    const reasons = [one.error, ...(degraded.length > 0 ? degraded : [rolloutFailure(one)])].filter((why) => why !== null).join('; ')
     return axes.every(Boolean) && reasons === ''
       ? []
       : [`${one.name} is ${one.sync}, ${one.health}, drift ${one.drift}${reasons && `: ${reasons}`}`]

@@ -73,7 +73,7 @@ const Running = ({ running: { byKind, byOwner } }: StatusView): JSX.Element => (
   </div>
 )
 
-const Alerts = ({ caps, notificationTroubles }: StatusView): JSX.Element => (
+const Alerts = ({ caps, notificationTroubles, applicationTroubles }: StatusView): JSX.Element => (
   <>
     {caps
       .filter((cap) => capThreshold(cap) > 0)
@@ -83,6 +83,11 @@ const Alerts = ({ caps, notificationTroubles }: StatusView): JSX.Element => (
           {spent >= amount && ' New leases are refused.'}
         </Notice>
       ))}
+    {applicationTroubles.map(({ application, message }) => (
+      <Notice tone="warn">
+        Application <a href={link('applications', application)}>{application}</a> is failing: {message}
+      </Notice>
+    ))}
     {notificationTroubles.map(({ target, message }) => (
       <Notice tone="warn">{sentence(`notifications to ${target}: ${message}`)}</Notice>
     ))}
