@@ -7,10 +7,12 @@ import { PassThrough } from 'node:stream'
 import { expect, it, onTestFinished } from 'vitest'
 import { markedCommands } from '../../src/lib/remote/marked.ts'
 
-it.runIf(process.platform === 'linux')("discards a background job's output, but not that of another command", async () => {
+const connect = (sessions = Infinity) => {
   const folder = mkdtempSync(`${tmpdir()}/lh-background-`)
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const open = async ([program, ...words]) => {
+    sessions -= 1
+    if (sessions < 0) throw new Error('no more sessions')
     const child = spawn(program, words, { env: { PATH: process.env.PATH, HOME: folder } })
     const { stdin, stdout, stderr } = child
     const closed = once(child, 'close').then(([status]) => status)
@@ -25,11 +27,24 @@ it.runIf(process.platform === 'linux')("discards a background job's output, but 
     const stdio = { stdin: null, stdout: new PassThrough(), stderr: new PassThrough() }
     return { ...stdio, ...commands.start({ words: ['sh', '-c', script], variables: {}, folder, stdio }) }
   }
-  const wait = 'until [ -e go ]; do sleep 0.1; done'
+  return { folder, start }
+}
+
+const wait = 'until [ -e go ]; do sleep 0.1; done'
+
+it.runIf(process.platform === 'linux')("discards a background job's output, but not that of another command", async () => {
+  const { folder, start } = connect()
   const other = start(`echo first; ${wait}; echo last`)
   await once(other.stdout, 'readable')
-  const { status } = await start(`(${wait}; seq 200000 && seq 200000 >&2 && touch survived) &`).ended
+  const { status, problem } = await start(`(${wait}; seq 200000 && seq 200000 >&2 && touch survived) &`).ended
   writeFileSync(`${folder}/go`, '')
   await expect.poll(() => existsSync(`${folder}/survived`)).toBe(true)
-  expect([status, (await other.ended).status, String(other.stdout.read())]).toEqual([0, 0, 'first\nlast\n'])
+  expect([status, problem, (await other.ended).status, String(other.stdout.read())]).toEqual([0, null, 0, 'first\nlast\n'])
+})
+
+it.runIf(process.platform === 'linux')('warns with the cause if it cannot discard that output', async () => {
+  const { folder, start } = connect(1)
+  const end = await start(`(${wait}) &`).ended
+  writeFileSync(`${folder}/go`, '')
+  expect(end).toMatchObject({ status: 0, problem: expect.stringMatching(/background jobs.*no more sessions/) })
 })

@@ -163,13 +163,13 @@ const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Sessio
   })
   const code = await Promise.race([channel.closed, complete.promise])
   if (endpoint.mode === 'hold' && !relay.tty) confirmOutput(plainOpen(endpoint), marks)
-  if (channel.blocksAfterClose && marks.open.size === 0) await discardLaterOutput(plainOpen(endpoint), channel, marks)
+  const warning = channel.blocksAfterClose && marks.open.size === 0 ? await discardLaterOutput(plainOpen(endpoint), channel, marks) : null
   // Closing stdout can take the mark on stderr with it. The connection's status then needs a check of the box.
   if (hasReaderLeft && code !== null) marks.end ??= { status: code, how: 'signalled' }
   const isWhole = marks.open.size === 0 || relay.tty || hasReaderLeft
   const end = marks.end && isWhole ? markedEnd(marks, marks.end, relay.folder) : unmarkedEnd(marks, code, endpoint)
   const cause = end.status === killedStatus ? await endpoint.explainKill?.() : null
-  return { ...end, problem: cause ?? end.problem, boot: marks.ready?.boot }
+  return { ...end, problem: cause ?? end.problem ?? warning, boot: marks.ready?.boot }
 }
 
 export const markedCommands = (endpoint: Endpoint, options: TransportOptions): Commands => {

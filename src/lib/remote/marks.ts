@@ -3,6 +3,7 @@
  * arrived. So `wrapper.sh` reports that from the box, in marks inside the program's output.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { errorText } from '../redact.ts'
 import { shellScript } from '../shell-script.ts'
 import type { Channel, Open, Output } from './transport.ts'
 
@@ -155,17 +156,21 @@ const exitMs = 500
 /**
  * Kills the two `dd` of a wrapper that stays, which then discards the output of background jobs. Only they have its descriptor 4, their
  * stderr on 6, and their parent's 7. Call this only after the end marks have arrived.
+ * @returns a warning if that failed
  */
-export const discardLaterOutput = async (open: Open, { closed }: Channel, { ready }: Marks): Promise<void> => {
+export const discardLaterOutput = async (open: Open, { closed }: Channel, { ready }: Marks): Promise<string | null> => {
   const timer = new AbortController()
   const hasExited = await Promise.race([closed.then(() => true), sleep(exitMs, false, { signal: timer.signal })])
   timer.abort()
-  if (hasExited || ready === null) return
+  if (hasExited || ready === null) return null
   const script = `cd /proc && for pid in [0-9]*; do
   [ "$pid/fd/4" -ef ${ready.pid}/fd/4 ] && [ "$pid/fd/2" -ef "$pid/fd/6" ] || continue
   read -r _ _ _ parent _ < "$pid/stat" && [ "$pid/fd/7" -ef "$parent/fd/7" ] && kill -KILL "$pid"
-done`
-  await open(shellWords(script))
+done
+exit 0`
+  const { status, errors } = await open(shellWords(script))
     .then((channel) => collect(channel, '', AbortSignal.timeout(20_000)))
-    .catch(() => {})
+    .catch((error: unknown) => ({ status: null, errors: errorText(error) }))
+  if (status === 0) return null
+  return `could not detach the output of background jobs, so they may block when they print: ${errors.trim() || 'the connection was lost'}`
 }
