@@ -336,6 +336,25 @@ withDocker('a box on an Engine', () => {
     expect(await boxes.sh(container, 'cat /tmp/a 2> /dev/null; echo end')).toBe('end')
   })
 
+  it("has its /dev/shm emptied by a wipe, unless the Engine says that it is the host's", async () => {
+    const { resource, container } = await boxes.make()
+    const leftAfterWipe = async () => {
+      // Podman keeps these files over the wipe's restart, which this imitates.
+      boxes.proxy.before = async (call) => {
+        if (!call.endsWith('/exec')) return
+        boxes.proxy.before = null
+        await boxes.sh(container, 'touch /dev/shm/left')
+      }
+      expect(await boxes.provider.wipe.clear(resource, boxes.config, { ...context(), stands: () => true })).toEqual({ kind: 'wiped' })
+      return boxes.sh(container, 'ls /dev/shm')
+    }
+    expect(await leftAfterWipe()).toBe('')
+    const body = await stateOf(container)
+    body.HostConfig.IpcMode = 'host'
+    boxes.proxy.lies.push({ when: new RegExp(`/containers/${container}/json`), status: 200, body })
+    expect(await leftAfterWipe()).toBe('left')
+  })
+
   it('on another Engine is never reported absent by the one that responds', async () => {
     const { resource } = await boxes.make()
     const elsewhere = { ...resource, scope: `${resource.scope}-other` as ResourceIdentity['scope'] }
