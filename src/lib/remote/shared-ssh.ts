@@ -36,15 +36,22 @@ const control = (socket: string, request: string): string[] => ['-F', '/dev/null
 
 /**
  * `$0`: a file for the messages of ssh, which are shown only if it fails. When sshd allows the shared connection no more sessions, ssh logs
- * in by itself, and sshd drops some of many simultaneous logins. Such a login has read no input and started nothing, so it is repeated.
+ * in by itself, and sshd drops or delays some of many simultaneous logins. Such a login has read no input and started nothing, so it is
+ * repeated: briefly in any case, and for longer while the shared connection's refusal shows that the box is alive.
  * Descriptor 3 closes when this program is done with the session or is killed, which ends the whole process group.
  */
 const sessionScript = `{ read -r _ <&3; rm -f "$0"; kill -TERM 0; } > /dev/null 2>&1 &
 exec 3<&-
-for pause in 0 0 1 1 2 3 none; do
+logged() { grep -Eqs "$1" "$0"; }
+for pause in 0 0 1 1 2 3 5 10 20 20 none; do
   ssh -E "$0" "$@"
   status=$?
-  [ $status = 255 ] && [ $pause != none ] && grep -q kex_exchange_identification "$0" 2> /dev/null || break
+  [ $status = 255 ] && [ $pause != none ] || break
+  if logged 'session request failed'; then
+    logged 'kex_exchange_identification|during banner exchange' || break
+  else
+    [ $pause -lt 5 ] && logged kex_exchange_identification || break
+  fi
   : > "$0"
   sleep "$pause.$(($$ % 10))"
 done

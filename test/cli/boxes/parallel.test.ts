@@ -87,15 +87,19 @@ describe.runIf(hasSshd)('on an SSH box', () => {
     await expect.poll(() => [greeting, received]).toEqual(['hello', [1000]])
   })
 
-  it('runs a command that the shared connection has no session for, although sshd drops its first login', async () => {
+  it('runs a command that the shared connection has no session for, although sshd drops or ignores its first logins', async () => {
     world.ssh.cut()
     shape.settings = ['MaxSessions=1']
     onTestFinished(() => void [(shape.settings = []), world.ssh.cut()])
     await box.sh('true')
     const first = box.start([...box.prefix, 'sh', '-c', 'echo ready; read line'])
     await first.printed('ready')
-    world.ssh.refusals = 2
-    expect(await box.sh('cat', ['-q'], { input: 'input' })).toEqual({ status: 0, out: 'input', err: '' })
+    const impatient = mkdtempSync(join(root, 'bin-'))
+    writeFileSync(join(impatient, 'sleep'), '#!/bin/sh\n', { mode: 0o755 })
+    writeFileSync(join(impatient, 'ssh'), '#!/bin/sh\nPATH=${PATH#*:}\nexec ssh -oConnectTimeout=3 "$@"\n', { mode: 0o755 })
+    Object.assign(world.ssh, { refusals: 7, silences: 1 })
+    const env = { PATH: `${impatient}:${process.env.PATH}` }
+    expect(await box.sh('cat', ['-q'], { input: 'input', env })).toEqual({ status: 0, out: 'input', err: '' })
     first.child.stdin.end()
     await first.ended
   })

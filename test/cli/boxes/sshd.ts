@@ -43,6 +43,8 @@ export const startSshBox = async (root, authorizedKey, shape = {}) => {
   const server = createServer({ noDelay: true }, (socket) => {
     box.refusals -= 1
     if (box.refusals >= 0) return void socket.destroy()
+    box.silences -= 1
+    if (box.silences >= 0) return void socket.on('error', () => {}).resume()
     const sshd = spawn('/usr/sbin/sshd', [...args, ...(shape.settings ?? []).flatMap((one) => ['-o', one])], {
       stdio: ['pipe', 'pipe', 'ignore'],
     })
@@ -62,6 +64,8 @@ export const startSshBox = async (root, authorizedKey, shape = {}) => {
     connections: 0,
     /** How many of the next ones are dropped before the login. */
     refusals: 0,
+    /** How many after those get no answer. */
+    silences: 0,
     open: () => links.size,
     cut: () => links.forEach((link) => link.cut()),
     stall: () => links.forEach((link) => (link.stalled = true)),
