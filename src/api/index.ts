@@ -49,6 +49,7 @@ import { pruneComponents } from './schemas/prune.ts'
 import { removalComponents } from './schemas/removals.ts'
 import { auditComponents } from './schemas/audit.ts'
 import { sweepComponents } from './schemas/sweeps.ts'
+import { statusSchemas } from './schemas/status.ts'
 import { shared } from './schemas/views.ts'
 import { securityHeaders } from './security-headers.ts'
 import { createSignInFailures } from './sign-in-failures.ts'
@@ -220,6 +221,7 @@ export const createApi = async (options: ApiOptions): Promise<Api> => {
     Lease,
     Access,
     ...shared,
+    ...statusSchemas,
     ...sweepComponents,
     ...auditComponents,
     ...planComponents,

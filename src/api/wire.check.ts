@@ -7,7 +7,6 @@ import type {
   Audit,
   Backend,
   Fleet,
-  Check,
   ErrorAnswer,
   Event,
   Finding,
@@ -15,10 +14,10 @@ import type {
   Hold,
   Instance,
   Project,
-  Status,
   Target,
   Token,
 } from './schemas/views.ts'
+import type { Check, Status } from './schemas/status.ts'
 import type { Plan } from './schemas/plans.ts'
 import type { VolumeCoverage } from './schemas/prune-volumes.ts'
 import type * as prune from './schemas/prune.ts'

@@ -9,7 +9,8 @@ import { readCleanupHealth } from '../../store/cleanup-health.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { apiDocument } from '../openapi.ts'
 import { answer, anything, nothing, oneOf, ref } from '../schemas/kinds.ts'
-import { Check, ErrorAnswer, Status } from '../schemas/views.ts'
+import { Check, Status } from '../schemas/status.ts'
+import { ErrorAnswer } from '../schemas/views.ts'
 
 const tags = ['service']
 const readyDeadlineMs = 3_000
