@@ -69,6 +69,10 @@ describe.each(releases)('release %s', (release) => {
     },
     'none',
   )
+})
+
+describe('the comparison with a release', () => {
+  const [release] = releases
 
   it.each([
     ['alter table leases add column added text', []],
