@@ -79,7 +79,7 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     if (appSet.loadedAt === null)
       throw new LeaseholdError(
         'not_ready',
-        `application "${name}" is unknown because the app set has not loaded yet; see "leasehold swarm status"`,
+        `application "${name}" is unknown because the app set has not loaded yet; retry in a moment, or see "leasehold swarm status"`,
       )
     throw new LeaseholdError('not_found', `application "${name}" is not in the app set`)
   }
