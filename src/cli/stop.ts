@@ -59,7 +59,7 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   cli.atEnd.push(async () => closeShared(keeper.store.privateFiles(id).folder, 'stop'))
   if (flags['retain']) {
     const isRetained = released.retainedAt !== null && released.cleanup.state === 'none' && released.destroyedAt === undefined
-    const brief = `Lease ${id} (${released.slug}) ${released.state}.\nIts box keeps running until "leasehold stop ${id}".\n`
+    const brief = `Lease ${id} (${released.slug}) ${released.state}.\nIts box is retained until "leasehold stop ${id}".\n`
     cli.show(flags, released, () => (isRetained ? brief : describeLease(cli, released)))
     await keeper.settle(released)
     return

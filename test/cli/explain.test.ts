@@ -70,6 +70,16 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
     /hold remove hd_/,
   ],
   [
+    'a held and retained box',
+    async (w) => {
+      const id = await released(w, await leaseOn(w.engine, { ...long, keep: true }), 'none')
+      await addHold(w.engine.context, root, { targetType: 'lease', targetID: id, reason: 'debugging' })
+      return id
+    },
+    /^Will not be deleted until/,
+    /hold remove hd_.*stop lh_/s,
+  ],
+  [
     'a frozen orphan',
     async (w) => {
       const key = await sweptOrphan(w)

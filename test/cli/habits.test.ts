@@ -40,7 +40,7 @@ it('lists a lease on one line of 80 columns, and takes --mine', async () => {
 it('retains in two lines, and names the id of a slug that has ended', async () => {
   const world = directWorld()
   const { id, slug } = await world.warmup()
-  expect((await world.run(`stop ${slug} --retain`)).out).toMatch(/^Lease .* released\.\nIts box keeps running .*\n$/)
+  expect((await world.run(`stop ${slug} --retain`)).out).toMatch(/^Lease .* released\.\nIts box is retained .*\n$/)
   await world.run(`stop ${id}`)
   expect(await world.run(`status ${slug}`)).toMatchObject({ status: 4, err: expect.stringContaining(`leasehold status ${id}`) })
 })

@@ -104,7 +104,7 @@ describe('a box whose deletion is blocked', () => {
     coordinator.removal = [...held]
     const { status, err } = await box.run(['run', '--', 'true'])
     expect(status).toBe(0)
-    expect(err).toMatch(/warning: lease lh_\w+ is released.*blocked by .*leasehold hold list/)
+    expect(err).toMatch(/warning: lease lh_\w+ is released.*blocked by .*leasehold explain lh_/)
   })
 
   it("ends stop's wait at once, with exit 7", async () => {

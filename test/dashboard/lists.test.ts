@@ -73,6 +73,7 @@ browserSuite('the dashboard', () => {
     repository.commit({ 'web.yml': 'services: {app: {image: x, pid: host}}' })
     await controller.later(3_600_000)
     await page.getByRole('navigation').getByRole('link', { name: 'Overview' }).click()
+    await page.reload()
     await page.getByText('Application edge is failing').waitFor()
   })
 

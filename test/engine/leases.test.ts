@@ -182,6 +182,7 @@ eachStore('a lease', (open) => {
       cleanupRetryAt: new Date(t0 + 310_000).toISOString(),
     })
     expect(await code(beat(ann, lease.id, {}))).toBe('lease_expired')
+    await expect(beat(ann, lease.id, {})).rejects.toThrow('stop ID --retain')
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ cleanupAttempts: 1, cleanupRetryAt: failed.cleanupRetryAt })
     await setClock(engine.context.store, t0 + 309_999)
     await drain(engine)

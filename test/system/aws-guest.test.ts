@@ -72,7 +72,7 @@ withAws('aws', () => {
 
         aws.proxy.onLaunch = boot
         await ok('warmup', '--provider', 'aws', '--id', kept)
-        expect((await ok('stop', kept, '--retain')).out).toContain('keeps running')
+        expect((await ok('stop', kept, '--retain')).out).toContain('is retained')
         expect((await ok('ssh', kept, '--', 'id', '-un')).out).toBe('ubuntu\n')
         await ok('stop', kept)
       },

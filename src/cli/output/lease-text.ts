@@ -175,7 +175,7 @@ const keptText = (lease: LeaseView, direct: boolean): string =>
 
 const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
-  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see "leasehold hold list", "leasehold freeze --list" or "leasehold admin installation"`
+  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; "leasehold explain ${id}" shows how to lift it`
 
 /** Without a coordinator, nothing retries once the command has ended. */
 export const directRetry = (lease: LeaseView): string => `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"`

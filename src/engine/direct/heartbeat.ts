@@ -4,7 +4,7 @@ import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/c
 import type { MovingFacts } from '../../model/direct/labels.ts'
 import { decideTouch, isNegligible, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { decideExtend, isLive } from '../../model/lease/index.ts'
+import { decideExtend, isLive, tooLateAdvice } from '../../model/lease/index.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { providerOf } from '../context.ts'
@@ -81,7 +81,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
       await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at: now })
       await finish(runtime, file, claim, 0)
     }
-    if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease`)
+    if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; ${tooLateAdvice}`)
     const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
     const isFresh = input.onlyIfDue && observed.guard?.kind === 'armed' && isNegligible(observed.labels, leaseFacts(record.lease), to)
     if (!isFresh) await updateLabels(runtime, record, to, to.lastTouchedAt)

@@ -60,6 +60,8 @@ export const enableDeleteMode = 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold 
 
 const continued = (result: string): string => result.replace(/^Will/, 'it will').replace(/^./, (first) => first.toLowerCase())
 
+const isStop = (line: string): boolean => line.startsWith('leasehold stop')
+
 /** @param then what happens once nothing blocks the deletion */
 export const whileBlocked = (blocks: readonly Blocker[], then: Outlook, now: number): Outlook => {
   const ends = blocks.flatMap(({ until }) => until ?? [])
@@ -72,11 +74,13 @@ export const whileBlocked = (blocks: readonly Blocker[], then: Outlook, now: num
     return {
       ...then,
       result: `${then.result} The hold below expires earlier.`,
-      next: then.next.filter((line) => !line.startsWith('leasehold stop')),
+      next: then.next.filter((line) => !isStop(line)),
     }
+  // A box that has no deletion time, such as a retained one, must also be stopped.
+  const stops = then.at === undefined ? then.next.filter(isStop) : []
   return {
     result: `Will not be deleted ${until}. After that, ${isOverdue ? 'deletion resumes within a minute.' : continued(then.result)}`,
-    next: [...new Set(lifts)],
+    next: [...new Set([...lifts, ...stops])],
     at: end === null || then.at === undefined ? undefined : Math.max(end + blockedRecheckMs, then.at),
     mayFail: then.mayFail,
   }

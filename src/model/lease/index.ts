@@ -30,6 +30,8 @@ const refused = (code: ErrorCode, message: string): Refused => ({ kind: 'refused
 
 export type HeartbeatDecision = Refused | { kind: 'accepted'; expiresAt: number; idleSeconds: number }
 
+export const tooLateAdvice = 'create a new lease. If a hold or label keeps the box, "leasehold stop ID --retain" lets you enter it again'
+
 /**
  * A heartbeat at exactly `expiresAt` is too late. An open removal is reported before the state and the expiry.
  * @param idleTimeoutSeconds replaces the stored idle timeout if finite and positive; otherwise it is ignored
@@ -40,10 +42,10 @@ export const decideHeartbeat = (
   now: number,
   idleTimeoutSeconds?: number | null,
 ): HeartbeatDecision => {
-  if (removalOpen && isLive(lease.state)) return refused('cleanup_in_progress', 'its box is being deleted; create a new lease')
+  if (removalOpen && isLive(lease.state)) return refused('cleanup_in_progress', `its box is being deleted; ${tooLateAdvice}`)
   if (!isLive(lease.state)) return refused('lease_ended', `its state is ${lease.state}; create a new lease`)
   if (isExpired(lease.state === 'provisioning' ? hardEnd(lease) : lease.expiresAt, now))
-    return refused('lease_expired', 'it has expired, and a heartbeat cannot renew it; create a new lease')
+    return refused('lease_expired', `it has expired, and a heartbeat cannot renew it; ${tooLateAdvice}`)
   const override = typeof idleTimeoutSeconds === 'number' && Number.isFinite(idleTimeoutSeconds) && idleTimeoutSeconds > 0
   const idleSeconds = override ? Math.min(capSeconds, Math.max(1, Math.trunc(idleTimeoutSeconds))) : lease.idleSeconds
   const next = expiresAt({ ...lease, idleSeconds, lastTouchedAt: now })

@@ -13,9 +13,9 @@ export type ContainerAccess = Access & { kind: 'docker' }
 
 export const clientOf = ({ host, tls }: ContainerAccess): EngineClient => createEngineClient(parseAddress(host, tls ?? null))
 
-const whyNotEntered = (error: unknown): string => {
+const whyNotEntered = (error: unknown, container: string): string => {
   if (isStatus(error, 404)) return 'the box no longer exists'
-  if (isStatus(error, 409)) return 'the box is no longer running'
+  if (isStatus(error, 409)) return `the box is no longer running; "docker cp ${container.slice(0, 12)}:PATH ." can still copy its files`
   return error instanceof Error ? error.message : String(error)
 }
 
@@ -35,7 +35,7 @@ export const openChannel = async (
   const spec = { command, folder: '/', user: access.user ?? '0:0', stdin: true, ...options }
   const { id, stream } = await startExec(client, access.container, spec, signal).catch((error: unknown) => {
     client.close()
-    throw new Error(whyNotEntered(error), { cause: error })
+    throw new Error(whyNotEntered(error, access.container), { cause: error })
   })
   const outputs = { stdout: new PassThrough(), stderr: new PassThrough() }
   for (const output of Object.values(outputs)) output.on('drain', () => stream.resume())
