@@ -1,4 +1,7 @@
 /** Finds a backend's credentials, in the order of the `aws` CLI. */
+import type * as Ec2 from '@aws-sdk/client-ec2'
+import type * as Sts from '@aws-sdk/client-sts'
+import type * as Ini from '@aws-sdk/credential-provider-ini'
 import { errorText } from '../../lib/redact.ts'
 import { CloudError } from '../cloud/errors.ts'
 import { outboundAgent } from '../cloud/outbound.ts'
@@ -6,11 +9,22 @@ import { lazySdk } from '../cloud/sdk.ts'
 import { fallbackRegion, type AwsConfig } from './config.ts'
 import { signInAdvice } from './errors.ts'
 
-export const loadSdk = lazySdk('AWS', ['@aws-sdk/client-ec2', '@aws-sdk/client-sts', '@aws-sdk/credential-provider-ini'], async () => ({
-  ec2: await import('@aws-sdk/client-ec2'),
-  sts: await import('@aws-sdk/client-sts'),
-  ini: await import('@aws-sdk/credential-provider-ini'),
-}))
+/** An inferred type would list every export of the SDK in this module's declarations, which makes the build slow. */
+interface Sdk {
+  ec2: typeof Ec2
+  sts: typeof Sts
+  ini: typeof Ini
+}
+
+export const loadSdk = lazySdk(
+  'AWS',
+  ['@aws-sdk/client-ec2', '@aws-sdk/client-sts', '@aws-sdk/credential-provider-ini'],
+  async (): Promise<Sdk> => ({
+    ec2: await import('@aws-sdk/client-ec2'),
+    sts: await import('@aws-sdk/client-sts'),
+    ini: await import('@aws-sdk/credential-provider-ini'),
+  }),
+)
 
 /** The SDK ignores the proxy variables. */
 export const outboundHandler = (): object => ({ httpAgent: outboundAgent('http:'), httpsAgent: outboundAgent('https:') })
