@@ -26,11 +26,9 @@ it('installs a skill whose commands work and leave no box', async () => {
     expect(status, `${line}: ${err}`).toBe(0)
     printed += out
   }
-  expect([printed, shell('cat tested input/step-copy.txt'), operator.standing()]).toEqual([
-    expect.stringContaining('building\n'),
-    'first\n',
-    [],
-  ])
+  expect([printed, shell('cat tested input/step-copy.txt')]).toEqual([expect.stringContaining('building\n'), 'first\n'])
+  // `unshare` runs outside the box, and exits just after it.
+  await expect.poll(operator.standing).toEqual([])
   expect((await cli('init', '--skill')).status).toBe(0)
   appendFileSync(skills[1], 'My own rule.\n')
   expect([(await cli('init', '--skill')).status, readFileSync(skills[1], 'utf8')]).toEqual([2, `${text}My own rule.\n`])
