@@ -10,7 +10,16 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes } from './support/errors.ts'
 import { ApiError, type Client } from './support/http.ts'
 import { stopLeases, withSeveralLeases } from './leasing/stop-many.ts'
-import { backstopWarning, blockedText, describeLease, directRetry, personText, remainingText, retryText } from './output/lease-text.ts'
+import {
+  backstopWarning,
+  blockedText,
+  describeLease,
+  directRetry,
+  personText,
+  remainingText,
+  retryText,
+  whyCommand,
+} from './output/lease-text.ts'
 import { hasFailed, waitForRemoval, getLeaseToStop } from '../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs, releaseOptions } from '../leasing/release.ts'
@@ -68,7 +77,8 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   const removal = waitForRemoval(client, released, limitMs, undefined, undefined, { before, onError: (one) => cli.warn(retryText(one)) })
   const { lease, final, held, over } = await cli.waiting(flags, `Deleting the box of ${id}`, removal)
   const remaining = remainingText(lease)
-  const result = remaining === '' ? 'Deletion verified.' : `Its box was deleted.${remaining} See "leasehold explain ${lease.id}".`
+  const result =
+    remaining === '' ? 'Deletion verified.' : `Its box was deleted.${remaining} See ${whyCommand(lease.id, session.direct !== undefined)}.`
   cli.show(flags, lease, () => (final ? `Lease ${lease.id} (${lease.slug}) ${lease.state}. ${result}\n` : describeLease(cli, lease)))
   if (final) {
     await keeper.settle(lease)

@@ -8,6 +8,7 @@ import { providerRegistry } from '../../providers/registry.ts'
 import { runInBox } from '../../leasing/run.ts'
 import { holderOf } from './box-context.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
+import { whyCommand } from '../output/lease-text.ts'
 import { act, type Cli, type Flags } from '../support/cli.ts'
 import { confirmCost } from '../support/confirm.ts'
 import { acquireWithProgress } from './create-lease.ts'
@@ -138,7 +139,7 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
       const removal = waitForRemoval(client, body.lease, proofMs(lease.provider), interrupts.abortOnNext())
       const { lease: latest, final } = await cli.waiting(flags, 'Deleting the box', removal)
       const why = latest.cleanup.error ?? latest.cleanup.heldBy ?? `its state is ${latest.cleanup.state}`
-      if (!final) throw new Error(`the deletion is not verified: ${why}. See "leasehold explain ${lease.id}"`)
+      if (!final) throw new Error(`the deletion is not verified: ${why}. See ${whyCommand(lease.id, session.direct !== undefined)}`)
       await holder.keeper.settle(latest)
       return 'the deletion is verified'
     })

@@ -165,17 +165,20 @@ export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): stri
 /** How the next command names this lease. */
 export const named = (flags: Flags, lease: LeaseView): string => (flags['direct'] ? `${lease.slug} --direct` : lease.slug)
 
+/** The command that says why resources are left. `explain` needs a coordinator. */
+export const whyCommand = (id: string, direct: boolean): string => `"leasehold ${direct ? 'receipt' : 'explain'} ${id}"`
+
 /** Only a sign at the provider sets `needsPerson` on a blocked removal. */
 export const blockedText = (lease: LeaseView, direct: boolean): string =>
   lease.cleanup.needsPerson ? keptText(lease, direct) : heldText(lease, direct)
 
 const keptText = (lease: LeaseView, direct: boolean): string =>
   `lease ${lease.id} is ${lease.state}, but some of its resources are kept (${lease.cleanup.heldBy}).${remainingText(lease)} ` +
-  `"leasehold explain ${lease.id}" shows how to lift that; ${direct ? '"leasehold cleanup"' : 'the coordinator'} then deletes them. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
+  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes them; see ${whyCommand(lease.id, direct)}. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
 
 const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
-  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; "leasehold explain ${id}" shows how to lift it`
+  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see ${whyCommand(id, direct)}`
 
 /** Without a coordinator, nothing retries once the command has ended. */
 export const directRetry = (lease: LeaseView): string => `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"`
