@@ -7,6 +7,7 @@ import pg from 'pg'
 import { openPostgresStore } from '../../src/store/postgres/index.ts'
 import { openSqliteStore } from '../../src/store/sqlite/index.ts'
 import type { Store } from '../../src/store/store.ts'
+import { patience } from './until.ts'
 
 export interface TestDatabase {
   /** What `openStore` takes. */
@@ -53,7 +54,7 @@ export const postgresDatabase = async (url: string, from: string | null = null):
   own.pathname = `/${name}`
   return {
     target: own.href,
-    open: () => openPostgresStore(own.href),
+    open: () => openPostgresStore(own.href, { connectMs: 10_000 * patience }),
     drop: () => asAdmin(url, `drop database if exists ${name} with (force)`),
   }
 }

@@ -53,12 +53,12 @@ class PostgresStore implements Store {
   #outages = 0
   readonly outages = (): number => this.#outages
 
-  constructor(url: string, connections: number, unansweredMs: number) {
+  constructor(url: string, connections: number, unansweredMs: number, connectMs: number) {
     const parsed = parsePostgresUrl(url)
     if (parsed === null) throw new Error('the database URL is not valid')
     this.description = `PostgreSQL database ${parsed.pathname.slice(1)} at ${parsed.searchParams.get('host') ?? (parsed.host || 'a local socket')}`
     const address = connectionString(parsed)
-    this.#config = { connectionString: address, types, connectionTimeoutMillis: 10_000, keepAlive: true, application_name: 'leasehold' }
+    this.#config = { connectionString: address, types, connectionTimeoutMillis: connectMs, keepAlive: true, application_name: 'leasehold' }
     // oxlint-disable-next-line typescript/no-misused-promises -- the pool awaits this hook, although its type says void
     this.#pool = new pg.Pool({ ...this.#config, max: connections, query_timeout: unansweredMs, onConnect: applySettings })
     this.news = postgresNews(address, (text, values) => this.#track(() => this.#pool.query(text, values)))
@@ -185,14 +185,15 @@ class PostgresStore implements Store {
 /**
  * @param url `postgres://user:password@host:port/database`
  * @param options.connections at most so many at once (default 10)
+ * @param options.connectMs how long to wait for a new or free connection (default 10 s)
  * @param options.statementMs how long a statement may go without an answer (default 60 s)
  * @throws when the server can't be reached or is older than 14; DatabaseTooNewError
  */
 export const openPostgresStore = async (
   url: string,
-  options: { connections?: number; migrations?: readonly Migration[]; statementMs?: number } = {},
+  options: { connections?: number; connectMs?: number; migrations?: readonly Migration[]; statementMs?: number } = {},
 ): Promise<Store> => {
-  const store = new PostgresStore(url, options.connections ?? 10, options.statementMs ?? statementMs)
+  const store = new PostgresStore(url, options.connections ?? 10, options.statementMs ?? statementMs, options.connectMs ?? 10_000)
   try {
     await store.migrate(options.migrations)
   } catch (error) {
