@@ -34,10 +34,8 @@ export const pruneSweepText = (sweep: PruneSweepView, nowMs: number): string => 
   const { swarm, clusterId, mode, sweptAt, why, items, plan, pruned, residual } = sweep
   // An open gate says nothing about the items, each of which may wait for its own reason.
   const state = why === 'open' && items.length === 0 ? 'nothing to delete' : why.replace(/^open\b(?:; )?/, '')
-  // The last lines give a plan's reason and command.
-  const heading = plan !== null && state.startsWith(plan.why) ? '' : state
   return lines([
-    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, last swept ${relative(sweptAt, nowMs)}${mode === 'delete' ? ' with --prune on' : ''}: ${heading}`.trimEnd(),
+    `Prune on ${swarm === '' ? clusterId : `${swarm} (${clusterId})`}, last swept ${relative(sweptAt, nowMs)}${mode === 'delete' ? ' with --prune on' : ''}: ${state}`.trimEnd(),
     ...items.flatMap(itemLines).map((line) => `  ${line}`),
     ...(pruned.length === 0 ? [] : [`  pruned: ${pruned.join(', ')}`]),
     ...(residual.length === 0 ? [] : [`  pruned (residual): ${residual.join(', ')}`]),
