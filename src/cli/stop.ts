@@ -79,7 +79,13 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
   const remaining = remainingText(lease)
   const result =
     remaining === '' ? 'Deletion verified.' : `Its box was deleted.${remaining} See ${whyCommand(lease.id, session.direct !== undefined)}.`
-  cli.show(flags, lease, () => (final ? `Lease ${lease.id} (${lease.slug}) ${lease.state}. ${result}\n` : describeLease(cli, lease)))
+  cli.show(flags, lease, () => {
+    const heading = `Lease ${lease.id} (${lease.slug}) ${lease.state}.`
+    if (final) return `${heading} ${result}\n`
+    // The error below names the hold or freeze.
+    if (held && !lease.cleanup.needsPerson && flags['wait'] !== false) return `${heading} Deletion is blocked.\n`
+    return describeLease(cli, lease)
+  })
   if (final) {
     await keeper.settle(lease)
     return

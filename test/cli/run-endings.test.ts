@@ -110,8 +110,9 @@ describe('a box whose deletion is blocked', () => {
   it("ends stop's wait at once, with exit 7", async () => {
     await box.run(['warmup'])
     coordinator.removal = [...held]
-    const { status, err } = await box.run(['stop', 'brave-otter'])
+    const { status, out, err } = await box.run(['stop', 'brave-otter'])
     expect([status, err]).toEqual([7, expect.stringContaining('blocked by')])
+    expect(out).toMatch(/^Lease lh_\w+ \(brave-otter\) released\. Deletion is blocked\.\n$/)
   })
 
   it('is waited for if the hold was just lifted and is still shown briefly', async () => {

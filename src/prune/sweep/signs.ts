@@ -24,7 +24,7 @@ export const rolloutTerms = ({ declared, overrides }: Sweep, application: string
   const { rollout, progress } = declaration
   const override = overrides.find((one) => sameHold(one, { ...declaration, code: 'not-worked' }))
   if (override !== undefined) return { ...noWait, proof: [`the wait for the commit of ${application} was overridden (${override.id})`] }
-  const proof = rollout.workedAt === null ? [] : [`the commit of ${application} had worked by ${iso(rollout.workedAt)}`]
+  const proof = rollout.workedAt === null ? [] : [`the commit of ${application} had rolled out successfully by ${iso(rollout.workedAt)}`]
   return { ...rolloutWait(application, progress, rollout), proof }
 }
 

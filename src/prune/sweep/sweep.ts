@@ -32,9 +32,9 @@ const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonl
   const gate = gateOf({ ...declared, overrides }, sweep.clusterId)
   const at = await sweep.loop.store.now()
   const nothing = (why: string): Surveyed => ({ sweep, gate, at, survey: unread(why) })
-  if (gate.kind === 'held' && open.length === 0) return nothing(gateText(gate, null))
+  if (gate.kind === 'held' && open.length === 0) return nothing(gateText(gate))
   const { observation, records } = await sweep.place.snapshots.within(withinMs)
-  if (gate.kind === 'held') return nothing(gateText(gate, null))
+  if (gate.kind === 'held') return nothing(gateText(gate))
   if (records.kind !== 'read') return nothing(`the records could not be listed: ${records.error}`)
   if (!observation.objects.services.ok) return nothing(`the services could not be listed: ${observation.objects.services.why}`)
   if (!observation.tasks.ok) return nothing(`the tasks could not be listed: ${observation.tasks.why}`)
@@ -147,7 +147,7 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
     sweptAt: at,
     mode: sweep.pruning.prune ? 'delete' : 'report',
     gate: survey.read || gate.kind === 'held' ? gate.kind : 'unknown',
-    why: survey.read ? [gateText(gate, planned.plan?.id ?? null), ...survey.value.unlisted].join('; ') : survey.why,
+    why: survey.read ? [gateText(gate, planned.plan !== null), ...survey.value.unlisted].join('; ') : survey.why,
     heldBy: gate.kind === 'held' ? gate.by : [],
     plan: planned.plan,
     items: [...open.filter((one) => one.endedAt === null).map(removalItem), ...planned.items],

@@ -62,7 +62,10 @@ describe('a sweep', { timeout: 120_000 }, () => {
     const w = await pruneWorld({ apps: [] })
     w.scratch.appSet()
     await w.pass(3)
-    expect((await w.sweep()).why).toMatch(/^needs-approval\(empty set\).*swarm apply --approve pl_/)
+    expect(await w.sweep()).toMatchObject({
+      why: expect.stringMatching(/^needs-approval\(empty set\)/),
+      plan: { why: 'the app set declares no releases', command: expect.stringContaining('swarm apply --approve pl_') },
+    })
     expect(w.replicas('keep_app')).toBe(1)
     await w.approve()
     await w.pass(2)

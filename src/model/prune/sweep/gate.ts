@@ -171,19 +171,16 @@ export const gateOf = (snapshot: GateSnapshot, clusterId: string): Gate => {
 
 const fixed = (code: HoldCode, application: string | null, why: string): GateHold => ({ code, application, why, overridable: null })
 
-export const emptySetText = 'needs-approval(empty set): the app set declares no releases'
+export const emptySetText = 'the app set declares no releases'
 
-/**
- * One readable line, with the next command.
- * @param plan the hash of the sweep's plan; null if there is none yet
- */
-export const gateText = (gate: Gate, plan: string | null): string => {
+/** The state of the gate, in one line. */
+export const gateText = (gate: Gate, hasPlan = false): string => {
   switch (gate.kind) {
     case 'open':
       return 'open'
     case 'needs-approval':
-      if (plan === null) return 'no plan waits for approval, but new ones will, because the app set declares no releases'
-      return `${emptySetText}; leasehold swarm apply --approve ${plan} --reason TEXT`
+      if (!hasPlan) return `no plan waits for approval. Any prune will need approval while ${emptySetText}`
+      return `needs-approval(empty set): ${emptySetText}`
     case 'held':
       return `blocked: ${gate.by.map((one) => one.why).join('; ')}`
   }

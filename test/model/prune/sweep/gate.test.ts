@@ -60,7 +60,7 @@ describe('the gate of a sweep', () => {
     expect(heldBy(gateOf(snapshot({ failed: [{ application: 'edge', why: 'no' }] }), 'A'))).toEqual(['diff-failed edge'])
     expect(heldBy(gateOf(snapshot({ applications: [planned('edge'), never] }), 'A'))).toEqual(['never-planned shop'])
     expect(heldBy(gateOf(snapshot({ draining: [{ application: 'old', clusterId: 'A' }] }), 'A'))).toEqual(['draining old'])
-    const text = gateText(gateOf(snapshot({ applications: [never], draining: [{ application: 'old', clusterId: null }] }), 'A'), null)
+    const text = gateText(gateOf(snapshot({ applications: [never], draining: [{ application: 'old', clusterId: null }] }), 'A'))
     expect(text).toMatch(/^blocked: shop: it has not been planned yet; old: /)
   })
 
@@ -116,8 +116,7 @@ describe('the gate of a sweep', () => {
     for (const applications of [[], [nothing]]) {
       const gate = gateOf(snapshot({ applications }), 'A')
       expect(gate).toMatchObject({ kind: 'needs-approval', reason: 'empty set' })
-      expect(gateText(gate, 'abc')).toContain('needs-approval(empty set)')
-      expect(gateText(gate, 'abc')).toContain('declares no releases; leasehold swarm apply --approve abc --reason TEXT')
+      expect(gateText(gate, true)).toBe('needs-approval(empty set): the app set declares no releases')
     }
     // Only the whole app set counts as empty, not its part for one Swarm.
     expect(gateOf(snapshot(), 'B').kind).toBe('open')
