@@ -47,6 +47,14 @@ describe('reads', () => {
     expect((await listAll(w.provider, w.config)).coverage.map(({ state }) => state.kind)).toEqual(Array(4).fill('partial'))
   })
 
+  it('take another immutable id, but not another region, as proof that the original is gone', async () => {
+    const w = await azureWorld()
+    const vm = await w.make()
+    const read = (change) => w.provider.read({ ...vm, ...change }, w.config, context())
+    expect(await read({ immutableId: 'earlier' })).toMatchObject({ kind: 'replaced', isOriginalGone: true })
+    expect(await read({ location: 'westeurope' })).toMatchObject({ kind: 'replaced', isOriginalGone: false })
+  })
+
   it('follow no link to another endpoint or subscription, and no cycle', async () => {
     const [w, elsewhere] = [await azureWorld(), await azureWorld()]
     const vm = await w.make()

@@ -97,9 +97,12 @@ withDocker('a command in a box on an Engine', () => {
     expect([status, out.trim()]).toEqual([5, '33 77'])
   })
 
-  it('is 125 with a line where the box is gone, or its Engine', async () => {
+  it('exits with 125 and the cause if the box is stopped or gone, or its Engine is unreachable', async () => {
     const other = await boxes.make()
     const door = boxes.provider.access(other.resource, boxes.config)
+    await boxes.call('POST', `/containers/${other.container}/stop?t=0`)
+    const copy = `docker cp ${other.container.slice(0, 12)}:PATH`
+    expect(await run(['true'], { door })).toMatchObject({ status: 125, err: expect.stringContaining(copy) })
     await boxes.call('DELETE', `/containers/${other.container}?force=1`)
     expect(await run(['true'], { door })).toMatchObject({ status: 125, err: expect.stringContaining('the box no longer exists') })
     const nowhere = { ...door, host: 'unix:///no/such.sock' } as Access
