@@ -1,8 +1,11 @@
-/** The queue of the backstop's loop: the attempts whose machine may exist, by `watch_at`. */
+/**
+ * The queue of the backstop's loop: the attempts whose machine may exist, by `watch_at`.
+ * Removals update the same rows in batches, so both sides lock them in id order to avoid deadlocks.
+ */
 import { sql } from 'kysely'
 import { idOfSign, type Sign } from '../model/keeping/signs.ts'
 import { updateAttempt, type AttemptRow } from './attempts.ts'
-import { among, updateEach } from './bulk.ts'
+import { among, lockIn, updateEach } from './bulk.ts'
 import type { Session, Tx } from './store.ts'
 
 const watchColumns = [
@@ -33,6 +36,7 @@ export const watchedAttempts = ({ db }: Session, scope: string | null): Promise<
 
 /** Takes the due ones among these attempts until `until`. @returns the ids that no other replica has taken */
 export const claimWatches = async (tx: Tx, ids: readonly string[], until: number): Promise<Set<string>> => {
+  await lockIn(tx, 'attempts', ids)
   const { rows } = await sql<{ id: string }>`update attempts set watch_at = ${until}
     where id in ${among(tx, ids)} and watch_at <= ${tx.now} returning id`.execute(tx.db)
   return new Set(rows.map(({ id }) => id))
@@ -43,8 +47,10 @@ export const claimWatches = async (tx: Tx, ids: readonly string[], until: number
  * @param next by attempt id
  */
 export const rescheduleWatches = async (tx: Tx, next: ReadonlyMap<string, number | null>, claimedUntil: number): Promise<void> => {
-  const { rows } = await sql<{ id: string }>`update attempts set watch_at = watch_at
-    where id in ${among(tx, [...next.keys()])} and watch_at = ${claimedUntil} returning id`.execute(tx.db)
+  const ids = [...next.keys()]
+  await lockIn(tx, 'attempts', ids)
+  const { rows } = await sql<{ id: string }>`select id from attempts
+    where id in ${among(tx, ids)} and watch_at = ${claimedUntil}`.execute(tx.db)
   await updateEach(
     tx,
     'attempts',
@@ -55,17 +61,20 @@ export const rescheduleWatches = async (tx: Tx, next: ReadonlyMap<string, number
 
 export const watchNow = async (tx: Tx, attemptIds: readonly string[]): Promise<void> => {
   if (attemptIds.length === 0) return
+  await lockIn(tx, 'attempts', attemptIds)
   await sql`update attempts set watch_at = ${tx.now} where id in ${among(tx, attemptIds)}`.execute(tx.db)
 }
 
 /** Makes the attempts due, in this order. */
-export const watchInOrder = (tx: Tx, attemptIds: readonly string[]): Promise<void> =>
-  updateEach(
+export const watchInOrder = async (tx: Tx, attemptIds: readonly string[]): Promise<void> => {
+  await lockIn(tx, 'attempts', attemptIds)
+  await updateEach(
     tx,
     'attempts',
     watchColumns,
     attemptIds.map((id, rank) => [id, tx.now - attemptIds.length + rank]),
   )
+}
 
 /** Makes the attempt due, unless the loop already knows that a sign keeps its machine. */
 export const watchUnlessKept = async (tx: Tx, attemptId: string): Promise<void> => {
@@ -96,6 +105,7 @@ export const watchInstance = async (tx: Tx, instanceId: string): Promise<void> =
 
 /** Older versions do not queue their attempts. */
 export const watchOlderAttempts = async (tx: Tx): Promise<void> => {
-  await sql`update attempts set watch_at = ${tx.now} where outcome = 'bound' and watch_at is null and requested is null
-    and native_id is not null and machine_ended_at is null`.execute(tx.db)
+  const lock = sql.raw(tx.dialect === 'sqlite' ? '' : 'order by id for update')
+  await sql`update attempts set watch_at = ${tx.now} where id in (select id from attempts where outcome = 'bound' and watch_at is null
+    and requested is null and native_id is not null and machine_ended_at is null ${lock})`.execute(tx.db)
 }

@@ -3,7 +3,7 @@ import { isSameMember, memberNames, type Member } from '../../model/removal/iden
 import { goneOf } from '../../model/removal/record.ts'
 import type { FinishStep, Proof } from '../../model/removal/steps.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
-import { updateEach } from '../../store/bulk.ts'
+import { lockIn, updateEach } from '../../store/bulk.ts'
 import { appendEvents } from '../../store/events.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -45,6 +45,7 @@ const verifiedOf = (item: Finished): Verified => {
 /** Ends the attempts, and each instance that has no other attempt with a possible resource. @returns the ids of those instances */
 const endAttempts = async (tx: Tx, passes: readonly Pass[], attempts: readonly AttemptRow[]): Promise<Set<string>> => {
   const ids = new Set(passes.map(({ attempt }) => attempt.id))
+  await lockIn(tx, 'attempts', [...ids])
   await updateEach(
     tx,
     'attempts',
