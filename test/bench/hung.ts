@@ -1,4 +1,5 @@
 /** Measures how much one hanging provider call delays the deletion of other expiring leases. */
+import { updateEach } from '../../src/store/bulk.ts'
 import { fill, openCrowd, slowProvider, type Crowd } from './crowd.ts'
 import { until } from '../support/until.ts'
 import type { BenchDatabase, Row } from './shared.ts'
@@ -11,10 +12,17 @@ const hangsMs = 60_000
 const spread = async ({ store }: Crowd): Promise<void> =>
   store.write(async (tx) => {
     const rows = await tx.db.selectFrom('leases').select('id').where('state', '=', 'active').orderBy('id').execute()
-    for (const [i, { id }] of rows.entries()) {
-      const at = tx.now + 3_000 + Math.round((i * overMs) / rows.length)
-      await tx.db.updateTable('leases').set({ expires_at: at, due_at: at }).where('id', '=', id).execute()
-    }
+    const times = rows.map(({ id }, i) => [id, tx.now + 3_000 + Math.round((i * overMs) / rows.length)])
+    for (const column of ['expires_at', 'due_at'])
+      await updateEach(
+        tx,
+        'leases',
+        [
+          ['id', 'text'],
+          [column, 'bigint'],
+        ],
+        times,
+      )
   })
 
 /** The ms from each lease's expiry to its verified deletion, except for the hanging one. */
@@ -42,18 +50,16 @@ const lags = async (database: BenchDatabase, hangs: boolean): Promise<number[]> 
       .where('removals.state', '=', 'gone')
       .execute(),
   )
-  // The hanging call must not affect the next run on this database.
-  provider.onRemove = undefined
-  provider.boxes.clear()
-  await crowd.store.write((tx) => tx.db.deleteFrom('removals').execute())
-  await crowd.store.write((tx) => tx.db.updateTable('instances').set({ state: 'terminated' }).execute())
   await crowd.close()
   return rows.map((row) => (row.gone_at ?? 0) - row.expires_at)
 }
 
-export const hung = async (database: BenchDatabase): Promise<Row[]> => {
+export const hung = async (database: BenchDatabase, open: () => Promise<BenchDatabase>): Promise<Row[]> => {
   const without = Math.max(...(await lags(database, false)))
-  const withIt = Math.max(...(await lags(database, true)))
+  // In a used database, leases that expire before the start would be extended for the downtime.
+  const second = await open()
+  const withIt = Math.max(...(await lags(second, true)))
+  await second.drop()
   return [
     {
       bench: 'hung call',

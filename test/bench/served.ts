@@ -28,10 +28,13 @@ const seed = async (target: string, count: number, token: string) => {
     await enrol(tx, 'default', 'local', tx.now + 3_600_000)
   })
   await seedScope(store, { scope: testScope, provider: 'seeded', createdAgoMs: 3_600_000, endsInMs: 3_600_000 }, 0, count)
-  await store.write(async ({ db }) => {
+  await store.write(async ({ db, now }) => {
     // Real leases are not all created in one millisecond.
     await sql`update leases set created_at = created_at - v.n from (select id, row_number() over (order by id desc) as n from leases) as v
       where leases.id = v.id`.execute(db)
+    // Otherwise the coordinator checks every machine during the measurement, as it does once after an upgrade.
+    await sql`update attempts set watch_at = ${now + 3_600_000}`.execute(db)
+    await sql`update backends set check_due_at = ${now + 3_600_000}`.execute(db)
     await sql`analyze`.execute(db)
   })
   const rows = await store.read(({ db }) =>
