@@ -83,7 +83,8 @@ const stop = async (cli: Cli, flags: Flags, identifier: string): Promise<void> =
     const heading = `Lease ${lease.id} (${lease.slug}) ${lease.state}.`
     if (final) return `${heading} ${result}\n`
     // The error below names the hold or freeze.
-    if (held && !lease.cleanup.needsPerson && flags['wait'] !== false) return `${heading} Deletion is blocked.\n`
+    const isOnlyHeld = held && !lease.cleanup.needsPerson && lease.cleanup.error === null
+    if (isOnlyHeld && flags['wait'] !== false) return `${heading} Deletion is blocked.${remaining}\n`
     return describeLease(cli, lease)
   })
   if (final) {
