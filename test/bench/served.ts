@@ -32,7 +32,7 @@ const seed = async (target: string, count: number, token: string) => {
     // Real leases are not all created in one millisecond.
     await sql`update leases set created_at = created_at - v.n from (select id, row_number() over (order by id desc) as n from leases) as v
       where leases.id = v.id`.execute(db)
-    // Otherwise the coordinator checks every machine during the measurement, as it does once after an upgrade.
+    // Otherwise the coordinator checks every machine during the measurement.
     await sql`update attempts set watch_at = ${now + 3_600_000}`.execute(db)
     await sql`update backends set check_due_at = ${now + 3_600_000}`.execute(db)
     await sql`analyze`.execute(db)
