@@ -74,7 +74,7 @@ describe.runIf(hasSshd)('run over SSH', () => {
     for (const _ of [1, 2])
       expect(await run([...words, '--sync', '--download', 'a', '--', 'cat', 'a'])).toEqual({ status: 0, err: 'text\n' })
     const folder = privateFolder([...coordinator.leases.keys()][0])
-    const sockets = readdirSync(folder).filter((name) => statSync(join(folder, name)).isSocket())
+    const sockets = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isSocket())
     expect([ssh.connections, ssh.open(), sockets.length, statSync(folder).mode & 0o77]).toEqual([1, 1, 1, 0])
     await cli.run(['stop', 'brave-otter'])
     await until(() => ssh.open() === 0, 'the connection is closed')
