@@ -115,6 +115,20 @@ describe('a box whose deletion is blocked', () => {
     expect(out).toMatch(/^Lease lh_\w+ \(brave-otter\) released\. Deletion is blocked\.\n$/)
   })
 
+  it.each([
+    [{ error: 'the volume is in use' }, 'the volume is in use'],
+    [{ remaining: ['volume data'] }, 'Deletion is blocked. Not deleted: volume data.'],
+  ])("does not hide %j in stop's output", async (changes, text) => {
+    await box.run(['warmup'])
+    coordinator.removal = [...held]
+    const advanceClock = coordinator.override
+    coordinator.override = (seen, fake) => {
+      for (const lease of fake.leases.values()) if (lease.cleanup.state === 'held') Object.assign(lease.cleanup, changes)
+      return advanceClock(seen, fake)
+    }
+    expect(await box.run(['stop', 'brave-otter'])).toMatchObject({ status: 7, out: expect.stringContaining(text) })
+  })
+
   it('is waited for if the hold was just lifted and is still shown briefly', async () => {
     await box.run(['warmup'])
     coordinator.removal = ['held', 'held', 'removing', 'gone']
