@@ -12,17 +12,16 @@ const hangsMs = 60_000
 const spread = async ({ store }: Crowd): Promise<void> =>
   store.write(async (tx) => {
     const rows = await tx.db.selectFrom('leases').select('id').where('state', '=', 'active').orderBy('id').execute()
-    const times = rows.map(({ id }, i) => [id, tx.now + 3_000 + Math.round((i * overMs) / rows.length)])
-    for (const column of ['expires_at', 'due_at'])
-      await updateEach(
-        tx,
-        'leases',
-        [
-          ['id', 'text'],
-          [column, 'bigint'],
-        ],
-        times,
-      )
+    const times = rows.map(({ id }, i) => {
+      const at = tx.now + 3_000 + Math.round((i * overMs) / rows.length)
+      return [id, at, at]
+    })
+    const columns = [
+      ['id', 'text'],
+      ['expires_at', 'bigint'],
+      ['due_at', 'bigint'],
+    ]
+    await updateEach(tx, 'leases', columns, times)
   })
 
 /** The ms from each lease's expiry to its verified deletion, except for the hanging one. */
