@@ -66,7 +66,9 @@ from_debian() {
   [ "${#packages[@]}" -eq 0 ] || install "${packages[*]}" apt_install "${packages[@]}" || return
   [ -x .tmp/prometheus/usr/bin/promtool ] || install promtool unpack_promtool || return
   [ -d .tmp/guest ] || install 'the SSH guest' test/support/guest/build.sh .tmp/guest || return
-  [ "$tier" != release ] || [ -d .tmp/docker-26 ] || install 'Docker Engine 26' test/support/lab/unpack-engine.sh .tmp/docker-26 || return
+  [ "$tier" != release ] || [ -d .tmp/docker-26 ] || install 'Docker Engine 26' test/support/lab/unpack-trixie.sh .tmp/docker-26 docker.io || return
+  [ "$tier" != release ] || [ -d .tmp/rust-coreutils ] ||
+    install 'Rust coreutils' test/support/lab/unpack-trixie.sh .tmp/rust-coreutils rust-coreutils libc6 libgcc-s1 libselinux1 libpcre2-8-0 || return
   [ "$tier" != release ] || [ -d .tmp/guest-packages ] ||
     install "the guest's packages" test/support/github/packages.sh .tmp/guest .tmp/guest-packages
 }

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Unpacks Docker Engine 26, Debian 13's docker.io, into the folder $1. It installs nothing, and leaves this machine's apt lists alone.
+# Unpacks packages of Debian 13 into the folder $1. It installs nothing, and leaves this machine's apt lists alone.
 set -euo pipefail
-target=$(realpath -m "${1:?usage: unpack-engine.sh FOLDER}")
+target=$(realpath -m "${1:?usage: unpack-trixie.sh FOLDER PACKAGE...}")
+shift
 mkdir -p "$(dirname "$target")"
 work=$(mktemp -d "$target.XXXXXX")
 trap 'rm -rf "$work"' EXIT
@@ -11,7 +12,6 @@ echo 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.
 options=(-qq -o "Dir::Etc::SourceList=$work/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$work/lists"
   -o "Dir::Cache=$work" -o APT::Sandbox::User=root -o Acquire::Languages=none)
 apt-get "${options[@]}" update
-apt-get "${options[@]}" download docker.io/trixie
-dpkg-deb --extract docker.io_*.deb root
-root/usr/sbin/dockerd --version
+apt-get "${options[@]}" download "${@/%//trixie}"
+for package in ./*.deb; do dpkg-deb --extract "$package" root; done
 mv -T root "$target"
