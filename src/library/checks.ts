@@ -72,6 +72,7 @@ const machineTypes: Record<keyof MachineSpec, string> = {
   diskGB: 'number',
   spot: 'boolean',
   onDemand: 'boolean',
+  workdir: 'string',
 }
 export const requestTypes: Record<string, string> = {
   provider: 'string',

@@ -49,7 +49,7 @@ const partlyRelease = [
   'test/leasing/endings.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',
-  'test/providers/{cloud/user-data,gcp/fidelity}.test.ts',
+  'test/providers/{cloud/user-data,docker/image,gcp/fidelity}.test.ts',
   'test/simulation/engine/worlds.test.ts',
 ]
 

@@ -72,6 +72,12 @@ export const Machine = closed({
   diskGB: may(whole({ description: 'The size of the boot disk.', minimum: 1, maximum: 65_536 })),
   spot: may(flag({ description: 'Use spot capacity, which the provider can terminate at any time.' })),
   onDemand: may(flag({ description: "Use on-demand capacity, even if the backend's default is spot. `spot: false` does not do that." })),
+  workdir: may(
+    text({
+      description: "The working folder of a Docker box, which starts with the image's files there. Not for fleets.",
+      maxLength: 1024,
+    }),
+  ),
 })
 
 export const Lease = component(

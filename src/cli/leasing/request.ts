@@ -20,7 +20,10 @@ export const withLeaseOptions = (command: Command): Command => {
     .option('--fleet <fleet>', 'take a ready box from this fleet, or create one if none is ready')
     .option('--project <project>', 'project that owns the lease')
     .option('--label <key=value>', 'label; repeatable', keyValue)
-  return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds))
+  return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)).option(
+    '--workdir <path>',
+    "docker: working folder, which starts with the image's files there",
+  )
 }
 
 export const withMachineOptions = (command: Command): Command =>

@@ -43,6 +43,7 @@ const onlyForNew = [
   'region',
   'disk',
   'spot',
+  'workdir',
 ] as const
 
 const refuseContradictions = (flags: Flags & RunFlags): void => {

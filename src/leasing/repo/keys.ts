@@ -86,6 +86,7 @@ export const defaultKeys = {
   region: key(word, "One of the backend's regions."),
   disk: key((value) => gigabytes(word(value)), 'The boot disk size in GB.', { type: ['integer', 'string'] }),
   spot: key(boolean, 'Use spot capacity.', { type: 'boolean' }),
+  workdir: key(scalar, "The working folder of a Docker box, which starts with the image's files there."),
   ttl: key((value) => wholeSeconds(scalar(value)), 'The maximum lifetime, such as 2h.'),
   idle: key((value) => wholeSeconds(scalar(value)), 'The idle timeout, such as 10m.'),
   sync: key(

@@ -22,6 +22,8 @@ export interface EngineCall {
   method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'
   /** Below the version, e.g. `/containers/json`; parts of it are encoded by the caller (`segment`). */
   path: string
+  /** Instead of the negotiated API version. An Engine that lacks it answers 400. */
+  version?: string
   query?: Record<string, string | number | boolean | undefined>
   body?: unknown
   /** Sent as `X-Registry-Auth`. */
@@ -199,7 +201,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
   }
 
   const open = async (call: EngineCall, signal: AbortSignal, upgrade: boolean) =>
-    send(call, `/v${await version(signal)}${call.path}${queryText(call.query)}`, signal, upgrade)
+    send(call, `/v${call.version ?? (await version(signal))}${call.path}${queryText(call.query)}`, signal, upgrade)
 
   return {
     address,

@@ -1,4 +1,5 @@
 /** Which machine a lease may ask for, and where each attempt tries to create it. */
+import { workdirProblem } from './workdir.ts'
 
 /** A missing field means the backend's default. */
 export interface MachineSpec {
@@ -10,6 +11,8 @@ export interface MachineSpec {
   spot?: boolean
   /** Never use spot capacity, even if the backend does by default. */
   onDemand?: boolean
+  /** The working folder of a Docker box. It starts with the image's files at that path. */
+  workdir?: string
 }
 
 /** What a backend offers. A missing field means that the option is not supported. */
@@ -20,6 +23,7 @@ export interface MachineChoices {
   /** The largest disk that every user may choose. */
   maxDiskGB?: number
   spot?: true
+  workdir?: true
 }
 
 /** One candidate for a create attempt. */
@@ -29,7 +33,7 @@ export interface Placement {
   choice: Record<string, string>
 }
 
-const optionNames = { type: 'type', image: 'image', region: 'region', diskGB: 'disk size', spot: 'spot' } as const
+const optionNames = { type: 'type', image: 'image', region: 'region', diskGB: 'disk size', spot: 'spot', workdir: 'workdir' } as const
 
 /**
  * Without nulls and false flags, and with its keys in a fixed order, so that equal requests serialise equally. `onDemand` sets
@@ -42,6 +46,7 @@ export const normaliseMachine = (given: { [Key in keyof MachineSpec]?: MachineSp
       return value === false ? [] : [[key, value]]
     }),
   )
+  if (machine.workdir !== undefined) machine.workdir = machine.workdir.replace(/(?<=[^/])\/$/, '')
   return given?.onDemand ? { ...machine, spot: machine.spot ?? false, onDemand: true } : machine
 }
 
@@ -56,10 +61,10 @@ export const machineRefusal = (
   backend: { name: string; locations: readonly string[]; choices: MachineChoices },
   isAdmin: boolean,
 ): MachineRefusal | null => {
-  const { types, images, maxDiskGB, spot } = backend.choices
+  const { types, images, maxDiskGB, spot, workdir } = backend.choices
   const refusal = (code: MachineRefusal['code'], text: string): MachineRefusal => ({ code, message: `backend "${backend.name}" ${text}` })
   if (machine.spot && machine.onDemand) return { code: 'bad_request', message: 'a machine cannot be both spot and on-demand; choose one' }
-  const offered = { type: types, image: images, diskGB: maxDiskGB, spot }
+  const offered = { type: types, image: images, diskGB: maxDiskGB, spot, workdir }
   for (const key of Object.keys(offered) as (keyof typeof offered)[])
     if (machine[key] !== undefined && machine[key] !== false && offered[key] === undefined)
       return refusal('bad_request', `has no ${optionNames[key]} option; omit it or choose another backend`)
@@ -68,6 +73,8 @@ export const machineRefusal = (
       'bad_request',
       `has no region "${machine.region}"; choose one of ${backend.locations.join(', ')}, or add it to the backend`,
     )
+  const problem = machine.workdir === undefined ? null : workdirProblem(machine.workdir)
+  if (problem !== null) return { code: 'bad_request', message: problem }
   if (isAdmin) return null
   for (const [key, listed = []] of [['type', types] as const, ['image', images] as const]) {
     const value = machine[key]

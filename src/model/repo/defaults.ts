@@ -17,6 +17,7 @@ export interface RepoOptions {
   region?: string
   disk?: number
   spot?: boolean
+  workdir?: string
   ttl?: number
   idle?: number
   sync?: boolean | 'git'
@@ -32,7 +33,7 @@ export interface RepoOptions {
 }
 
 const placeKeys = ['backend', 'provider', 'fleet'] as const
-const machineKeys = ['type', 'image', 'region', 'disk', 'spot'] as const
+const machineKeys = ['type', 'image', 'region', 'disk', 'spot', 'workdir'] as const
 export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle'] as const
 /** The top-level keys of the file. */
 export const repoKeys: readonly string[] = [...leaseKeys, 'sync', 'syncLimit', 'exclude', 'env', 'download', 'install', 'jobs']

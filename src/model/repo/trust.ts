@@ -26,6 +26,7 @@ export const repoKeyTrust = {
   region: 'harmless',
   disk: 'harmless',
   spot: 'harmless',
+  workdir: 'harmless',
   ttl: 'harmless',
   idle: 'harmless',
   description: 'harmless',

@@ -52,7 +52,8 @@ export interface Image {
   Id: string
   Os: string
   Architecture: string
-  Config: { User?: string } | null
+  Variant?: string
+  Config: { User?: string; WorkingDir?: string; Env?: string[] | null } | null
 }
 
 const saysNotFound = /no such (container|volume|image|network)|(network|volume|image) .*not (found|known)/i

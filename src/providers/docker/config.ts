@@ -30,7 +30,7 @@ export interface DockerConfig {
   /** An OCI runtime that the Engine knows, such as gVisor's `runsc`. Default: the Engine's. */
   runtime?: string
   /** Such as `linux/amd64`. Default: `DOCKER_DEFAULT_PLATFORM`, or the Engine's own. */
-  platform?: string
+  platform?: string | undefined
   /** The size of `/dev/shm`, in MiB. Default: the Engine's. */
   shmMb?: number
   /** Whether boxes get the proxies of Docker's `config.json`. Default: `without-password` in direct mode, else `none`. */

@@ -23,6 +23,12 @@ export interface ContainerPlan {
   proxies: ProxyVariables
 }
 
+/** A sync reads these. An image that was committed from a box has that box's values, which must not apply. */
+const workdirVariables = ({ machine }: CreateRequest, { Config }: Image): string[] =>
+  Object.entries({ LEASEHOLD_WORKDIR: machine.workdir, LEASEHOLD_IMAGE_WORKDIR: Config?.WorkingDir })
+    .filter(([name, value]) => value || Config?.Env?.some((entry) => entry.startsWith(`${name}=`)))
+    .map(([name, value = '']) => `${name}=${value}`)
+
 /** What the Engine is asked for. */
 export const containerBody = ({ request, config, user, image, network, proxies }: ContainerPlan): unknown => {
   const lifetime = Math.max(1, Math.ceil(request.maximumLifetimeSeconds))
@@ -51,12 +57,18 @@ export const containerBody = ({ request, config, user, image, network, proxies }
       `LEASEHOLD_INSTALLATION=${request.installation}`,
       `LEASEHOLD_ATTEMPT=${request.attemptToken}`,
       ...(request.leaseId === null ? [] : [`LEASEHOLD_LEASE_ID=${request.leaseId}`]),
+      ...workdirVariables(request, image),
     ],
     Labels: labels,
     HostConfig: {
       NetworkMode: network,
       Mounts: [
-        { Type: 'volume', Source: partName(request), Target: config.folder, VolumeOptions: { NoCopy: true } },
+        {
+          Type: 'volume',
+          Source: partName(request),
+          Target: config.folder,
+          VolumeOptions: { NoCopy: request.machine.workdir === undefined },
+        },
         // The Engine makes this one with the container, and with these labels.
         { Type: 'volume', Source: guardVolumeOf(partName(request)), Target: guardFolder, VolumeOptions: { NoCopy: true, Labels: labels } },
       ],

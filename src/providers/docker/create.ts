@@ -17,6 +17,7 @@ import type { DockerConfig } from './config.ts'
 import { containerBody } from './container.ts'
 import { furnish, startUntilReport } from './furnish.ts'
 import { guardVolumeOf, isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
+import { findImage } from './image.ts'
 import { type Box, lookAt, madeWith, resourceOf } from './look.ts'
 import { createNetwork, lacksAddresses } from './network.ts'
 import type { ProxyVariables } from './proxies.ts'
@@ -114,8 +115,10 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
   // Podman would create this volume with the container too, but without its labels.
   if (await api.client.isPodman(step()))
     await api.post('/volumes/create', { Name: guardVolumeOf(partName(request)), Labels: labels(making, network) }, step())
+  const { platform } = making.config
+  const query = platform === undefined ? { name } : { name, platform }
   try {
-    const { Id: id } = await api.post<{ Id: string }>('/containers/create', containerBody({ ...making, network }), step(), { name })
+    const { Id: id } = await api.post<{ Id: string }>('/containers/create', containerBody({ ...making, network }), step(), query)
     made.container = id
     return id
   } catch (error) {
@@ -175,12 +178,13 @@ const takeBack = async ({ api, request, made }: Making, scope: ScopeId, why: Ref
   return { kind: 'uncertain', message, resource: resourceOf(box, scope) }
 }
 
-const imageFor = async (api: Api, { image: name, host }: DockerConfig, signal: AbortSignal): Promise<Image> => {
-  const image = await api.image(name, signal)
+const imageFor = async (api: Api, { image: name, host, platform }: DockerConfig, signal: AbortSignal): Promise<Image> => {
+  const image = await findImage(api, name, platform, signal)
+  const [wanted, pull] = platform === undefined ? [name, name] : [`${name} for ${platform}`, `--platform ${platform} ${name}`]
   if (image === null)
     throw new Refusal(
       'image_missing',
-      `image ${name} is not on the Docker Engine at ${host}, and was not pulled: add it ("docker pull ${name}", "docker load", "docker import"), or choose another image`,
+      `image ${wanted} is not on the Docker Engine at ${host}, and was not pulled: add it ("docker pull ${pull}", "docker load", "docker import"), or choose another image`,
     )
   if (image.Os !== 'linux') throw new Refusal('image_unsupported', `image ${name} is for ${image.Os}, but boxes require Linux`)
   return image
@@ -205,7 +209,7 @@ export const createBox = async (
   let image: Image
   let before: Box | undefined
   try {
-    image = await imageFor(api, { ...config, image: request.machine.image ?? config.image }, signal)
+    image = await imageFor(api, config, signal)
     before = await ownBox({ api, request })
   } catch (error) {
     // This call has changed nothing yet, but an earlier call with this token may have created something.

@@ -83,6 +83,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     const config = parseDockerConfig(given)
     return { api: apiAt(addressOf(config)), config }
   }
+  const platformOf = (config: DockerConfig): string | undefined => config.platform ?? (variables()['DOCKER_DEFAULT_PLATFORM'] || undefined)
   return {
     name: providerName,
     ownerKind,
@@ -116,7 +117,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     keptSettings: ({ host, tlsCa }) => (variables()['LEASEHOLD_DOCKER_HOST'] || tlsCa ? {} : { host }),
     machineChoices(given) {
       const { image, allowedImages = [] } = parseDockerConfig(given)
-      return { images: [image, ...allowedImages] }
+      return { images: [image, ...allowedImages], workdir: true }
     },
 
     async prepare(machine, given, context) {
@@ -124,7 +125,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       if (config.pull === 'never') return { kind: 'ready' }
       const image = machine.image ?? config.image
       const isUsers = [config.image, ...(config.allowedImages ?? [])].includes(image) || usersImages?.has(image) === true
-      const platform = config.platform ?? (variables()['DOCKER_DEFAULT_PLATFORM'] || undefined)
+      const platform = platformOf(config)
       return pullIfMissing(api, { image, platform, logins: loginsFrom(variables(), undefined, isUsers ? 'any' : 'listed') }, context)
     },
     async create(request, context) {
@@ -143,7 +144,8 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       // The first query failed, so nothing was created.
       if (typeof asked === 'string') return { kind: 'rejected', code: 'engine_unavailable', message: asked }
       const proxies = proxyVariables(config, request.direct ? 'direct' : 'brokered', variables())
-      return createBox(api, asked.scope, request, config, proxies, context)
+      const { image = config.image, workdir: folder = config.folder } = request.machine
+      return createBox(api, asked.scope, request, { ...config, image, folder, platform: platformOf(config) }, proxies, context)
     },
     async find(ref, given, { signal }) {
       try {

@@ -6,6 +6,7 @@ import type { Login, Logins } from '../../lib/docker/logins.ts'
 import { registryOf } from '../../lib/docker/registry.ts'
 import type { PrepareContext, PrepareOutcome } from '../contract.ts'
 import type { Api } from './api.ts'
+import { findImage } from './image.ts'
 
 interface PullMessage {
   id?: string
@@ -49,14 +50,6 @@ const pull = async (
   }
 }
 
-const architectureAliases: Record<string, string> = { x86_64: 'amd64', aarch64: 'arm64' }
-
-const isMissing = async (api: Api, { image, platform }: Wanted, signal: AbortSignal): Promise<boolean> => {
-  const found = await api.image(image, signal)
-  const architecture = platform?.split('/')[1]
-  return found === null || (architecture !== undefined && found.Architecture !== (architectureAliases[architecture] ?? architecture))
-}
-
 const nextStep = (login: Login, registry: string): string => {
   if (login.kind === 'failed') return `No credentials were sent: ${login.why}`
   if (login.kind === 'none' && login.unaskedStore !== undefined)
@@ -65,10 +58,10 @@ const nextStep = (login: Login, registry: string): string => {
 }
 
 export const pullIfMissing = async (api: Api, wanted: Wanted, context: PrepareContext): Promise<PrepareOutcome> => {
-  const { image } = wanted
+  const { image, platform } = wanted
   const registry = registryOf(image)
   // `create` reports an Engine that does not answer, and a name that cannot be pulled.
-  if (registry === null || !(await isMissing(api, wanted, context.signal).catch(() => false))) return { kind: 'ready' }
+  if (registry === null || (await findImage(api, image, platform, context.signal).catch(() => 'unknown')) !== null) return { kind: 'ready' }
   context.progress(`pulling image ${image}`)
   const login = await wanted.logins(registry, context.signal)
   try {

@@ -191,6 +191,7 @@ export const startDocker = async (
   networking: 'shared' | 'own' = 'shared',
   engine = defaultEngine,
   pools: 'small' | 'default' = 'small',
+  features: Record<string, boolean> = {},
 ): Promise<RunningEngine> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-docker-'))
   const socket = join(folder, 'docker.sock')
@@ -201,7 +202,9 @@ export const startDocker = async (
     const { ca, server, client } = await makeCertificates(join(folder, 'tls'))
     const port = await freePort()
     const tcp = `tcp://127.0.0.1:${port}`
+    writeFileSync(join(folder, 'daemon.json'), JSON.stringify({ features }))
     const values: Record<string, string> = {
+      ...(Object.keys(features).length > 0 && { 'config-file': join(folder, 'daemon.json') }),
       tlscacert: ca,
       tlscert: `${server}.pem`,
       tlskey: `${server}.key`,
