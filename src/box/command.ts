@@ -129,6 +129,7 @@ export const startCommand = (connection: Connection, options: CommandOptions): C
   const cut = Promise.withResolvers<'timeout' | 'abort'>()
   const abort = (): void => cut.resolve('abort')
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => cut.resolve('timeout'), Math.min(timeoutMs, mostMs))
+  void command.exited?.then(() => clearTimeout(timer))
   signal?.addEventListener('abort', abort)
   let caller: CommandFacts['caller'] = 'waited'
   const wait = async (): Promise<CommandResult> => {

@@ -2,11 +2,14 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
+import type { Socket } from 'node:net'
 import { constants } from 'node:os'
 import type { Readable } from 'node:stream'
 import { messageOf } from '../client/errors.ts'
 import { processStat } from '../lib/host.ts'
+import { linger } from '../lib/remote/linger.ts'
 import { type Channel, type CommandEnd, failedStatus, type StartedCommand, type Stdio } from '../lib/remote/transport.ts'
+import { awaitLateWriters } from './late-writers.ts'
 import type { LocalCommand } from './transport.ts'
 
 export const channelOf = (child: ChildProcess): Channel => ({
@@ -34,9 +37,6 @@ export const signalSession = ({ pid }: ChildProcess, signal: NodeJS.Signals | 0)
   return stats.some((stat) => stat?.session === pid && stat.alive)
 }
 
-/** How long the outputs may stay open after the exit, because a background job can hold them. */
-const lingerMs = 20
-
 /** Discards a background job's further output, also after this process has exited. A closed pipe would kill the job. */
 const discardRest = (output: Readable | null): void => {
   if (output === null || output.destroyed) return
@@ -46,7 +46,8 @@ const discardRest = (output: Readable | null): void => {
   output.destroy()
 }
 
-const connectStreams = (child: ChildProcess, { stdin, stdout, stderr }: Stdio): (() => Promise<void>) => {
+/** @returns a function to call after the exit, which reads the rest of the output and may return a warning */
+const connectStreams = (child: ChildProcess, { stdin, stdout, stderr }: Stdio): (() => Promise<string | null>) => {
   const closed = once(child, 'close').catch(() => {})
   child.stdin?.on('error', () => {})
   if (stdin && child.stdin) stdin.pipe(child.stdin)
@@ -54,39 +55,38 @@ const connectStreams = (child: ChildProcess, { stdin, stdout, stderr }: Stdio): 
   child.stdout?.pipe(stdout, { end: false })
   child.stderr?.pipe(stderr, { end: false })
   return async () => {
-    const outputs = [child.stdout, child.stderr]
-    // Reads that nothing pauses, from a timer to the end of its turn, empty what the command left in the pipes.
-    let wasPaused = false
-    for (const output of outputs)
-      output?.on('pause', () => {
-        wasPaused = true
-      })
-    const timer = setInterval(() => {
-      wasPaused = stdout.writableNeedDrain || stderr.writableNeedDrain
-      setImmediate(() => wasPaused || outputs.forEach(discardRest))
-    }, lingerMs)
+    const outputs = [child.stdout, child.stderr] as (Socket | null)[]
+    const warning = await linger({
+      closed,
+      receivedBytes: () => outputs.reduce((sum, output) => sum + (output?.bytesRead ?? 0), 0),
+      isPaused: () => stdout.writableNeedDrain || stderr.writableNeedDrain,
+    })
+    outputs.forEach(discardRest)
     await closed
-    clearInterval(timer)
+    return warning
   }
 }
 
 /** A provider's helper process reports the command's state in a message. Any other child is the command itself. */
 export const followChild = ({ child, evidence }: LocalCommand, stdio: Stdio | 'inherit'): Omit<StartedCommand, 'signal'> => {
   const abandoned = new AbortController()
+  const exited = Promise.withResolvers<void>()
   const drain = stdio === 'inherit' ? null : connectStreams(child, stdio)
   const report: Omit<CommandEnd, 'status' | 'problem'> = { state: child.connected ? 'unknown' : 'ended' }
   // A provider package may bring an older helper, which sends only the state.
   child.on('message', (sent: object | string) => Object.assign(report, typeof sent === 'string' ? { state: sent } : sent))
   const wait = async (): Promise<CommandEnd> => {
     const [code, signal] = (await once(child, 'exit', { signal: abandoned.signal })) as [number | null, NodeJS.Signals | null]
+    exited.resolve()
     if (evidence) report.evidence = await evidence()
     // The message can arrive after the exit.
     child.channel?.ref()
     if (child.connected) await once(child, 'disconnect')
-    await drain?.()
+    if (drain === null) await awaitLateWriters(child.pid ?? 0)
+    const problem = (await drain?.()) ?? null
     if (report.evidence === 'start-failed')
       return { ...report, state: 'not-started', status: failedStatus, problem: 'the box could not start the command' }
-    return { ...report, status: signal === null ? (code ?? failedStatus) : 128 + constants.signals[signal], problem: null }
+    return { ...report, status: signal === null ? (code ?? failedStatus) : 128 + constants.signals[signal], problem }
   }
   const ended = wait().catch((error: unknown): CommandEnd => {
     if (!abandoned.signal.aborted)
@@ -95,5 +95,5 @@ export const followChild = ({ child, evidence }: LocalCommand, stdio: Stdio | 'i
     for (const stream of child.stdio) stream?.destroy()
     return { state: 'unknown', status: failedStatus, problem: null }
   })
-  return { ended, abandon: () => abandoned.abort() }
+  return { ended, exited: exited.promise, abandon: () => abandoned.abort() }
 }

@@ -2,7 +2,7 @@
 import { PassThrough, Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { hex } from '../lib/ids.ts'
-import { confirmOutput, markCommand, type Marks, readMarks, shellWords, wrapped } from '../lib/remote/marks.ts'
+import { confirmOutput, lostOutput, markCommand, type Marks, readLateOutput, readMarks, shellWords, wrapped } from '../lib/remote/marks.ts'
 import type { Channel, Open } from '../lib/remote/transport.ts'
 import { BoxError } from './errors.ts'
 
@@ -69,7 +69,7 @@ const openSession = async (
   const outputs = { stdout: new PassThrough(), stderr: new PassThrough({ encoding: 'utf8' }) }
   const resume = (): void => void channel.stdout.resume()
   outputs.stdout.on('drain', resume).on('close', resume)
-  const complete = Promise.withResolvers<null>()
+  const [complete, closed] = [Promise.withResolvers<null>(), Promise.withResolvers<void>()]
   const marks = readMarks(channel, tag, {
     holdMs: isStream ? 0 : undefined,
     onData(name, data) {
@@ -78,10 +78,12 @@ const openSession = async (
     onMark() {
       onStart()
       if (!marks.open.has('stdout')) resume()
-      if (marks.open.size === 0) complete.resolve(null)
+      if (marks.open.size === 0 || marks.lostBytes > 0) complete.resolve(null)
+      if (marks.writable.size === 0) closed.resolve()
     },
   })
   const status = Promise.race([channel.closed, complete.promise]).then(async (code) => {
+    if (mode === 'hold') await readLateOutput(channel, marks, closed.promise)
     outputs.stdout.end()
     await finished(outputs.stderr.end())
     if (isStream) return code
@@ -163,6 +165,7 @@ export const startScript = (box: Shell, script: string, words: string[] = []): S
     const patience = unread && setTimeout(() => failed.reject(unread), exitMs).unref()
     const status = await session.status
     clearTimeout(patience ?? undefined)
+    if (marks.lostBytes > 0) throw new BoxError('connection_lost', lostOutput(marks))
     if (status !== 0 || !state.started) throw failure(status, marks)
     if (unread) throw unread
     return { output: Buffer.concat(chunks), errors: state.errors, boot: marks.ready?.boot ?? '' }

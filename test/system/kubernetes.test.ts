@@ -11,10 +11,15 @@ import { explainsTrouble } from '../providers/kubernetes/trouble.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
 import { kubernetesSuite, startCluster } from '../support/kubernetes/cluster.ts'
 import { tier } from '../support/tiers.ts'
+import { buildToolsImage, otherTools } from '../support/tools-images.ts'
 
 kubernetesSuite('on a real cluster', () => {
   let cluster
-  beforeAll(async () => void (cluster = await startCluster(tier === 'release' ? await imageArchives() : [])), buildDeadlineMs + 240_000)
+  beforeAll(
+    async () =>
+      void (cluster = await startCluster(tier === 'release' ? [...(await imageArchives()), ...otherTools.map(buildToolsImage)] : [])),
+    buildDeadlineMs + 240_000,
+  )
   afterAll(() => cluster?.stop())
 
   describe.runIf(tier === 'merge')('conformance', () => {

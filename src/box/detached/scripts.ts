@@ -50,7 +50,7 @@ while [ "$tenths" -gt 0 ] && [ ! -s status ] && _lh_alive && [ -e "out.$segment"
   sleep 0.2 || sleep 1
   tenths=$((tenths - 2))
 done
-for _ in 1 2 3 4 5 6 7 8 9 10; do [ -s status ] && _lh_alive && sleep 0.1 || break; done
+for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do [ -s status ] && _lh_alive && sleep 0.1 || break; done
 if _lh_alive; then state='running 0 0'; else state='lost 0 0'; fi
 notes=-
 [ ! -e dropped ] || notes=dropped

@@ -17,6 +17,7 @@ _lh_run() {
 
 # dd writes each read at once, unlike head. A segment has 4 to 5 MB, and four are kept. Output that cannot be written, as on a full disk,
 # is dropped, so that the command neither blocks nor gets SIGPIPE. A rename notes that, because it needs no space.
+# Without notrunc, the dd of Rust coreutils truncates the file. If dd is missing or killed, cat stores the rest in one segment.
 _lh_store() {
   trap '' HUP INT QUIT TERM
   cd "$_lh_job" || exit
@@ -24,7 +25,7 @@ _lh_store() {
   while :; do
     if ! true >> "out.$segment"; then
       [ "$(dd bs=32000 count=1 | wc -c)" -gt 0 ] || break
-    elif dd bs=32000 count=31 >> "out.$segment"; then
+    elif dd bs=32000 count=31 conv=notrunc >> "out.$segment"; then
       before=$size size=$(($(wc -c < "out.$segment")))
       [ "$size" != "$before" ] || break
       [ "$size" -ge 4000000 ] || continue
@@ -32,6 +33,7 @@ _lh_store() {
       rm -f "out.$((segment - 4))"
       continue
     elif [ $? != 1 ]; then
+      cat >> "out.$segment" || mv whole dropped
       break
     fi
     [ ! -e whole ] || mv whole dropped

@@ -7,7 +7,7 @@ const writeScript = shellScript('./write-file.sh', import.meta.url)
 
 /** `replace` is atomic, unless a new file would differ from the old one in more than its content. */
 export const writeBoxFile = async (box: Shell, path: string, content: Uint8Array, how: 'replace' | 'in-place'): Promise<void> => {
-  await runScript({ ...box, mode: 'direct' }, writeScript, [path, String(content.length), how, `.leasehold-copy.${hex(6)}`], {
+  await runScript(box, writeScript, [path, String(content.length), how, `.leasehold-copy.${hex(6)}`], {
     input: [content],
   })
 }

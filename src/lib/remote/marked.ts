@@ -6,7 +6,9 @@ import {
   collect,
   confirmOutput,
   discardLaterOutput,
+  lostOutput,
   type Marks,
+  readLateOutput,
   readMarks,
   shellWords,
   variablesName,
@@ -30,7 +32,7 @@ export interface Endpoint {
   /** For errors, such as "SSH session with HOST" and "over SSH on HOST". */
   name: string
   where: string
-  mode: Exclude<Wrapping['mode'], 'direct'>
+  mode: 'copy' | 'hold'
   /** `open` passes `env` to the command. */
   sendsEnvironment?: true
   /** Shell text that sets the box's own variables. */
@@ -38,6 +40,8 @@ export interface Endpoint {
   open(words: string[], tty: boolean, env?: Record<string, string>): Promise<Channel>
   /** Sends signals, if `open` would lack the permission. */
   openAsRoot?: Open
+  /** How to get more memory. Default: a larger type. */
+  memoryAdvice?: string
   /** Why a command got SIGKILL, if the provider knows. */
   explainKill?(): Promise<string | null>
 }
@@ -74,7 +78,7 @@ interface Session {
 /** @param first shell text that may set `_lh_command`, which the start script otherwise reads from stdin */
 const openSession = async (endpoint: Endpoint, first = '', tty = false, env?: Record<string, string>): Promise<Session> => {
   const tag = hex(12)
-  const wrapping: Wrapping = tty ? { tag, mode: 'direct', session: 'stay' } : { tag, mode: endpoint.mode, session: 'setsid' }
+  const wrapping: Wrapping = tty ? { tag, mode: 'watch', session: 'stay' } : { tag, mode: endpoint.mode, session: 'setsid' }
   const channel = await endpoint.open(wrapped(wrapping, shellWords(first + startScript, tag)), tty, env)
   const session = { tag, channel, isClosed: false }
   channel.stdin?.on('error', () => {})
@@ -138,12 +142,27 @@ const unmarkedEnd = ({ ready, group, preamble }: Marks, code: number | null, end
   return { state: 'ended', evidence: 'lost', status: code || failedStatus, problem }
 }
 
+/** Control groups of version 1 report a larger number if there is no limit. */
+const mostLimitBytes = 2 ** 60
+
+const whyKilled = async ({ oom }: Marks, { status }: CommandEnd, endpoint: Endpoint): Promise<string | null> => {
+  const known = status === killedStatus ? await endpoint.explainKill?.() : null
+  if (known || oom === null) return known ?? null
+  const problem = 'a process was killed because the box ran out of memory'
+  const hasLimit = oom.limitBytes > 0 && oom.limitBytes < mostLimitBytes
+  const advice = endpoint.memoryAdvice ?? 'choose a larger --type'
+  return hasLimit ? `${problem}, with a limit of ${Math.round(oom.limitBytes / 2 ** 20)}Mi; ${advice}` : problem
+}
+
+const cutLateOutput = 'the connection closed after the command exited, so the output of its background processes may be incomplete'
+
 /** Uses one session, so a command that may have started is never repeated. */
 const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Session): Promise<CommandEnd> => {
-  const complete = Promise.withResolvers<null>()
+  const [complete, closed] = [Promise.withResolvers<null>(), Promise.withResolvers<void>()]
   const onMark = (): void => {
     if (marks.group !== null) relay.passSignals(signalsTo(endpoint, marks.group))
-    if (marks.open.size === 0 && !relay.tty) complete.resolve(null)
+    if (marks.open.size === 0 || marks.lostBytes > 0 || (relay.tty && marks.end)) complete.resolve(null)
+    if (marks.writable.size === 0) closed.resolve()
   }
   const marks = readMarks(channel, tag, {
     onMark,
@@ -159,17 +178,29 @@ const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Sessio
     channel.stdout.destroy()
     marks.bytes = Infinity
     marks.open.delete(output)
+    marks.writable.delete(output)
     onMark()
   })
   const code = await Promise.race([channel.closed, complete.promise])
-  if (endpoint.mode === 'hold' && !relay.tty) confirmOutput(plainOpen(endpoint), marks)
-  const warning = channel.blocksAfterClose && marks.open.size === 0 ? await discardLaterOutput(plainOpen(endpoint), channel, marks) : null
+  if (marks.end) relay.hasExited()
+  let wasCut = false
+  void channel.closed.then(() => {
+    wasCut = marks.writable.size > 0 && !relay.tty && !hasReaderLeft
+  })
+  const discarded = await readLateOutput(channel, marks, closed.promise)
+  const late = wasCut ? cutLateOutput : discarded
+  if (relay.tty) await channel.closed
+  else if (endpoint.mode === 'hold') confirmOutput(plainOpen(endpoint), marks)
+  const mayBlock = channel.blocksAfterClose && marks.open.size === 0 && !relay.tty
+  const warning = mayBlock ? await discardLaterOutput(plainOpen(endpoint), marks) : null
   // Closing stdout can take the mark on stderr with it. The connection's status then needs a check of the box.
   if (hasReaderLeft && code !== null) marks.end ??= { status: code, how: 'signalled' }
+  const boot = marks.ready?.boot
+  if (marks.lostBytes > 0)
+    return { state: 'ended', evidence: 'lost', status: marks.end?.status || failedStatus, problem: lostOutput(marks), boot }
   const isWhole = marks.open.size === 0 || relay.tty || hasReaderLeft
   const end = marks.end && isWhole ? markedEnd(marks, marks.end, relay.folder) : unmarkedEnd(marks, code, endpoint)
-  const cause = end.status === killedStatus ? await endpoint.explainKill?.() : null
-  return { ...end, problem: cause ?? end.problem ?? warning, boot: marks.ready?.boot }
+  return { ...end, problem: (await whyKilled(marks, end, endpoint)) ?? end.problem ?? late ?? warning, boot }
 }
 
 export const markedCommands = (endpoint: Endpoint, options: TransportOptions): Commands => {

@@ -2,9 +2,9 @@
  * What ssh, an Engine or a cluster reports about a program does not show that it started, that it ended by itself, or that its output
  * arrived. So `wrapper.sh` reports that from the box, in marks inside the program's output.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../redact.ts'
 import { shellScript } from '../shell-script.ts'
+import { linger } from './linger.ts'
 import type { Channel, Open, Output } from './transport.ts'
 
 /** Carries a command that has a terminal. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
@@ -49,10 +49,11 @@ const wrapperScript = shellScript('./wrapper.sh', import.meta.url)
 export interface Wrapping {
   tag: string
   /**
-   * `direct`: the program writes to the connection. `copy`: it writes to pipes that stay open for its background jobs. `hold`: after a
-   * large output the wrapper also waits for `confirmOutput`, because Docker and Kubernetes drop what is undelivered when it exits.
+   * `direct`: the program writes to the connection. `watch`: the wrapper then waits briefly for other writers. `copy`: the program writes
+   * to pipes, which count its output and stay open for its background jobs. `hold`: the wrapper also waits for the end of the input, and
+   * after a large output for `confirmOutput`, because Docker and Kubernetes drop what is undelivered when it exits.
    */
-  mode: 'direct' | 'copy' | 'hold'
+  mode: 'direct' | 'watch' | 'copy' | 'hold'
   /** `setsid` gives the program a process group of its own, if the box has that program. */
   session: 'setsid' | 'stay'
 }
@@ -72,7 +73,13 @@ export interface Marks {
   end: { status: number; how: 'exit' | 'signalled' | 'box-ending' } | null
   /** The outputs whose end mark is missing. */
   open: Set<Output>
+  /** The outputs that a process in the box may still write to. */
+  writable: Set<Output>
   bytes: number
+  /** Bytes that the box counted, and that did not arrive. */
+  lostBytes: number
+  /** Set if the kernel killed a process for lack of memory while a failed command ran. The limit is NaN or huge if there is none. */
+  oom: { limitBytes: number } | null
   /** The end of stdout before the first mark: a login shell's greeting, or why the wrapper did not start. */
   preamble: string
 }
@@ -85,18 +92,39 @@ export interface MarkHandlers {
 }
 
 export const readMarks = (channel: Channel, tag: string, handlers: MarkHandlers): Marks => {
-  const marks: Marks = { ready: null, group: null, started: false, end: null, open: new Set(), bytes: 0, preamble: '' }
+  const marks: Marks = {
+    ready: null,
+    group: null,
+    started: false,
+    end: null,
+    open: new Set(),
+    writable: new Set(),
+    bytes: 0,
+    lostBytes: 0,
+    oom: null,
+    preamble: '',
+  }
   for (const output of ['stdout', 'stderr'] as const) {
     const from = channel[output]
     if (!from) continue
     marks.open.add(output)
+    marks.writable.add(output)
+    let received = 0
     const onData = (data: Buffer): void => {
       marks.bytes += data.length
+      received += data.length
       if (output === 'stdout' && marks.ready === null) marks.preamble = (marks.preamble + data.toString()).slice(-500)
-      else if (marks.open.has(output) && data.length > 0) handlers.onData(output, data)
+      else if (marks.writable.has(output) && data.length > 0) handlers.onData(output, data)
     }
     const read = markReader(tag, onData, (text) => {
       const [name, first, second = ''] = text.split(' ')
+      if (name === 'closed') {
+        marks.lostBytes += Math.max(0, Number(first) - received)
+        marks.writable.delete(output)
+      }
+      // The box counts all that follows the first mark, including the other marks with their two delimiters.
+      received = name === 'ready' ? 0 : received + tag.length + text.length + 2
+      if (name === 'oom') marks.oom = { limitBytes: Number(first) }
       if (name === 'ready') marks.ready = { pid: Number(first), boot: second }
       if (name === 'group') marks.group = Number(first ?? marks.ready?.pid)
       if (name === 'started') marks.started = true
@@ -117,6 +145,16 @@ export const readMarks = (channel: Channel, tag: string, handlers: MarkHandlers)
   }
   return marks
 }
+
+/** As `linger`, on a channel. @param closed resolves when no output is writable */
+export const readLateOutput = (channel: Channel, marks: Marks, closed: Promise<unknown>): Promise<string | null> =>
+  linger({
+    closed: Promise.race([channel.closed, closed]),
+    receivedBytes: () => marks.bytes,
+    isPaused: () => [...marks.writable].some((output) => channel[output]?.isPaused()),
+  })
+
+export const lostOutput = ({ lostBytes }: Marks): string => `${lostBytes} bytes of output that the box sent did not arrive`
 
 /** Runs a short command to its end, or until `signal` aborts. */
 export const collect = async (
@@ -141,31 +179,24 @@ const confirmedBytes = 200_000
 
 /**
  * Lets a wrapper in mode `hold` exit. If this fails, the wrapper exits after an hour. Other processes ignore the signal.
- * @param marks `bytes` is infinite if output was dropped before it could be counted
+ * A background job's output may still grow beyond that size.
  */
-export const confirmOutput = (open: Open, { ready, bytes }: Marks): void => {
-  if (ready === null || bytes < confirmedBytes) return
+export const confirmOutput = (open: Open, { ready, bytes, end, writable }: Marks): void => {
+  if (ready === null || (bytes < confirmedBytes && (end === null || writable.size === 0))) return
   open(shellWords(`kill -URG ${ready.pid}`))
     .then((channel) => collect(channel, '', AbortSignal.timeout(20_000)))
     .catch(() => {})
 }
 
-/** A wrapper normally exits this soon after its last mark, unless background jobs have its pipes. */
-const exitMs = 500
-
 /**
- * Kills the two `dd` of a wrapper that stays, which then discards the output of background jobs. Only they have its descriptor 4, their
- * stderr on 6, and their parent's 7. Call this only after the end marks have arrived.
+ * Kills the two `cat` of a wrapper that stays, which then discards the output of background jobs. Only they have its descriptor 4, and
+ * their input on 9. Call this only after the end marks have arrived.
  * @returns a warning if that failed
  */
-export const discardLaterOutput = async (open: Open, { closed }: Channel, { ready }: Marks): Promise<string | null> => {
-  const timer = new AbortController()
-  const hasExited = await Promise.race([closed.then(() => true), sleep(exitMs, false, { signal: timer.signal })])
-  timer.abort()
-  if (hasExited || ready === null) return null
+export const discardLaterOutput = async (open: Open, { ready, writable }: Marks): Promise<string | null> => {
+  if (writable.size === 0 || ready === null) return null
   const script = `cd /proc && for pid in [0-9]*; do
-  [ "$pid/fd/4" -ef ${ready.pid}/fd/4 ] && [ "$pid/fd/2" -ef "$pid/fd/6" ] || continue
-  read -r _ _ _ parent _ < "$pid/stat" && [ "$pid/fd/7" -ef "$parent/fd/7" ] && kill -KILL "$pid"
+  [ "$pid/fd/4" -ef ${ready.pid}/fd/4 ] && [ "$pid/fd/9" -ef "$pid/fd/0" ] && kill -KILL "$pid"
 done
 exit 0`
   const { status, errors } = await open(shellWords(script))

@@ -28,6 +28,8 @@ export interface Relay extends Omit<CommandSpec, 'stdio'> {
   done: AbortSignal
   /** Call this before the command is sent, in case the run throws. */
   mayBeRunning(): void
+  /** Call this when the command has exited, before reading the output of its background jobs. */
+  hasExited(): void
   /** Call this once the command runs. Signals that came earlier are passed first. */
   passSignals(send: SendSignal): void
   /** Copies the input to `to`, and then calls `onEnd`. */
@@ -117,8 +119,10 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
   const writer = writerTo(stdio)
   const [done, abandoned] = [new AbortController(), new AbortController()]
   const sender = Promise.withResolvers<SendSignal | null>()
+  const exited = Promise.withResolvers<void>()
   let state: CommandState = 'not-started'
   let wasKilled = false
+  let isOver = false
   let received = 0
 
   let passing: Promise<unknown> = Promise.resolve()
@@ -141,8 +145,11 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     mayBeRunning() {
       state = 'unknown'
     },
+    hasExited: exited.resolve,
     passSignals: sender.resolve,
     write(output, data, from) {
+      // A background job may print until the connection is closed.
+      if (isOver) return
       received += data.length
       writer.write(output, data, from)
     },
@@ -173,9 +180,14 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
   const finish = async (): Promise<CommandEnd> => {
     const end = await run(relay).catch((error: Error): CommandEnd => ({ state, status: failedStatus, problem: error.message }))
     state = end.state
+    isOver = true
     const unwritten = await writer.flush()
     if (wasKilled && end.status === killedStatus) return { ...end, status: brokenPipeStatus, problem: unwritten }
-    return { ...end, status: unwritten !== null && end.status === 0 ? 1 : end.status, problem: end.problem ?? unwritten }
+    return {
+      ...end,
+      status: unwritten !== null && end.status === 0 ? 1 : end.status,
+      problem: end.status === 0 ? (unwritten ?? end.problem) : (end.problem ?? unwritten),
+    }
   }
   const left = new Promise<CommandEnd>((resolve) => {
     abandoned.signal.addEventListener('abort', () => resolve({ state: 'unknown', status: failedStatus, problem: null }))
@@ -186,5 +198,12 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     writer.close()
     if (tty) process.stdin.setRawMode(false)
   })
-  return { ended, signal, unblock: () => writer.unblock(), receivedBytes: () => received, abandon: () => abandoned.abort() }
+  return {
+    ended,
+    exited: exited.promise,
+    signal,
+    unblock: () => writer.unblock(),
+    receivedBytes: () => received,
+    abandon: () => abandoned.abort(),
+  }
 }

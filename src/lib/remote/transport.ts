@@ -104,6 +104,8 @@ export const droppedOutput = `dropped the rest of a terminated command's output,
 export interface StartedCommand {
   /** Never rejects. */
   ended: Promise<CommandEnd>
+  /** Resolves if the command is seen to exit. `ended` also waits for the output of its background jobs. */
+  exited?: Promise<void>
   /**
    * Signals the command's process group, once the command has started. 0 sends nothing.
    * @returns whether the group has a process. @throws if the box cannot be asked

@@ -1,31 +1,65 @@
 # shellcheck shell=sh
-# Runs a program, and reports in marks inside its output that the session is ready, and how the program ended.
+# Runs a program, and reports in marks inside its output that the session is ready, how the program ended, and that its outputs closed.
 # Arguments: the tag of the marks, the mode, `setsid` or `stay`, and the program. marks.ts describes the modes.
 _lh_tag=$1 _lh_mode=$2 _lh_session=$3
 shift 3
 . ./box-state.sh
 _lh_mark() { printf '\370%s%s;' "$_lh_tag" "$*"; }
+_lh_mark_both() {
+  [ -t 3 ] || _lh_mark "$@" >&3
+  _lh_mark "$@"
+}
+_lh_read_pid() { read -r _lh_self _ < /proc/self/stat || _lh_self=$(exec /bin/sh -c 'echo $PPID'); }
+
+# Sets _lh_kills to the number of processes that the box's memory limit has killed, in either version of control groups.
+_lh_count_kills() {
+  _lh_kills=0
+  for _lh_file in memory.events memory/memory.oom_control; do
+    [ ! -r "/sys/fs/cgroup/$_lh_file" ] || while read -r _lh_key _lh_value; do
+      [ "$_lh_key" != oom_kill ] || _lh_kills=$_lh_value
+    done < "/sys/fs/cgroup/$_lh_file"
+  done
+}
 
 # The program's stderr is descriptor 3. The shell's own is closed to notices such as "Killed".
 _lh_run() {
   _lh_watch_box
+  _lh_count_kills
   (
-    if [ "$_lh_mode" != direct ]; then
-      read -r _lh_pid _ < /proc/self/stat || _lh_pid=$(exec /bin/sh -c 'echo $PPID')
-      echo "$_lh_pid"
-      echo "$_lh_pid" >&3
-    fi
+    case $_lh_mode in copy | hold)
+      _lh_read_pid
+      echo "$_lh_self"
+      echo "$_lh_self" >&3
+      ;;
+    esac
     exec "$@" 2>&3 3>&- 4>&- 5>&- 6>&-
   )
-  _lh_status=$?
+  _lh_status=$? _lh_before=$_lh_kills
   _lh_how=${_lh_signalled:+signalled}
   ! _lh_box_is_ending || _lh_how=box-ending
-  [ -t 3 ] || _lh_mark ended "$_lh_status" "$_lh_how" >&3
-  _lh_mark ended "$_lh_status" "$_lh_how"
+  [ "$_lh_status" = 0 ] || _lh_count_kills
+  [ "$_lh_kills" -le "$_lh_before" ] || _lh_mark oom "$(cd /sys/fs/cgroup && cat memory.max memory/memory.limit_in_bytes)"
+  _lh_mark_both ended "$_lh_status" "$_lh_how"
   return "$_lh_status"
 }
 
+# Prints the pid of tee, the input, and a mark with its size. The data goes to tee's file, because some versions buffer stdout.
+_lh_count() {
+  exec 8>&1
+  _lh_bytes=$({ (_lh_read_pid && echo "$_lh_self" >&8 && exec tee /dev/fd/8) || echo failed >&6; } | wc -c)
+  echo "bytes=$((_lh_bytes + 0))" >&6
+  _lh_mark closed $((_lh_bytes + 0))
+}
+
 # When the client has left, a running program gets a broken pipe. After its end, the output of its background jobs is discarded instead.
+# Descriptor 9 identifies the first cat for `discardLaterOutput`.
+_lh_deliver() {
+  read -r _lh_tee
+  (exec cat 9<&0) && return
+  echo failed >&6
+  if [ -d "/proc/$_lh_pid" ] || kill -0 "$_lh_pid"; then kill -KILL "$_lh_tee"; else cat > /dev/null; fi
+}
+
 # $1: the descriptor to copy to. Only in mode hold does the wrapper wait for the copy, because sshd frees a session when its program exits.
 _lh_copy() {
   exec 7<&0 >&"$1" 5>&-
@@ -33,37 +67,66 @@ _lh_copy() {
   {
     exec <&7
     read -r _lh_pid
-    LC_ALL=C dd bs=65536 2>&6 || [ -d "/proc/$_lh_pid" ] || kill -0 "$_lh_pid" || dd bs=65536 of=/dev/null
+    _lh_count | _lh_deliver
   } &
 }
+
+# shellcheck disable=SC3013 # Every shell on Linux has -ef.
+_lh_has_writer() {
+  for _lh_other in /proc/[0-9]*; do
+    case ${_lh_other#/proc/} in "$$" | "$PPID") continue ;; esac
+    if [ "$_lh_other/fd/1" -ef /proc/$$/fd/1 ] || [ "$_lh_other/fd/2" -ef /proc/$$/fd/3 ]; then return 0; fi
+  done
+  return 1
+}
+
+# The wrapper's exit would hang up a terminal, so it stays a little longer than the client reads on.
+_lh_await_writers() {
+  _lh_tenths=25
+  while _lh_has_writer; do
+    [ "$_lh_tenths" -gt 0 ] && sleep 0.1 || return
+    _lh_tenths=$((_lh_tenths - 1))
+  done
+}
+
+_lh_can_copy() { command -v cat && command -v tee && command -v wc && [ -e /dev/fd/3 ]; } > /dev/null
 
 exec 3>&2 2> /dev/null
 _lh_read_boot
 trap '_lh_received=1' URG
 _lh_mark ready $$ "$_lh_boot/$_lh_init"
 [ "$_lh_session" = stay ] || ! command -v setsid > /dev/null || set -- setsid "$@"
-command -v dd > /dev/null || _lh_mode=direct
-if [ "$_lh_mode" = direct ]; then
+[ "$_lh_mode" = direct ] || _lh_can_copy || _lh_mode=watch
+case $_lh_mode in direct | watch)
   _lh_run "$@"
-  exit
-fi
+  if [ "$_lh_mode" = direct ] || _lh_await_writers; then _lh_mark_both closed 0; fi
+  exit "$_lh_status"
+  ;;
+esac
 
 trap '' HUP INT QUIT TERM USR1 USR2 PIPE
 exec 4>&1
 _lh_report=$(
   exec 6>&1
-  { { _lh_run "$@" 3>&1 >&5; echo "$? status" >&6; } | _lh_copy 3; } 5>&1 | _lh_copy 4
+  { { _lh_run "$@" 3>&1 >&5; echo "status=$?" >&6; } | _lh_copy 3; } 5>&1 | _lh_copy 4
 )
-_lh_status=125 _lh_bytes=0
+_lh_status='' _lh_bytes=0
 for _lh_word in $_lh_report; do
-  [ "$_lh_word" != status ] || _lh_status=$_lh_number
-  [ "$_lh_word" != bytes ] || _lh_bytes=$((_lh_bytes + _lh_number))
-  _lh_number=$_lh_word
+  case $_lh_word in
+    status=*) _lh_status=${_lh_word#*=} ;;
+    bytes=*) _lh_bytes=$((_lh_bytes + ${_lh_word#*=})) ;;
+    failed) _lh_mode=copy ;;
+  esac
 done
+# A client that lacks a mark waits for this exit.
+[ "$_lh_mode" = hold ] && [ -n "$_lh_status" ] || exit "${_lh_status:-125}"
+
+# A connection that closes with unread input is reset, which drops the output that is on its way.
+trap - HUP TERM
+cat > /dev/null 3>&- 4>&-
 
 # Less than this fits in the buffers on the way. The client confirms more with URG.
-if [ "$_lh_mode" = hold ] && [ "$_lh_bytes" -gt 250000 ]; then
-  trap - HUP TERM
+if [ "$_lh_bytes" -gt 250000 ]; then
   sleep 3600 3>&- 4>&- > /dev/null &
   trap 'kill -KILL $!' URG
   [ -z "$_lh_received" ] || kill -KILL $!

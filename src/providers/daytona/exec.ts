@@ -23,7 +23,9 @@ const frames = (): Transform =>
     flush: (done) => done(null, '0\n'),
   })
 
-const unframe = 'while read -r size && [ "$size" -gt 0 ] && dd bs="$size" count=1 iflag=fullblock; do :; done'
+/** The dd of Rust coreutils buffers stdout and drops short writes to it, but not to a named file. A FIFO could block its open. */
+const unframe =
+  'while read -r size && [ "$size" -gt 0 ] && dd bs="$size" count=1 iflag=fullblock of=/dev/fd/1 conv=notrunc; do :; done | cat'
 
 const start = (session: Session, words: string[], tty: boolean): ExecChannel => {
   const tag = randomBytes(12).toString('hex')

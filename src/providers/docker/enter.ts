@@ -13,6 +13,8 @@ const containerOf = (access: Access): ContainerAccess => {
   return access
 }
 
+const memoryAdvice = "raise the backend's memoryMb"
+
 /** The Engine's event can come a moment after the command's end. */
 const explainKill = async (access: ContainerAccess): Promise<string | null> => {
   const client = clientOf(access)
@@ -22,9 +24,7 @@ const explainKill = async (access: ContainerAccess): Promise<string | null> => {
     const events = await client.stream({ method: 'GET', path: '/events', query, signal })
     const [first] = (await once(events, 'data')) as [Buffer]
     events.destroy()
-    return first.includes('"Action":"oom"')
-      ? "the command was killed because its box ran out of memory; raise the backend's memoryMb"
-      : null
+    return first.includes('"Action":"oom"') ? `the command was killed because its box ran out of memory; ${memoryAdvice}` : null
   } catch {
     return null
   } finally {
@@ -51,6 +51,7 @@ export const commands = (access: Access, options: TransportOptions): Commands =>
       return channel
     },
     openAsRoot: (words) => openChannel(container, words, { user: '0:0' }),
+    memoryAdvice,
     explainKill: () => explainKill(container),
   }
   const marked = markedCommands(endpoint, options)

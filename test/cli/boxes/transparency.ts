@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { quote } from '../../../src/lib/shell-variables.ts'
+import { deliversOutput } from './output.ts'
 
 export const behavesAsWithoutRun = (box) => {
   /** @param play gets the words to put before the command */
@@ -18,6 +19,8 @@ export const behavesAsWithoutRun = (box) => {
       child.stdin.end(input)
       return ended
     })
+
+  deliversOutput(box)
 
   it('passes both outputs, binary input and the exit status 255', async () => {
     const input = Buffer.concat([randomBytes(1_000_000), Buffer.of(0xf8)])

@@ -107,6 +107,7 @@ withDocker('a Docker box without preparation', () => {
     await box.cli(['backend', 'add', 'd', '--provider', 'docker', '--image', engine.image, '--set', 'memoryMb=16'])
     const run = (script) => box.cli(['run', '--provider', 'docker', '--', 'sh', '-c', script])
     expect(await run('x=$(yes)')).toMatchObject({ status: 137, err: expect.stringContaining('out of memory') })
+    expect(await run('(x=$(yes)); exit 1')).toMatchObject({ status: 1, err: expect.stringMatching(/limit of 16Mi.*memoryMb/) })
     expect(await run('kill -9 $$')).toMatchObject({ status: 137, err: expect.not.stringMatching(/memory|warning/) })
   })
 

@@ -13,6 +13,7 @@ import { worksFromCode } from '../../library/suite.ts'
 import { crashSize, createUnderCrashes } from '../../support/cloud-kill.ts'
 import { executable, freePort, killCoordinators, startCoordinator } from '../../support/coordinator.ts'
 import { addBackend, deletionIsVerified } from '../../support/guest/cloud.ts'
+import { otherTools, toolsImage } from '../../support/tools-images.ts'
 import { groupOf, kubernetesWorld } from './support.ts'
 
 const id = 'lh_0123456789ab'
@@ -51,11 +52,11 @@ export const worksInPodFromCode = (cluster) =>
   })
 
 export const runsCommands = (cluster) => {
-  describe('run in a pod', () => {
+  describe.each(['busybox', ...otherTools])('run in a pod with %s tools', (tools) => {
     const ends = []
     let w
     beforeAll(async () => {
-      w = await open(cluster(), 'brokered', {}, (end) => ends.unshift(end))
+      w = await open(cluster(), 'brokered', { image: toolsImage(tools) }, (end) => ends.unshift(end))
       await w.ok('warmup', '--id', id)
     })
     afterAll(async () => {
@@ -67,6 +68,7 @@ export const runsCommands = (cluster) => {
     syncs(() => w.box)
     supportsDailyUse(() => w.box)
     endsCommands(() => w.box)
+    if (tools !== 'busybox') return
 
     it('ends a command that ignores SIGPIPE when its reader has left', async () => {
       const script = `{ "$@" sh -c "trap '' PIPE; while echo y; do sleep 0.1; done"; echo $? >&2; } | head -1`

@@ -44,6 +44,7 @@ export const explainsTrouble = (cluster) => {
 
   it.each([
     ['memory', 'dd if=/dev/zero of=/dev/null bs=400M count=1', /out of memory, with a limit of 256Mi/],
+    ["child's memory", 'dd if=/dev/zero of=/dev/null bs=400M count=1; exit 1', /out of memory, with a limit of 256Mi/],
     ['disk', 'head -c 30000000 /dev/zero > big; sleep 170', /Evicted.*limit.*10Mi/],
   ])('names the %s limit that ended a command', { timeout: 180_000 }, async (_, script, cause) => {
     const podOverlay = JSON.stringify({ spec: { containers: [{ name: 'box', resources: { limits: { 'ephemeral-storage': '10Mi' } } }] } })
