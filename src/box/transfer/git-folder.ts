@@ -1,14 +1,15 @@
 /**
- * `--sync-git`: builds a minimal `.git` for the box, with the commits and tags that lead to HEAD, the files of HEAD and the index. Nothing
- * is copied from the real one, so no remote, credential, hook, setting, stash, other branch or older file can leave this machine.
+ * `--sync-git`: builds a partial clone for the box, with the commits, trees and tags that lead to HEAD, the remote's default branch, the
+ * files of HEAD and the index. Nothing is copied from the real `.git`, so no URL, credential, hook, setting, stash, other branch or older
+ * file content can leave this machine.
  */
-import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { Environment } from '../context.ts'
+import { historyFiles, readDefaultBranch } from './git-history.ts'
+import { fields, type GitFile, packFiles, packNewObjects, readIfExists } from './git-packs.ts'
 import { type Git, gitIn } from './git.ts'
 import { localFile, type WorkTree } from './work-tree.ts'
-
-const fields = (text: string, separator = '\0'): string[] => text.split(separator).filter(Boolean)
 
 /** Git must not write an index that depends on local settings or on other files. */
 const plainIndex = ['core.splitIndex', 'core.fsmonitor', 'core.untrackedCache', 'core.sparseCheckout', 'index.sparse', 'index.skipHash']
@@ -16,10 +17,13 @@ const plainIndex = ['core.splitIndex', 'core.fsmonitor', 'core.untrackedCache', 
   .concat('index.version=2', 'core.hooksPath=/dev/null')
   .flatMap((setting) => ['-c', setting])
 
-const config = (objectFormat: string): string =>
-  objectFormat === 'sha256'
-    ? '[core]\nrepositoryformatversion = 1\n[extensions]\nobjectformat = sha256\n[gc]\nauto = 0\n'
-    : '[core]\nrepositoryformatversion = 0\n[gc]\nauto = 0\n'
+/** Git asks this remote for absent objects, and quotes its path when that fails. The name `origin` stays free for the box's own use. */
+const promisor = '[remote "leasehold"]\npromisor = true\nskipFetchAll = true\nurl = /dev/null/not-sent-by-leasehold\n'
+
+const config = (objectFormat: string): string => {
+  const format = objectFormat === 'sha256' ? '1\n[extensions]\nobjectformat = sha256' : '0'
+  return `[core]\nrepositoryformatversion = ${format}\n[gc]\nauto = 0\n${promisor}`
+}
 
 const readHistory = async (git: Git, head: string): Promise<{ objects: string[]; tags: string; files: string[] }> => {
   if (head === '') return { objects: [], tags: '', files: [] }
@@ -32,19 +36,26 @@ const readHistory = async (git: Git, head: string): Promise<{ objects: string[];
   return { objects: fields(commits + top + tags.replaceAll(/ .*/g, ''), '\n'), tags, files: fields(files) }
 }
 
-/** Adds the files of that `.git` to the tree. @param folder keeps them between syncs, so that only new objects are packed and sent */
-export const addGitFolder = async (tree: WorkTree, folder: string, environment: Environment): Promise<void> => {
+/**
+ * Adds the files of that `.git` to the tree.
+ * @param folder keeps them between syncs
+ * @param limitBytes the history is added as far as the tree stays within this; 0 skips it
+ * @returns warnings
+ */
+export const addGitFolder = async (tree: WorkTree, folder: string, environment: Environment, limitBytes: number): Promise<string[]> => {
   const env = { ...environment, GIT_NO_REPLACE_OBJECTS: '1' }
   const git = gitIn(tree.root, env)
   // These two fail without a commit, and on a detached HEAD.
   const optional = async (...words: string[]): Promise<string> => (await git(words).catch(() => '')).trim()
-  const [head, branch, about, staged] = await Promise.all([
+  const [head, branch, about, staged, upstream] = await Promise.all([
     optional('rev-parse', '-q', '--verify', 'HEAD'),
     optional('symbolic-ref', '-q', 'HEAD'),
-    git(['rev-parse', '--show-object-format', '--git-path', 'shallow']),
+    git(['rev-parse', '--show-object-format', '--git-path', 'shallow', '--git-path', 'objects']),
     git(['ls-files', '-z', '--stage']),
+    readDefaultBranch(git),
   ])
-  const [objectFormat = '', shallow = ''] = about.split('\n')
+  const [objectFormat = '', shallowFile = '', objectFolder = ''] = about.split('\n')
+  const shallow = readIfExists(resolve(tree.root, shallowFile))
   const { objects, tags, files } = await readHistory(git, head)
   const sparse = new Set(tree.absent.sparse)
   for (const entry of [...files, ...fields(staged)]) {
@@ -53,25 +64,26 @@ export const addGitFolder = async (tree: WorkTree, folder: string, environment: 
     if (mode !== '160000' && !sparse.has(path)) objects.push(id)
   }
 
-  const [out, packs, packedList] = [join(folder, 'files'), join(folder, 'files/objects/pack'), join(folder, 'packed')]
-  mkdirSync(packs, { recursive: true, mode: 0o700 })
-  const packed = new Set(existsSync(packedList) ? fields(readFileSync(packedList, 'utf8'), '\n') : [])
-  const fresh = [...new Set(objects)].filter((id) => !packed.has(id))
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
   const temporary = mkdtempSync(join(folder, 'new-'))
-  const wanted = new Set<string>()
-  const write = (path: string, content: string | Buffer): void => {
-    const file = join(out, path)
-    wanted.add(path)
-    if (existsSync(file) && readFileSync(file).equals(Buffer.from(content))) return
-    mkdirSync(dirname(file), { recursive: true })
+  // Git writes a pack into its object folder and then renames it, which fails across file systems.
+  const alternate = JSON.stringify(resolve(tree.root, objectFolder))
+  const packingGit = gitIn(tree.root, { ...env, GIT_OBJECT_DIRECTORY: temporary, GIT_ALTERNATE_OBJECT_DIRECTORIES: alternate })
+  const add = ({ path, source }: GitFile): void =>
+    void tree.files.set(`.git/${path}`, { ...localFile(lstatSync(source), Date.now()), source })
+  /** @param name where it is kept. A ref's own path could be the folder of a later ref. */
+  const store = (path: string, content: string | Buffer, name = path): GitFile => {
+    const source = join(folder, 'files', name)
+    if (existsSync(source) && readFileSync(source).equals(Buffer.from(content))) return { path, source }
+    mkdirSync(dirname(source), { recursive: true })
     writeFileSync(join(temporary, 'file'), content)
-    renameSync(join(temporary, 'file'), file)
+    renameSync(join(temporary, 'file'), source)
+    return { path, source }
   }
+  const write = (path: string, content: string | Buffer): void => add(store(path, content))
   try {
-    if (fresh.length > 0) {
-      await git(['pack-objects', '-q', join(packs, 'pack')], `${fresh.join('\n')}\n`)
-      writeFileSync(packedList, `${fresh.join('\n')}\n`, { flag: 'a' })
-    }
+    await packNewObjects(packingGit, objects, folder)
+    packFiles(folder).forEach(add)
     const index = join(temporary, 'index')
     const indexGit = gitIn(tree.root, { ...env, GIT_INDEX_FILE: index })
     await indexGit([...plainIndex, 'update-index', '-z', '--index-info'], staged)
@@ -81,17 +93,26 @@ export const addGitFolder = async (tree: WorkTree, folder: string, environment: 
     write('HEAD', branch === '' ? `${head}\n` : `ref: ${branch}\n`)
     write('config', config(objectFormat))
     write('packed-refs', tags)
-    write('branch', `${head}\n`)
     // Git needs both folders.
     for (const path of ['refs/.keep', 'objects/info/packs']) write(path, '')
-    if (existsSync(resolve(tree.root, shallow))) write('shallow', readFileSync(resolve(tree.root, shallow)))
+    if (shallow !== '') write('shallow', shallow)
+    if (head === '') return []
+    // The branch is a loose ref, which replaces the one that a commit in the box has left.
+    if (branch !== '') add(store(branch, `${head}\n`, 'branch'))
+
+    const roomBytes = [...tree.files.values()].reduce((left, { size }) => left - size, limitBytes)
+    if (roomBytes < 0) return []
+    const tips = [head]
+    const refs: GitFile[] = []
+    if (upstream) {
+      tips.push(upstream.commit)
+      refs.push(store(`refs/remotes/${upstream.remote}/HEAD`, `ref: ${upstream.ref}\n`, 'remote-head'))
+      refs.push(store(upstream.ref, `${upstream.commit}\n`, 'remote-branch'))
+    }
+    const history = await historyFiles({ git: packingGit, folder, tips, shallow }, refs, roomBytes)
+    history.files.forEach(add)
+    return history.warnings
   } finally {
     rmSync(temporary, { recursive: true })
   }
-  for (const name of readdirSync(packs)) if (/^pack-\w+\.(pack|idx)$/.test(name)) wanted.add(`objects/pack/${name}`)
-  const add = (path: string, source: string): unknown =>
-    tree.files.set(`.git/${path}`, { ...localFile(lstatSync(source), Date.now()), source })
-  // The branch is a loose ref, which replaces the one that a commit in the box has left.
-  for (const path of wanted)
-    if (path !== 'branch' || (head !== '' && branch !== '')) add(path === 'branch' ? branch : path, join(out, path))
 }

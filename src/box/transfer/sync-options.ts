@@ -19,10 +19,12 @@ export const readSyncTree = async (
   place: { folder: string; environment: Environment },
   { git, limitBytes = 500e6, excludes }: SyncOptions,
   gitFolder: string | null,
+  purpose: 'send' | 'measure' = 'send',
 ): Promise<WorkTree> => {
   const tree = await readWorkTree(place, limitBytes, excludes)
   if (!git || gitFolder === null) return tree
-  await (await import('./git-folder.ts')).addGitFolder(tree, gitFolder, place.environment)
+  const { addGitFolder } = await import('./git-folder.ts')
+  tree.warnings = await addGitFolder(tree, gitFolder, place.environment, purpose === 'send' ? limitBytes : 0)
   checkSize(tree, limitBytes)
   return tree
 }
@@ -31,7 +33,7 @@ export const readSyncTree = async (
 export const checkSync = async (place: { folder: string; environment: Environment }, options: SyncOptions): Promise<void> => {
   const gitFolder = options.git ? mkdtempSync(join(tmpdir(), 'leasehold-git-')) : null
   try {
-    await readSyncTree(place, options, gitFolder)
+    await readSyncTree(place, options, gitFolder, 'measure')
   } finally {
     if (gitFolder !== null) rmSync(gitFolder, { recursive: true })
   }

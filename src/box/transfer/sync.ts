@@ -148,7 +148,7 @@ const bringUpToDate = async (session: SyncSession, reading: Promise<WorkTree>, r
   return {
     prefix,
     summary: `synced ${counted(send.length, 'file')} (${byteSize(bytes)}), ${files.size - send.length} unchanged, ${remove.length} deleted`,
-    warnings: [...incompleteWarning(tree, sent), ...warnings],
+    warnings: [...incompleteWarning(tree, sent), ...(tree.warnings ?? []), ...warnings],
   }
 }
 

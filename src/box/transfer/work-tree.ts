@@ -18,6 +18,8 @@ export interface LocalFile {
 }
 
 export interface WorkTree {
+  /** What its `.git` leaves out. */
+  warnings?: string[]
   root: string
   /** The caller's folder below the root; empty at the root. */
   prefix: string

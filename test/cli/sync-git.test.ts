@@ -1,0 +1,73 @@
+/** The history in the `.git` that `--sync-git` builds. */
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { checkSync, readSyncTree } from '../../src/box/transfer/sync-options.ts'
+
+let root
+const environment = { PATH: process.env.PATH, GIT_CONFIG_GLOBAL: '/dev/null' }
+const helpers = `git() { command git -c user.name=t -c user.email=t@example.test "$@"; }
+commit() { mkdir -p src; echo "content $2" > "src/$1"; git add .; git commit -qm "$2"; }`
+const sh = (folder, script) =>
+  execFileSync('sh', ['-ec', `${helpers}\n${script}`], { cwd: join(root, folder), env: environment, encoding: 'utf8', stdio: 'pipe' })
+
+/** Replaces the folder `box` with what a sync would send. */
+const send = async (clone, limitBytes?, cache = join(root, `${clone}.cache`)) => {
+  const { files, warnings } = await readSyncTree({ folder: join(root, clone), environment }, { git: true, limitBytes }, cache)
+  sh('', 'rm -rf box')
+  for (const [path, { source }] of files) cpSync(source ?? join(root, clone, path), join(root, 'box', path))
+  expect(sh('box', 'git fsck --no-dangling 2>&1')).toBe('')
+  return { warnings, size: [...files.values()].reduce((sum, { size }) => sum + size, 0) }
+}
+const expectSame = (clone, script) => expect(sh('box', script)).toBe(sh(clone, script))
+
+beforeAll(() => {
+  root = mkdtempSync(join(tmpdir(), 'lh-sync-git-'))
+  sh('', 'git init -qb trunk remote; cd remote; git config uploadpack.allowFilter true; commit first 0; git tag -am v1 v1')
+  sh('remote', 'for n in $(seq 24); do commit a $n; done')
+})
+afterAll(() => rmSync(root, { recursive: true }))
+
+it("compares any commits and the remote's default branch by name, and fails aloud for old content", async () => {
+  sh('', 'git clone -q remote full; cd full; git checkout -qb topic HEAD~2')
+  for (const round of [1, 2]) {
+    sh('full', `commit b draft${round}; commit b ${round}00`)
+    expect((await send('full')).warnings).toEqual([])
+    expectSame('full', 'git describe; git log --name-status --no-renames; git diff --name-only --no-renames origin/HEAD HEAD')
+  }
+  expectSame('full', 'git diff --name-only origin/trunk...; git log -1 -- src/first')
+  expect(() => sh('box', 'git diff HEAD~')).toThrow('not-sent-by-leasehold')
+  expect(sh('box', 'git cat-file --batch-all-objects --batch; cat .git/config')).not.toMatch(/content (draft|24)|lh-sync-git/)
+  sh('box', 'commit c 1; git gc -q; git fsck')
+})
+
+it('leaves out the history that exceeds the limit, the oldest first, and says so', async () => {
+  sh('', 'git clone -q remote large')
+  const recent = await send('large', (await send('large')).size - 1)
+  expect(recent.warnings).toEqual([expect.stringContaining('before the last 20 commits')])
+  expectSame('large', 'git diff --name-only origin/trunk~19 HEAD')
+  const least = await send('large', recent.size - 1)
+  expect(least.warnings).toEqual([expect.stringContaining('default branch')])
+  expectSame('large', 'git describe; git log')
+  await checkSync({ folder: join(root, 'large'), environment }, { git: true, limitBytes: least.size })
+  await expect(send('large', least.size - 1)).rejects.toThrow('above the limit')
+})
+
+it('follows a clone that is deepened, and fetches nothing into a partial one', async () => {
+  sh('', 'git clone -q --depth 1 file://$PWD/remote shallow; git clone -q --filter=tree:0 file://$PWD/remote treeless')
+  await send('shallow')
+  sh('shallow', 'git fetch -q --unshallow')
+  await send('shallow')
+  expectSame('shallow', 'git log --name-only')
+  expect((await send('treeless')).warnings).toEqual([expect.stringContaining('partial clone')])
+  sh('treeless', 'git fetch --refetch --filter=blob:none')
+  expect((await send('treeless')).warnings).toEqual([])
+})
+
+it.runIf(existsSync('/dev/shm'))('keeps its packs on another file system than the repository', async () => {
+  const cache = mkdtempSync(`${root.startsWith('/dev/shm/') ? '/tmp' : '/dev/shm'}/lh-sync-git-`)
+  onTestFinished(() => rmSync(cache, { recursive: true }))
+  expect((await send('remote', undefined, cache)).warnings).toEqual([])
+})
