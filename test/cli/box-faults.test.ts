@@ -92,6 +92,17 @@ it('waits for a sync that makes progress', async () => {
   expect(readFileSync(join(root, 'finished/part'))).toHaveLength(250)
 })
 
+// The first imitates Rust coreutils 0.12, which is newer than the release tier's.
+it.each([
+  ['truncates its stdout', 'true > /dev/fd/1; exec /bin/dd "$@"'],
+  ['is missing', 'exit 127'],
+])('stores the output of a detached command if dd %s', (_, dd) => {
+  sh(`echo '${dd}' > bin/dd; chmod +x bin/dd`)
+  const script = `PATH=$PWD/bin:$PATH job=$PWD/there/job
+    sh -c "$1" start $job $job 'id seq' stay seq 3; sh -c "$2" read $job $job 0 none 300; sh -c "$2" read $job $job 0 0 0`
+  expect(String(execFileSync('sh', ['-ec', script, 'sh', startScript, readScript], { cwd: root, input: '' }))).toMatch(/\n1\n2\n3\n$/)
+})
+
 const canMount = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/tmp']).status === 0
 
 it.runIf(canMount)('keeps the later output and the status of a detached command whose disk was full', () => {

@@ -15,9 +15,18 @@ _lh_run() {
   echo "$_lh_status $(($(date +%s) - _lh_began))" 1<> "$_lh_job/status.new" && mv "$_lh_job/status.new" "$_lh_job/status"
 }
 
-# dd writes each read at once, unlike head. A segment has 4 to 5 MB, and four are kept. Output that cannot be written, as on a full disk,
-# is dropped, so that the command neither blocks nor gets SIGPIPE. A rename notes that, because it needs no space.
-# Without notrunc, the dd of Rust coreutils truncates the file. If dd is missing or killed, cat stores the rest in one segment.
+# Output that cannot be written, as on a full disk, is dropped, so that the command neither blocks nor gets SIGPIPE. A rename notes that,
+# because it needs no space.
+_lh_note_drop() { [ ! -e whole ] || mv whole dropped; }
+_lh_append() {
+  cat && return
+  _lh_note_drop
+  while cat; [ $? = 1 ]; do :; done
+  return 1
+}
+
+# dd passes on each read at once, unlike head. It gets a pipe by name, because that of Rust coreutils may buffer or truncate its stdout.
+# A segment has 4 to 5 MB, and four are kept. If dd fails, the last one takes the rest.
 _lh_store() {
   trap '' HUP INT QUIT TERM
   cd "$_lh_job" || exit
@@ -25,20 +34,16 @@ _lh_store() {
   while :; do
     if ! true >> "out.$segment"; then
       [ "$(dd bs=32000 count=1 | wc -c)" -gt 0 ] || break
-    elif dd bs=32000 count=31 conv=notrunc >> "out.$segment"; then
+      _lh_note_drop
+    elif dd bs=32000 count=31 of=/dev/fd/1 | _lh_append >> "out.$segment"; then
       before=$size size=$(($(wc -c < "out.$segment")))
       [ "$size" != "$before" ] || break
       [ "$size" -ge 4000000 ] || continue
       segment=$((segment + 1)) size=0
       rm -f "out.$((segment - 4))"
-      continue
-    elif [ $? != 1 ]; then
-      cat >> "out.$segment" || mv whole dropped
-      break
     fi
-    [ ! -e whole ] || mv whole dropped
   done
-  cat
+  _lh_append >> "out.$segment" || cat
 }
 
 _lh_read_boot

@@ -3,7 +3,8 @@
 /**
  * Defines two functions. `receive STAGE` unpacks the archive on stdin, whose last entry must be `names`; a write that failed is repeated,
  * because tar does not always give the system's reason. `merge FROM TO` moves the entries of a folder into another. It descends only into
- * folders that exist on both sides, never through a link, and tries again if another client has just made a folder.
+ * folders that exist on both sides, never through a link, and tries again if another client has just made a folder. Older Rust coreutils
+ * move a dangling link only to its full name.
  */
 export const mergeFunctions = `receive() {
   unpack | { tar -xmopf - -C "$1" && cat > /dev/null; } || { { echo | cat > "$1/probe"; } 2>&1 | sed -n '/cat/p' >&2; return 1; }
@@ -13,7 +14,9 @@ move() {
   from=$1 to=$2
   set --
   for entry in "$from"/* "$from"/.[!.]* "$from"/..?*; do
-    if [ -h "$entry" ] || [ -f "$entry" ]; then set -- "$@" "$entry"
+    if [ -h "$entry" ] && [ -e "$entry" ]; then mv -f "$entry" "$to/" || return
+    elif [ -h "$entry" ]; then mv -f "$entry" "$to/" 2> /dev/null || { rm -f "$to/\${entry##*/}" && mv "$entry" "$to/\${entry##*/}"; } || return
+    elif [ -f "$entry" ]; then set -- "$@" "$entry"
     elif [ -d "$entry" ] && { [ -h "$to/\${entry##*/}" ] || [ ! -d "$to/\${entry##*/}" ]; }; then set -- "$@" "$entry"; fi
     [ $# -lt 200 ] || { mv -f "$@" "$to/" && set --; } || return
   done

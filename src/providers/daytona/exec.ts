@@ -24,8 +24,7 @@ const frames = (): Transform =>
   })
 
 /** The dd of Rust coreutils buffers stdout and drops short writes to it, but not to a named file. A FIFO could block its open. */
-const unframe =
-  'while read -r size && [ "$size" -gt 0 ] && dd bs="$size" count=1 iflag=fullblock of=/dev/fd/1 conv=notrunc; do :; done | cat'
+const unframe = 'while read -r size && [ "$size" -gt 0 ] && dd bs="$size" count=1 iflag=fullblock of=/dev/fd/1; do :; done | cat'
 
 const start = (session: Session, words: string[], tty: boolean): ExecChannel => {
   const tag = randomBytes(12).toString('hex')
