@@ -1,9 +1,10 @@
 # shellcheck shell=sh disable=SC2154
-# Follows the functions of turns.ts. Arguments: the record's folder, a digest of the command, and the command. Stdin has the files or
-# patterns, one on a line. The files are read in the box and under the lock, because another client may have synced since. The background
+# Follows the functions of turns.ts. Arguments: the record's folder, a digest of the command, whether an earlier install has changed
+# sent files, and the command. Stdin has the files or patterns, one on a line.
+# The files are read in the box and under the lock, because another client may have synced since. The background
 # loop keeps the lock from being taken over. Only the script writes to stdout, once, before it runs the command.
-_lh_record=$1 _lh_digest=$2
-shift 2
+_lh_record=$1 _lh_digest=$2 _lh_patched=$3
+shift 3
 _lh_files=$(cat) || exit
 _lh_state() (
   echo "$_lh_digest"
@@ -18,9 +19,18 @@ _lh_state() (
 [ -f "$_lh_record/.gitignore" ] || { mkdir -p "$_lh_record" && echo '*' > "$_lh_record/.gitignore"; } || exit
 _lh_take_turn "$_lh_record/turn" || exit
 _lh_wanted=$(_lh_state) || exit
-[ "$_lh_wanted" != "$(cat "$_lh_record/done" 2> /dev/null)" ] || exit 0
+for _lh_file in 'done' pending; do
+  [ "$_lh_wanted" != "$(cat "$_lh_record/$_lh_file" 2> /dev/null)" ] || exit 0
+done
 rm -f "$_lh_record/done" || exit
+# The result stays in `pending` until the client has recorded the changed files. A sync that may have undone them deletes that file.
+true > "$_lh_record/pending" || exit
+[ "$_lh_patched" = false ] || exit 75
+_lh_history=$(cat .leasehold-tree/history 2> /dev/null)
 while kill -0 $$ && echo >> "$_lh_turn/alive"; do sleep 2; done > /dev/null 2>&1 &
 echo installing
 "$@" >&2 || exit
-mkdir -p "$_lh_record" && printf '%s\n' "$_lh_wanted" > "$_lh_record/done"
+# An install may rewrite its own lockfile.
+[ -z "$_lh_history" ] || [ "$_lh_history" != "$(cat .leasehold-tree/history 2> /dev/null)" ] || _lh_wanted=$(_lh_state 2> /dev/null)
+[ -f "$_lh_record/pending" ] || [ ! -d "$_lh_record" ] || exit 0
+mkdir -p "$_lh_record" && printf '%s\n' "$_lh_wanted" > "$_lh_record/pending"

@@ -20,16 +20,28 @@ const mostOutputBytes = 16_000
 
 const installScript = `${turnFunctions}\n${shellScript('./install.sh', import.meta.url)}`
 
+const patchedStatus = 75
+
+interface InstallOptions {
+  variables: Record<string, string>
+  signal: AbortSignal
+  /** An earlier install has changed sent files. */
+  isPatched?: boolean
+  /** Called after the command has run, also if it failed. */
+  onRun?: () => Promise<void>
+}
+
 /**
  * Runs at the repository's root. Parallel callers wait for one install.
+ * @returns `sync-first` if the install is due, and a sync must first restore the files that the earlier one changed
  * @throws BoxError install_failed with the end of the output, a command's failure, or the reason of `signal`
  */
 export const installIfChanged = async (
   { folder, reporter }: BoxContext,
   connection: Connection,
   { run, files }: Install,
-  { variables, signal }: { variables: Record<string, string>; signal: AbortSignal },
-): Promise<void> => {
+  { variables, signal, isPatched = false, onRun }: InstallOptions,
+): Promise<'installed' | 'sync-first'> => {
   const { access } = connection
   const command = Array.isArray(run) ? run : ['sh', '-ec', run]
   const name = JSON.stringify(Array.isArray(run) ? run.join(' ') : run)
@@ -44,7 +56,7 @@ export const installIfChanged = async (
     },
   })
   const { result } = startCommand(connection, {
-    words: ['/bin/sh', '-c', installScript, 'install', record, sha256(JSON.stringify(command)), ...command],
+    words: ['/bin/sh', '-c', installScript, 'install', record, sha256(JSON.stringify(command)), String(isPatched), ...command],
     variables,
     subfolder: isProcessBox(access) ? repositoryRoot(folder) : '',
     stdio: { stdin: Readable.from([Buffer.from(files.join('\n'))]), stdout, stderr: output.stream },
@@ -54,7 +66,10 @@ export const installIfChanged = async (
   const { status, problem, failure } = await reporter.during('install', result)
   if (failure?.code !== 'kill_failed') signal.throwIfAborted()
   if (failure) throw new BoxError(failure.code, `the result of the install ${name} is unknown: ${problem}`)
-  if (status === 0) return
+  if (status === patchedStatus && !hasStarted) return 'sync-first'
+  // The install's own failure is the more useful error.
+  if (hasStarted) await (status === 0 ? onRun?.() : onRun?.().catch(() => {}))
+  if (status === 0) return 'installed'
   const outcome = hasStarted ? `failed with status ${status}` : 'was not started'
   const why = `the install ${name} ${outcome}${problem === null ? '' : ` (${problem})`}`
   const text = stripVTControlCharacters(output.text()).trimEnd()

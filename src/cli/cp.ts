@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { isProcessBox } from '../box/transport.ts'
+import { protectionOf } from '../box/tree/pairing.ts'
 import { useBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -14,7 +15,7 @@ export const define = (command: Command, cli: Cli): void => {
   command
     .description(
       "Copy files and folders into or out of a lease's box, like cp -R. A path in the box is LEASE:PATH, absolute or relative to its " +
-        'working folder. Files of the same name are overwritten.',
+        'working folder. Files of the same name are overwritten, but not a .git on this machine.',
     )
     .usage('[options] <source...> <destination>')
     .argument('<path...>', 'the sources, then the destination; write a local path that contains a colon as ./PATH')
@@ -50,10 +51,11 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   const local = (path: string): string => (isAbsolute(path) ? path : `${cli.io.folder}/${path}`)
   const missing = from === undefined && sources.find(({ path }) => !existsSync(local(path)))
   if (missing) throw usageError(`${missing.path}: no such file or folder on this machine`)
-  await useBox(cli, flags, lease, 'renew', async ({ connection, signal }) => {
+  await useBox(cli, flags, lease, 'renew', async ({ context, connection, signal }) => {
     const how = {
       box: connection.shell(signal),
       sharesFiles: isProcessBox(connection.access),
+      protection: protectionOf(context, connection.lease),
       intoFolder: sources.length > 1 || destination.path.endsWith('/'),
     }
     let files = 0

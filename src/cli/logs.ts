@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { outputReader, readExisting } from '../box/detached/follow.ts'
 import { type Detached, recordEnd } from '../box/detached/index.ts'
 import { defaultConnectMs } from '../box/login.ts'
+import { replacedWarning } from '../box/transfer/report.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { noDetachedCommand, useBox, type UsedBox } from './leasing/use-box.ts'
 import { ownFailure, withConnectTimeout } from './run.ts'
@@ -53,6 +54,7 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
     exitStatus: null,
     durationMs: null,
     ...part.ended,
+    ...(part.filesReplaced && { filesReplaced: true }),
   }
   if (flags.json) cli.show(flags, { ...facts, output: output.toString() }, () => '')
   else cli.io.out(output)
@@ -62,6 +64,7 @@ const printLogs = async (cli: Cli, flags: Flags, { context, connection, signal }
     cli.io.out(part.output)
   }
   await recordEnd(context, connection, part, signal)
+  if (part.filesReplaced) cli.warn(replacedWarning)
   const { state, ended } = part
   const name = job ?? program
   const lost = `${name} left no exit status, because ${part.wasRestarted ? 'the box was restarted' : 'the process that watched it has ended'}`

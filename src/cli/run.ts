@@ -1,21 +1,21 @@
 /** `leasehold run -- CMD`: runs a command in a new box, and deletes the box when the command ends. */
-import { join } from 'node:path'
 import type { Command } from 'commander'
 import { hasCode } from '../box/errors.ts'
-import { checkSync } from '../box/transfer/sync-options.ts'
+import { checkSync, type SyncOptions } from '../box/transfer/sync-options.ts'
+import { newDownloadFolder } from '../box/tree/pairing.ts'
 import { hasEnded } from '../client/leases.ts'
 import { leaveIdle } from '../leasing/handle.ts'
-import { detachInBox, type PrepareOptions, runInBox, type RunResult } from '../leasing/run.ts'
+import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run.ts'
 import { formatDuration } from '../lib/duration.ts'
-import { hex } from '../lib/ids.ts'
 import type { LeaseView } from '../model/wire/index.ts'
-import { isUnsaved, leaveRunning, releaseOrKeep, type Run } from './leasing/after-run.ts'
+import { isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { acquireWithProgress } from './leasing/create-lease.ts'
 import { hintAtFirstWord } from './leasing/first-word.ts'
 import { releaseAfterRun } from './leasing/release-after-run.ts'
 import { leaseRequest, withLeaseOptions } from './leasing/request.ts'
 import { readRunOptions, type RunOptions } from './leasing/run-options.ts'
+import { findReused } from './leasing/stop-many.ts'
 import { underInterrupts } from './leasing/supervise.ts'
 import { findLease } from './leasing/use-box.ts'
 import { named } from './output/lease-text.ts'
@@ -52,6 +52,7 @@ export const define = (command: Command, cli: Cli): void => {
     'run --ttl 2h --idle 10m -- sh -c "make && make check"',
     'run --job test',
     'run --reuse dev --sync -- npm test',
+    'run --sync-back -- npx prettier --write .',
     'run --detach --ttl 4h --sync -- make soak',
     'run --id brave-otter --timeout 20m -- make bench',
     'run --id brave-otter --detach --replace --sync -- npm start',
@@ -61,7 +62,7 @@ export const define = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the lease, box or connection ended first, or an install or download failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the lease, box or connection ended first, or an install, download or --sync-back failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   command.exitOverride((error) => {
     if (error.code === 'commander.unknownOption') cli.say('put options for the command or job after "--", or see "leasehold run --help"')
@@ -91,6 +92,10 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   await options.approve?.(session)
   const interrupts = catchInterrupts()
   try {
+    if (options.sync && options.words.length === 0) {
+      const id = options.id ?? (await findReused(session, flags['reuse'] as string)).id
+      return await retrySyncBack({ cli, handle: await findLease(holder, id, 'inspect'), interrupts, options, flags }, options.sync)
+    }
     const handle = await (options.id === undefined
       ? acquireWithProgress(cli, flags, holder, leaseRequest(flags, session.settings), {
           intent: options.reclaim ? 'reclaim' : 'use',
@@ -133,9 +138,20 @@ const runInLease = async (context: Run): Promise<number> => {
   const lacksFiles = isNew && !handle.reused && options.sync === null && handle.lease.provider !== 'process'
   if (result.status !== 0 && options.job !== undefined && lacksFiles)
     cli.say('the job ran without your files; to send them, add "sync: true" to .leasehold.yml, or pass --sync')
+  reportSyncBack(context, result)
   await releaseOrKeep(context, result)
   if (result.endedBy === 'timeout' && result.state !== 'unknown') return exitCodes.timedOut
-  return isUnsaved(result.downloaded) && result.status === 0 ? exitCodes.runFailed : result.status
+  return isUnsaved(result) && result.status === 0 ? exitCodes.runFailed : result.status
+}
+
+const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> => {
+  const { handle, options, interrupts, flags } = context
+  const syncedBack = await syncBackOnly(handle, { ...prepareOptions(options), sync, signal: interrupts.abortOnNext() })
+  await leaveIdle(handle)
+  reportSyncBack(context, { syncedBack, lease: handle.lease })
+  if (syncedBack.state !== 'saved') return exitCodes.runFailed
+  handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${named(flags, handle.lease)}"`)
+  return exitCodes.ok
 }
 
 /** Releases or keeps the lease of a command that was not run. */
@@ -165,7 +181,7 @@ const prepareOptions = (options: RunOptions): Prepare => ({
 
 const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prepare): Promise<RunResult> => {
   const { downloads: paths, downloadTo, timeout } = options
-  const to = downloadTo ?? join(cli.io.folder, `leasehold-${handle.lease.slug}-${hex(3)}`)
+  const to = downloadTo ?? newDownloadFolder(cli.io.folder, handle.lease)
   const missing = options.downloadsAreOptional ? 'skip' : 'fail'
   const result = await runInBox(handle, {
     ...prepare,
@@ -195,6 +211,7 @@ const detach = async ({ cli, handle, options, interrupts }: Run, prepare: Prepar
     endedBy: null,
     subfolder,
     downloaded: { state: 'not-wanted' },
+    syncedBack: { state: 'not-wanted' },
     failure: null,
     lease: handle.lease,
   }

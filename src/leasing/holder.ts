@@ -9,7 +9,9 @@ export interface Holder extends BoxContext, Session {
   notify: (notice: Notice) => void
 }
 
-export type HolderOptions = Pick<Holder, 'environment' | 'folder' | 'reporter' | 'transport' | 'notify'> & { now: () => number }
+export type HolderOptions = Pick<Holder, 'environment' | 'folder' | 'reporter' | 'transport' | 'notify' | 'commandFlags'> & {
+  now: () => number
+}
 
 export const createHolder = (session: Session, options: HolderOptions): Holder => {
   const keeper = openClaimKeeper({ ...options, client: session.client, data: session.settings.data })

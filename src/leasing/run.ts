@@ -1,20 +1,20 @@
-/** One command in a lease's box: connect, sync, run, download. The lease is renewed throughout, and never released here. */
+/** One command in a lease's box: connect, sync, run, sync back, download. The lease is renewed throughout, and never released here. */
 import { type Command, type CommandOptions, type CommandResult, gitVariables, startCommand } from '../box/command.ts'
 import type { Connection } from '../box/connection.ts'
 import type { BoxContext } from '../box/context.ts'
 import { replaceDetached } from '../box/detached/index.ts'
 import { type BoxError, hasCode } from '../box/errors.ts'
-import { installIfChanged } from '../box/install.ts'
 import { explainEnd } from '../box/lease/explain-end.ts'
 import { checkAccess, isGone } from '../box/lease/get.ts'
 import { programName, recordRun } from '../box/lease/record-run.ts'
 import type { Confinement } from '../box/transfer/confine.ts'
 import { download, hideFromGit } from '../box/transfer/download.ts'
-import { reportTransfer } from '../box/transfer/report.ts'
+import { replacedWarning, reportTransfer } from '../box/transfer/report.ts'
 import { fileTimeNow, staleWarning } from '../box/transfer/stale.ts'
 import type { SyncOptions } from '../box/transfer/sync-options.ts'
-import { syncWorkTree } from '../box/transfer/sync.ts'
 import { isProcessBox } from '../box/transport.ts'
+import { syncBack, takeTree, type Tree } from '../box/tree/index.ts'
+import { protectionOf } from '../box/tree/pairing.ts'
 import { messageOf } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
 import type { Install } from '../model/repo/defaults.ts'
@@ -53,34 +53,69 @@ export type Downloaded =
   /** `missing`: the requested paths that the box does not have. */
   | { state: 'failed'; error: unknown; missing: string[] }
 
+export type SyncedBack =
+  | { state: 'saved' | 'not-wanted' }
+  /** The edits are still in the box. After `refused`, a retry would not help. */
+  | { state: 'failed' | 'refused'; why: string }
+
 export interface RunResult extends CommandResult {
   /** Where the command started, below the box's working folder. */
   subfolder: string
   downloaded: Downloaded
+  syncedBack: SyncedBack
 }
 
-/** The command's session opens meanwhile. @returns the place and the variables for the command */
-const syncOrCheck = async (context: BoxContext, connection: Connection, options: PrepareOptions) => {
+/** The command's session opens meanwhile. @returns the place and the variables for the command, and the tree to release */
+const syncOrCheck = async (handle: LeaseHandle, connection: Connection, options: PrepareOptions) => {
   const { sync, install, signal } = options
-  const step = sync ? context.reporter.during('sync', syncWorkTree(context, connection, sync, signal)) : connection.check(signal)
+  const variables = { ...gitVariables(connection, sync?.git === true), ...options.variables }
   // The sync's own session and git go first.
   const preparing = setTimeout(() => connection.prepareCommand(), sync ? 30 : 0)
-  const subfolder = (await step.finally(() => clearTimeout(preparing))) ?? ''
-  const variables = { ...gitVariables(connection, sync?.git === true), ...options.variables }
-  if (sync && install) await installIfChanged(context, connection, install, { variables, signal })
-  return { subfolder, variables }
+  try {
+    if (!sync) await connection.check(signal)
+    const tree = sync
+      ? await takeTree(handle.holder, connection, { ...sharingOf(handle), sync, install, variables, isRun: true, signal })
+      : undefined
+    return { subfolder: tree?.subfolder ?? '', variables, tree }
+  } finally {
+    clearTimeout(preparing)
+  }
+}
+
+/** Only a caller that asked for the box by its reuse name waits for other checkouts. */
+export const sharingOf = ({ isNew, reused, lease }: LeaseHandle): { isUnused: boolean; waits: boolean } => ({
+  isUnused: isNew && !reused && lease.fleet === null,
+  waits: isNew && lease.reuse !== undefined,
+})
+
+const returnEdits = async (
+  { holder }: LeaseHandle,
+  connection: Connection,
+  options: Parameters<typeof syncBack>[2],
+): Promise<SyncedBack> => {
+  try {
+    const returned = await syncBack(holder, connection, options)
+    if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
+    if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary }
+    if (returned.written.length + returned.deleted.length === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
+    return { state: 'saved' }
+  } catch (error) {
+    return { state: 'failed', why: options.signal.aborted ? 'it was interrupted' : messageOf(error) }
+  }
 }
 
 const downloadResults = async (
-  { reporter }: BoxContext,
+  context: BoxContext,
   connection: Connection,
   { paths, to, isNewFolder, confinement, missing: ifMissing }: DownloadOptions,
   { subfolder, since, signal }: { subfolder: string; since: string | null; signal: AbortSignal },
 ): Promise<Downloaded> => {
+  const { reporter } = context
   try {
     const downloading = download(connection.shell(signal, subfolder), paths, to, {
       sharesFiles: isProcessBox(connection.access),
       confinement,
+      protection: isNewFolder ? undefined : protectionOf(context, connection.lease),
     })
     const result = await reporter.during('download', downloading)
     if (since !== null) result.warnings.push(...(await staleWarning(connection.shell(signal, subfolder), result.paths, since)))
@@ -92,6 +127,27 @@ const downloadResults = async (
   } finally {
     if (isNewFolder) hideFromGit(to, (text) => reporter.warn(text))
   }
+}
+
+const saveResults = async (
+  handle: LeaseHandle,
+  connection: Connection,
+  { sync, download: wanted, signal }: RunOptions,
+  { end, tree, ...place }: { end: CommandResult; subfolder: string; since: string | null; tree: Tree | undefined },
+): Promise<Pick<RunResult, 'downloaded' | 'syncedBack'>> => {
+  const none = { state: 'not-wanted' } as const
+  const back = sync?.back && tree?.record ? { sync, signal, base: tree.record, wasAlone: handle.isNew } : null
+  const skip = (downloaded: Downloaded, why: string) => ({
+    downloaded: wanted ? downloaded : none,
+    syncedBack: back ? ({ state: 'failed', why } as const) : none,
+  })
+  if (end.state === 'not-started') return { downloaded: none, syncedBack: none }
+  // An interrupted run has no result to download, but its edits may be wanted.
+  if ((end.endedBy === 'interrupt' || end.endedBy === 'abort') && end.status !== 0) return skip(none, 'the command was interrupted')
+  if (isGone(end.lease)) return skip({ state: 'skipped', why: 'box-gone' }, 'the box is gone')
+  if (end.state === 'unknown') return skip({ state: 'skipped', why: 'command-running' }, 'the command may still be running')
+  const syncedBack = back ? await returnEdits(handle, connection, back) : none
+  return { syncedBack, downloaded: wanted ? await downloadResults(handle.holder, connection, wanted, { ...place, signal }) : none }
 }
 
 /** Reports at most once that the lease has ended. */
@@ -114,9 +170,11 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
   const { connection, ended } = use
   const { lease } = handle
   const leaseEnd = endReporter(handle)
+  let tree: Tree | undefined
   try {
     const { subfolder, since, command } = await use.call(options.signal, async (signal) => {
-      const prepared = await syncOrCheck(holder, connection, { ...options, signal })
+      const prepared = await syncOrCheck(handle, connection, { ...options, signal })
+      tree = prepared.tree
       // An existing lease was marked when it was renewed.
       if (handle.isNew) await handle.mark('running')
       const began = handle.reused && options.download ? await fileTimeNow(connection.shell(signal)) : null
@@ -137,16 +195,28 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
     await leaseEnd.reported()
 
-    const result = (downloaded: Downloaded, latest = end.lease): RunResult => ({ ...end, subfolder, downloaded, lease: latest })
-    // An interrupted run has no result to keep.
-    const wasCancelled = (end.endedBy === 'interrupt' || end.endedBy === 'abort') && end.status !== 0
-    if (!options.download || end.state === 'not-started' || wasCancelled) return result({ state: 'not-wanted' })
-    if (isGone(end.lease)) return result({ state: 'skipped', why: 'box-gone' })
-    if (end.state === 'unknown') return result({ state: 'skipped', why: 'command-running' })
-    const downloaded = await downloadResults(holder, connection, options.download, { subfolder, since, signal: options.signal })
-    const latest = downloaded.state === 'failed' && !hasEnded(lease) ? await checkAccess(holder.client, lease) : end.lease
-    if (isGone(latest)) await leaseEnd.report('ended', null)
-    return result(downloaded, latest)
+    const saved = await saveResults(handle, connection, options, { end, subfolder, since, tree })
+    const releasing = tree?.release(saved.syncedBack.state === 'saved' ? 'returned' : 'unreturned')
+    // A box that lost the command would not answer either.
+    const wereReplaced = end.state === 'ended' && !end.failure && (await releasing)
+    if (wereReplaced) holder.reporter.warn(replacedWarning, 'transfer')
+    if (wereReplaced === null && !handle.isOwn && !options.signal.aborted)
+      holder.reporter.warn("could not check whether another checkout replaced the box's files during the command")
+    const hasFailed = saved.downloaded.state === 'failed' || saved.syncedBack.state === 'failed'
+    const latest = hasFailed && !hasEnded(lease) ? await checkAccess(holder.client, lease) : end.lease
+    if (hasFailed && isGone(latest)) await leaseEnd.report('ended', null)
+    return { ...end, ...saved, subfolder, lease: latest }
+  } finally {
+    tree?.abandon()
+    await use.end()
+  }
+}
+
+/** Brings back the edits of earlier runs, and sends nothing. */
+export const syncBackOnly = async (handle: LeaseHandle, options: PrepareOptions & { sync: SyncOptions }): Promise<SyncedBack> => {
+  const use = await handle.use({ ...options, as: 'command' })
+  try {
+    return await returnEdits(handle, use.connection, { sync: options.sync, signal: options.signal })
   } finally {
     await use.end()
   }
@@ -163,12 +233,14 @@ export const detachInBox = async (
   const { holder } = handle
   const use = await handle.use({ ...options, as: 'command' })
   const starting = use.call(options.signal, async (signal) => {
-    const { subfolder, variables } = await syncOrCheck(holder, use.connection, { ...options, signal })
+    const { subfolder, variables, tree } = await syncOrCheck(handle, use.connection, { ...options, signal })
     try {
       await replaceDetached(holder, use.connection, { ...options, isNew: handle.isOwn, subfolder, variables, signal })
     } catch (error) {
       if (hasCode(error, 'connection_lost')) return { subfolder, unconfirmed: messageOf(error) }
       throw error
+    } finally {
+      await tree?.release()
     }
     await recordRun(holder, handle.lease.id, { program: programName(options.words), job: options.job })
     return { subfolder, unconfirmed: null }

@@ -53,6 +53,8 @@ export interface Exit {
   /** 124 after a timeout, 128 + n after signal n. */
   exitCode: number
   timedOut: boolean
+  /** Another checkout has synced other files to this shared box, so the result may not be that of yours. */
+  filesReplaced?: true
 }
 
 export interface ExecResult extends Exit {
@@ -73,7 +75,7 @@ export interface BoxProcess {
   kill(options?: Abortable): Promise<Exit>
 }
 
-export interface DetachedLog {
+export interface DetachedLog extends Pick<Exit, 'filesReplaced'> {
   /** `lost`: it no longer runs but left no status, as after a restart of the box. */
   state: 'running' | 'ended' | 'lost'
   /** Null unless it has ended. */
@@ -93,6 +95,16 @@ export interface SyncOptions extends Abortable {
   env?: Readonly<Record<string, string>>
   /** Runs that command in a `process` box without a stored approval. */
   trust?: boolean
+}
+
+/** Paths are relative to the root of the work tree. */
+export interface SyncBackResult {
+  written: string[]
+  deleted: string[]
+  /** Paths that changed on both sides, or changed their type. If there are any, nothing was written or deleted. */
+  conflicts: string[]
+  /** After a conflict: a new folder with the box's files in `changed`, and its deletions in `deleted.txt`. */
+  savedTo: string | null
 }
 
 export interface BoxTunnel extends AsyncDisposable {
@@ -127,6 +139,8 @@ export interface Box extends AsyncDisposable {
   writeFile(path: string, content: string | Uint8Array, options?: Abortable & { inPlace?: boolean }): Promise<void>
   /** Sends the git work tree that contains `folder`, and installs its dependencies. The folder's copy becomes the working folder. */
   sync(folder?: string, options?: SyncOptions): Promise<void>
+  /** Applies the box's edits to the work tree that contains `folder`: by default that of the last `sync`, or the current one. */
+  syncBack(options?: Abortable & { folder?: string }): Promise<SyncBackResult>
   /** Copies a local file or folder into a folder of the box. */
   upload(source: string, folder?: string, options?: Abortable): Promise<void>
   /** Copies a file, a folder or the matches of a pattern into a local folder. */

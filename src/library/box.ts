@@ -55,10 +55,13 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     io: opening.io,
     subfolder: opening.cwd ?? '',
     variables: opening.variables,
-    call: (signal, code, work) =>
-      inUse.call(signal, work).catch((error: unknown) => {
+    calls: 0,
+    call(signal, code, work) {
+      use.calls += 1
+      return inUse.call(signal, work).catch((error: unknown) => {
         throw error === signal?.reason ? error : publicError(error, code)
-      }),
+      })
+    },
   }
   try {
     await use.call(opening.signal, 'login_failed', (signal) => (handle.isNew ? use.connection.check(signal) : requireFolder(use, signal)))

@@ -2,6 +2,9 @@
 import { PassThrough, Readable, Writable } from 'node:stream'
 import { type CommandOptions, startCommand } from '../box/command.ts'
 import { keepTail } from '../box/tail.ts'
+import { replacedWarning } from '../box/transfer/report.ts'
+import { wereFilesReplaced } from '../box/tree/index.ts'
+import { messageOf } from '../client/errors.ts'
 import { unlessAborted } from '../lib/deadline.ts'
 import { droppedOutput, failedStatus, mostUnreadBytes, type Stdio } from '../lib/remote/transport.ts'
 import { lookUpCommand } from '../lib/shell-lookup.ts'
@@ -27,6 +30,7 @@ const checked = (command: readonly string[], { cwd, env, timeoutMs }: SpawnOptio
 /** @param kill terminates the command like `signal`, but leaves it a result */
 const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal, kill?: AbortSignal): Promise<Exit> => {
   use.handle.checkTimeout(command.timeoutMs)
+  const { synced } = use
   const either = kill ? AbortSignal.any([signal, kill]) : signal
   const variables = { ...use.variables, ...command.variables }
   const { result } = startCommand(use.connection, { ...command, variables, subfolder: use.subfolder, stdio, signal: either })
@@ -35,7 +39,13 @@ const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal
   if (failure) throw failure
   if (problem !== null) use.context.reporter.warn(problem)
   if (endedBy === 'abort') signal.throwIfAborted()
-  return { exitCode: endedBy === 'timeout' ? timedOutStatus : status, timedOut: endedBy === 'timeout' }
+  const exit = { exitCode: endedBy === 'timeout' ? timedOutStatus : status, timedOut: endedBy === 'timeout' }
+  if (!synced || use.handle.isOwn) return exit
+  const warnUnknown = (error: unknown): void =>
+    use.context.reporter.warn(`could not check whether another checkout replaced the box's files: ${messageOf(error)}`)
+  if (!(await wereFilesReplaced(use.connection, synced.record, signal).catch(warnUnknown))) return exit
+  use.context.reporter.warn(replacedWarning)
+  return { ...exit, filesReplaced: true }
 }
 
 export const exec = async (use: Use, words: readonly string[], options: ExecOptions = {}): Promise<ExecResult> => {

@@ -20,7 +20,14 @@ export const detachedOf = (use: Use): Pick<Box, 'startDetached' | 'logs' | 'kill
     return await use.call(options.signal, 'transfer_failed', async (signal) => {
       const detached = await readExisting(outputReader(use.context, use.connection, { signal, patienceMs: 0 }))
       await recordEnd(use.context, use.connection, detached, signal)
-      return detached && { state: detached.state, exitCode: detached.ended?.exitStatus ?? null, output: detached.output.toString() }
+      return (
+        detached && {
+          state: detached.state,
+          exitCode: detached.ended?.exitStatus ?? null,
+          output: detached.output.toString(),
+          ...(detached.filesReplaced && { filesReplaced: true as const }),
+        }
+      )
     })
   },
   async killDetached(options = {}) {

@@ -3,16 +3,18 @@ import { existsSync, statSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import { gitVariables } from '../box/command.ts'
 import { BoxError, invalidInput } from '../box/errors.ts'
-import { installIfChanged } from '../box/install.ts'
 import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts'
 import { readBoxFile } from '../box/transfer/read-file.ts'
-import { syncWorkTree } from '../box/transfer/sync.ts'
 import { writeBoxFile } from '../box/transfer/write-file.ts'
 import { isProcessBox } from '../box/transport.ts'
+import { syncBack, takeTree } from '../box/tree/index.ts'
+import { protectionOf } from '../box/tree/pairing.ts'
+import { sharingOf } from '../leasing/run.ts'
 import { findYamlFile } from '../leasing/settings/config-file.ts'
 import { readRepoFile } from '../leasing/repo/file.ts'
 import { installApproval, isApproved } from '../leasing/settings/approvals.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
+import type { RepoOptions } from '../model/repo/defaults.ts'
 import type { Abortable, Box, SyncOptions } from './api.ts'
 import { checkBytes, checkFlags, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
 import type { Use } from './use.ts'
@@ -21,9 +23,19 @@ const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<C
   checkKeys(options, ['signal'])
   const { connection } = use
   const { warnings } = await use.call(options.signal, 'transfer_failed', (signal) =>
-    work({ box: connection.shell(signal, use.subfolder), sharesFiles: isProcessBox(connection.access), intoFolder: true }),
+    work({
+      box: connection.shell(signal, use.subfolder),
+      sharesFiles: isProcessBox(connection.access),
+      intoFolder: true,
+      protection: protectionOf(use.context, connection.lease),
+    }),
   )
   for (const warning of warnings) use.context.reporter.warn(warning)
+}
+
+const readDefaults = async ({ context }: Use, folder: string): Promise<{ file: string | null; defaults: RepoOptions }> => {
+  const file = findYamlFile(repositoryRoot(folder), '.leasehold', (text) => context.reporter.warn(text))
+  return { file, defaults: file === null ? {} : (await readRepoFile(file)).defaults }
 }
 
 const sync = async (use: Use, given: string, options: SyncOptions): Promise<void> => {
@@ -35,8 +47,7 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
   const context = { ...use.context, folder }
   const isLocal = isProcessBox(connection.access)
   await use.call(options.signal, 'sync_failed', async (signal) => {
-    const file = findYamlFile(repositoryRoot(folder), '.leasehold', (text) => context.reporter.warn(text))
-    const defaults = file === null ? {} : (await readRepoFile(file)).defaults
+    const { file, defaults } = await readDefaults(use, folder)
     const install = options.install !== false && defaults.install
     if (file !== null && install && isLocal && !options.trust && !isApproved(use.io, installApproval(file, install)))
       throw new BoxError(
@@ -46,15 +57,44 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
       )
     const excludes = (defaults.exclude ?? []).concat(options.exclude ?? [])
     const git = options.git ?? defaults.sync === 'git'
-    const prefix = await syncWorkTree(context, connection, { git, excludes, limitBytes: defaults.syncLimit }, signal)
-    use.subfolder = isLocal ? folder : prefix
+    const settings = { git, excludes, limitBytes: defaults.syncLimit }
     use.variables = { ...gitVariables(connection, git), ...use.variables }
-    if (install) await installIfChanged(context, connection, install, { variables: { ...use.variables, ...variables }, signal })
+    const { isUnused, waits } = sharingOf(use.handle)
+    const { subfolder, record } = await takeTree(context, connection, {
+      sync: settings,
+      install: install || undefined,
+      variables: { ...use.variables, ...variables },
+      // Opening the box was the first call.
+      isUnused: isUnused && use.calls === 2,
+      waits,
+      isRun: false,
+      signal,
+    })
+    use.subfolder = isLocal ? folder : subfolder
+    if (record) use.synced = { folder, settings, record }
   })
 }
 
-export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' | 'upload' | 'download'> => ({
+export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' | 'syncBack' | 'upload' | 'download'> => ({
   sync: (folder = '.', options = {}) => sync(use, folder, options),
+  async syncBack(options = {}) {
+    checkKeys(options, ['folder', 'signal'])
+    const folder = resolve(checkPath('folder', options.folder ?? use.synced?.folder ?? '.'))
+    const own = use.synced && repositoryRoot(use.synced.folder) === repositoryRoot(folder) ? use.synced : undefined
+    return await use.call(options.signal, 'transfer_failed', async (signal) => {
+      const settings = own?.settings ?? { git: false, limitBytes: (await readDefaults(use, folder)).defaults.syncLimit }
+      const returned = await syncBack({ ...use.context, folder }, use.connection, {
+        sync: settings,
+        base: own?.record,
+        wasAlone: use.handle.isOwn,
+        signal,
+      })
+      if ('refusal' in returned)
+        throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. Use download() instead`)
+      const { written, deleted, conflicts, savedTo } = returned
+      return { written, deleted, conflicts, savedTo }
+    })
+  },
   async readFile(path, options = {}) {
     checkKeys(options, ['maxBytes', 'signal'])
     checkPath('the path', path)

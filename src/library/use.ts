@@ -2,6 +2,8 @@
 import type { Connection } from '../box/connection.ts'
 import type { BoxContext } from '../box/context.ts'
 import type { BoxErrorCode } from '../box/errors.ts'
+import type { SyncOptions } from '../box/transfer/sync-options.ts'
+import type { SyncRecord } from '../box/tree/record.ts'
 import type { Surroundings } from '../leasing/caller.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
 
@@ -14,6 +16,10 @@ export interface Use {
   subfolder: string
   /** Set for every command. */
   variables: Record<string, string>
+  /** The last sync to a remote box. */
+  synced?: { folder: string; settings: SyncOptions; record: SyncRecord }
+  /** How many calls have started. */
+  calls: number
   /** `BoxUse.call` with public errors. @param code for a failure that has none */
   call<T>(signal: AbortSignal | undefined, code: BoxErrorCode, work: (signal: AbortSignal) => Promise<T>): Promise<T>
 }

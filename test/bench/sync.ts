@@ -40,7 +40,7 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
   }
   const ours = `${leasehold} run --id ${lease.id} --reclaim --sync -- true`
   const theirs = `git ls-files -z -co --exclude-standard | rsync -az --from0 --files-from=- -e '${ssh}' . box:${copy}; ${ssh} box true`
-  const forget = (): void => [folder, copy, own.synced].forEach((path) => rmSync(path, { recursive: true, force: true }))
+  const forget = (): void => [folder, copy, `${own.folder}/checkouts`].forEach((path) => rmSync(path, { recursive: true, force: true }))
   const startAfresh = async (): Promise<void> => {
     forget()
     closeShared(own.folder, 'exit')

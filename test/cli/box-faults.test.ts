@@ -10,14 +10,14 @@ import { runScript } from '../../src/box/script.ts'
 import { copyIn, copyOut } from '../../src/box/transfer/copy.ts'
 import { download } from '../../src/box/transfer/download.ts'
 import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
-import { syncTree } from '../../src/box/transfer/sync.ts'
+import { syncTree } from '../../src/box/tree/sync.ts'
 import { withArguments } from '../../src/model/repo/job-command.ts'
 import { scratchFolder } from '../support/git.ts'
-import { localBox } from './boxes/local.ts'
+import { localBox, pairingAt } from './boxes/local.ts'
 
 let root, remove, here, there
 const sh = (script) => execFileSync('sh', ['-ec', script], { cwd: root, encoding: 'utf8' })
-const sync = (box) => syncTree(box, () => readSyncTree({ folder: here, environment: process.env }, {}, null), join(root, 'record'))
+const sync = (box) => syncTree(box, () => readSyncTree({ folder: here, environment: process.env }, {}, null), pairingAt(root))
 beforeEach(() => {
   ;({ folder: root, remove } = scratchFolder())
   ;[here, there] = [join(root, 'here'), join(root, 'there')]
@@ -81,7 +81,7 @@ it.each([
 ])('takes the turn of a sync that %s', async (_, pid) => {
   sh(`mkdir there/.leasehold-sync.${pid()}; touch here/file; ln -s /bin/true bin/sleep`)
   await sync(localBox(there, { PATH: `${root}/bin:${process.env.PATH}` }))
-  expect(readdirSync(there)).toEqual(['file'])
+  expect(readdirSync(there)).toEqual(['.leasehold-tree', 'file'])
 })
 
 it('waits for a sync that makes progress', async () => {

@@ -224,3 +224,13 @@ it("init --repo writes a file whose examples, like the guide's, pass the schema 
   expect([{ keep: true }, { jobs: { a: {} } }, { sync: 'maybe' }].filter((wrong) => isValid(wrong))).toEqual([])
   expect(existsSync(join(root, 'leasehold.yml'))).toBe(false)
 })
+
+it("needs approval for a job's syncBack on any backend, and refuses it with --detach", async () => {
+  execFileSync('git', ['init', '-q'], { cwd: root })
+  write('backend: ec2\njobs:\n  format: { run: make format, syncBack: true }\n')
+  expect(await run('run --job format')).toMatchObject({ status: 2, err: expect.stringContaining("applies the box's edits") })
+  expect(await run('run --job format --trust --detach')).toMatchObject({ status: 2, err: expect.stringContaining('cannot sync back') })
+  expect(created()).toEqual([])
+  await run('run --job format --no-sync-back')
+  expect(created()).toHaveLength(1)
+})

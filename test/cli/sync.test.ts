@@ -6,9 +6,9 @@ import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { readSyncTree } from '../../src/box/transfer/sync-options.ts'
-import { syncTree } from '../../src/box/transfer/sync.ts'
+import { syncTree } from '../../src/box/tree/sync.ts'
 import { planSync } from '../../src/model/repo/sync.ts'
-import { busyBox, localBox } from './boxes/local.ts'
+import { busyBox, localBox, pairingAt } from './boxes/local.ts'
 
 let root, here, there, box
 const environment = { PATH: process.env.PATH, GIT_CONFIG_GLOBAL: '/dev/null' }
@@ -23,7 +23,7 @@ const sync = (flags = { sync: true }, more = {}) =>
   syncTree(
     box,
     () => readSyncTree({ folder: here, environment: { ...environment, ...more } }, { git: flags.syncGit }, join(root, 'git')),
-    join(root, 'record'),
+    pairingAt(root),
   )
 const read = (path) => fs.readFileSync(join(there, path), 'utf8')
 
@@ -87,7 +87,7 @@ it('reads the record of an earlier version', async () => {
   sh(root, 'mkdir there; touch there/sent there/made here/kept there/kept')
   fs.writeFileSync(join(root, 'record'), '[["sent","1 2"],["kept","3 4"]]')
   await sync()
-  expect(fs.readdirSync(there)).toEqual(['kept', 'made'])
+  expect(fs.readdirSync(there)).toEqual(['.leasehold-tree', 'kept', 'made'])
 })
 
 describe('a folder that becomes a link', () => {
@@ -183,7 +183,7 @@ describe.each([
   const contents = (folder, below = '') =>
     fs.readdirSync(join(folder, below), { withFileTypes: true }).flatMap((entry) => {
       const [path, file] = [join(below, entry.name), join(folder, below, entry.name)]
-      if (entry.isDirectory()) return path === '.git' ? [] : contents(folder, path)
+      if (entry.isDirectory()) return ['.git', '.leasehold-tree'].includes(path) ? [] : contents(folder, path)
       return [[path, entry.isFile() ? `${fs.statSync(file).mode & 0o100} ${fs.readFileSync(file, 'utf8')}` : fs.readlinkSync(file)]]
     })
   /** Replaces whatever is in the way. */

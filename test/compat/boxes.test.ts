@@ -1,4 +1,4 @@
-/** Boxes that the last release created, from its sources in git history. */
+/** Boxes that earlier releases created, from its sources in git history. */
 import { expect, it, onTestFinished } from 'vitest'
 import { unpackBefore } from '../chaos/before.ts'
 import { boxAt } from '../cli/boxes/box.ts'
@@ -6,10 +6,14 @@ import { makeBusybox } from '../library/world.ts'
 import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 
-withDocker('a box of version 0.2', () => {
-  it.each(['process', 'docker'])('can be entered and deleted on %s', async (provider) => {
+withDocker('a box of an earlier version', () => {
+  const cases = ['1adfa845', '19407c6b'].flatMap((commit) => [
+    [commit, 'process'],
+    [commit, 'docker'],
+  ])
+  it.each(cases)('from %s can be entered and deleted on %s', async (commit, provider) => {
     const [{ host }, image] = [await dockerEngine(), 'leasehold-test-compat:1']
-    const [old, data] = [unpackBefore({ commit: '1adfa845' }), scratchFolder()]
+    const [old, data] = [unpackBefore({ commit }), scratchFolder()]
     onTestFinished(() => [old, data].forEach((one) => one.remove()))
     makeBusybox(data.folder, host, image)
     const box = boxAt(data.folder, 'old', { LEASEHOLD_DATA: data.folder, LEASEHOLD_DOCKER_HOST: host })

@@ -59,6 +59,13 @@ export const worksFromCode = (mode, prepare, { hasConnection = true, deleted = t
       await expect(box.readFile('missing')).rejects.toMatchObject({ code: 'file_not_found' })
     })
 
+    it('brings its edits back to the work tree', async () => {
+      await box.exec(sh('rm -rf ./-new again; echo made > returned'))
+      const written = box.cwd === world.folder ? [] : ['returned']
+      expect(await box.syncBack()).toEqual({ written, deleted: [], conflicts: [], savedTo: null })
+      expect(readFileSync(join(world.folder, 'returned'), 'utf8')).toBe('made\n')
+    })
+
     it('runs 50 commands at once', { timeout: 180_000 }, async () => {
       const numbers = Array.from({ length: 50 }, (_, n) => n)
       const results = await Promise.all(numbers.map((n) => box.exec(sh(`echo ${n}; exit ${n}`))))

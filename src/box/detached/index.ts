@@ -24,7 +24,7 @@ export interface DetachedCommand {
 }
 
 /** Outside the working folder, which the command may clean. A process box shares /tmp with the host, so it uses its own folder. */
-const placesOf = ({ access, lease }: Connection): string[] => {
+export const placesOf = ({ access, lease }: Connection): string[] => {
   const own = isProcessBox(access) ? `${access.folder}/home` : null
   return [own ?? '/tmp', own ?? '/dev/shm'].map((folder) => `${folder}/.leasehold-${lease.id}`)
 }
@@ -80,6 +80,8 @@ export interface Detached {
   hasGap: boolean
   /** Some output could not be written in the box, as on a full disk. */
   hasDropped: boolean
+  /** Another checkout's sync has replaced files while the command ran. */
+  filesReplaced: boolean
   hasMore: boolean
   next: Position
 }
@@ -119,6 +121,7 @@ export const readDetached = async (connection: Connection, { signal, from, waitS
     output,
     hasGap,
     hasDropped: notes.includes('dropped'),
+    filesReplaced: notes.includes('replaced'),
     hasMore,
     next: hasMore ? { segment: segment + 1, offset: 0 } : { segment, offset: (hasGap ? 0 : (from?.offset ?? 0)) + output.length },
   }

@@ -54,6 +54,7 @@ for _ in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do [ -s status ] &&
 if _lh_alive; then state='running 0 0'; else state='lost 0 0'; fi
 notes=-
 [ ! -e dropped ] || notes=dropped
+[ ! -e replaced ] || notes=$notes,replaced
 [ -z "$_lh_pid" ] || [ "$_lh_then" = "$_lh_boot" ] || notes=$notes,restarted
 [ ! -s status ] || state="ended $(cat status)"
 newest=0

@@ -88,6 +88,10 @@ export const hashOf = (source: string): string | null => {
   }
 }
 
+/** The hash that `fileEntry` gives a file with this mode and content, or a link with this target. */
+export const hashContent = (mode: number | 'link', content: Buffer): string =>
+  `${mode === 'link' ? mode : mode.toString(8)}:${createHash('sha1').update(content).digest('base64')}`
+
 /** Joins small chunks, because each write to a compressor is a round trip to another thread. */
 export function* batched(chunks: Iterable<Buffer>): Generator<Buffer> {
   let [batch, bytes] = [[] as Buffer[], 0]

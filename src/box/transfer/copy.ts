@@ -9,6 +9,7 @@ import { counted } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
 import { BoxError } from '../errors.ts'
 import { runScript, type Shell } from '../script.ts'
+import type { Protection } from '../tree/protect.ts'
 import { batched, endOfArchive, fileEntry, folderEntry, textEntry } from './archive.ts'
 import { chooseCompression, compressionFunctions, compressor, listCompressors } from './compression.ts'
 import { download, isSame } from './download.ts'
@@ -24,6 +25,8 @@ export interface Copy {
   sharesFiles: boolean
   /** The destination must be a folder, and is created if it is missing. */
   intoFolder: boolean
+  /** For a copy out of the box. */
+  protection: Protection
 }
 
 /**
@@ -150,7 +153,7 @@ const throughLink = (path: string): string => {
 }
 
 /** Follows the rules of `--download` for patterns and links. @param destination absolute */
-export const copyOut = async ({ box, sharesFiles, intoFolder }: Copy, source: string, destination: string): Promise<Copied> => {
+export const copyOut = async ({ box, sharesFiles, intoFolder, protection }: Copy, source: string, destination: string): Promise<Copied> => {
   const patternAt = await findPattern(box, source)
   const isPattern = patternAt !== -1
   const name = isPattern ? source.slice(patternAt).replace(/\/+$/, '') : nameOf(source)
@@ -160,7 +163,10 @@ export const copyOut = async ({ box, sharesFiles, intoFolder }: Copy, source: st
   const target = goesInside ? join(destination, isPattern ? '.' : name) : destination
   if (sharesFiles && isSame(join(parent.path, isPattern ? '.' : name), target)) return alreadyThere(source)
   const fetchInto = async (folder: string): Promise<Copied> => {
-    const { files, missing, warnings, hasMatch } = await download({ ...box, folder: parent.path }, [name], folder, { caller: 'cp' })
+    const { files, missing, warnings, hasMatch } = await download({ ...box, folder: parent.path }, [name], folder, {
+      caller: 'cp',
+      protection,
+    })
     if (missing.length > 0) throw new BoxError(hasMatch ? 'transfer_failed' : 'file_not_found', [...missing, ...warnings].join('; '))
     return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings }
   }

@@ -3,10 +3,12 @@ import { existsSync, mkdirSync, readdirSync, realpathSync, rmdirSync, writeFileS
 import { join, posix } from 'node:path'
 import type { ReadEntry } from 'tar'
 import { counted } from '../../lib/counted.ts'
-import { parentOf } from '../../model/repo/sync.ts'
+import { isCovered } from '../../model/repo/sync.ts'
 import { checkDestination, confinedAdvice, isInGitFolder, isInWorkTree, type Confinement } from './confine.ts'
 import { findOnBox, type Found, packOnBox } from './download-steps.ts'
 import type { Shell } from '../script.ts'
+import { stateFolder } from '../tree/box-list.ts'
+import { type Delivery, protectDestination, type Protection } from '../tree/protect.ts'
 import { isStaged } from './merge.ts'
 import { relativePath } from './paths.ts'
 import { someOf, type Transferred } from './report.ts'
@@ -15,10 +17,6 @@ import { moveIntoPlace, nameChecker, withStage } from './stage.ts'
 const isWithin = (path: string, folder: string): boolean => path === folder || path.startsWith(folder.replace(/\/?$/, '/'))
 
 export const isSame = (a: string, b: string): boolean => existsSync(a) && existsSync(b) && realpathSync(a) === realpathSync(b)
-
-/** Whether the path is one of these, or below one. */
-const isCovered = (path: string, tops: ReadonlySet<string>): boolean =>
-  tops.has(path) || (path !== '.' && isCovered(parentOf(path) || '.', tops))
 
 /** Keeps a new download folder out of commits and of the next `--sync`. An empty one is deleted. A downloaded file is never changed. */
 export const hideFromGit = (folder: string, warn: (text: string) => void): void => {
@@ -43,12 +41,16 @@ const checked = (found: readonly Found[], requests: readonly string[]): Found[] 
   })
 }
 
+const isInState = (path: string): boolean => path.split('/').includes(stateFolder)
+
 interface Saved {
   files: Set<string>
   folders: Set<string>
   /** The reason for each path that was not saved, or not whole. */
   skipped: Map<string, string>
   checkName: (path: string) => void
+  /** Takes the paths that must not be delivered out of a staged archive. */
+  protect: (staged: Pick<Delivery, 'stage' | 'files' | 'folders'>) => Promise<void>
 }
 
 /** Nothing reaches `folder` unless the whole archive has arrived. @returns the links that the archive listed */
@@ -64,10 +66,11 @@ const extractInto = async (
     const path = relativePath(name)
     return path !== null && isCovered(path, tops) ? path : null
   }
+  const namesState = [...tops].some(isInState)
   const filter = (name: string, entry: ReadEntry): boolean => {
     const path = wanted(name)
     if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
-    if (isStaged(path)) return false
+    if (isStaged(path) || (isInState(path) && !namesState)) return false
     if (isConfined && isInGitFolder(path)) {
       saved.skipped.set(path, `inside .git; ${confinedAdvice}`)
       return false
@@ -84,9 +87,12 @@ const extractInto = async (
     return isFile || entry.type === 'Directory'
   }
   await extract({ input, cwd: stage, filter, strict: true, preserveOwner: false })
+  const arrived = [...folders, ...files]
+  await saved.protect({ stage, files, folders })
   moveIntoPlace(stage, folder, { files, folders })
   for (const path of files) saved.files.add(path)
-  for (const path of folders) saved.folders.add(path)
+  // A path that was spared on purpose is not missing.
+  for (const path of arrived) if (!files.has(path)) saved.folders.add(path)
   return links
 }
 
@@ -104,11 +110,23 @@ export const download = async (
     caller = '--download',
     sharesFiles = false,
     confinement,
-  }: { caller?: '--download' | 'cp'; sharesFiles?: boolean; confinement?: Confinement | undefined } = {},
+    protection,
+  }: {
+    caller?: '--download' | 'cp'
+    sharesFiles?: boolean
+    confinement?: Confinement | undefined
+    protection?: Protection | undefined
+  } = {},
 ): Promise<Transferred & { files: number; paths: string[]; missing: string[]; unsaved: string[]; hasMatch: boolean }> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
-  const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map(), checkName: nameChecker(folder) }
+  const warnings = new Set<string>()
+  const followed = new Set<string>()
+  const protect: Saved['protect'] = async (staged) => {
+    if (!protection) return
+    for (const text of await protectDestination({ ...staged, folder, requested, links: followed }, protection)) warnings.add(text)
+  }
+  const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map(), checkName: nameChecker(folder), protect }
   const packed: string[] = []
   if (confinement) checkDestination(folder, confinement)
   const isOutside = (path: string): boolean =>
@@ -151,14 +169,18 @@ export const download = async (
     const unseen = links.filter((path) => !files.has(path) && !folders.has(path))
     for (const path of unseen) saved.skipped.set(path, 'deleted while it was read')
     next = checked((await findOnBox(box, unseen)).found, unseen).filter(({ path, request }) => path === request)
-    for (const { path } of next) saved.skipped.delete(path)
+    for (const { path } of next) {
+      saved.skipped.delete(path)
+      followed.add(path)
+    }
   }
   const skipped = [...saved.skipped].map(([path, why]) => `${path} (${why})`)
+  if (skipped.length > 0) warnings.add(`${caller} skipped or only partly saved: ${someOf(skipped)}`)
   return {
     files: saved.files.size,
     paths: [...saved.files],
     summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}${inPlace.size === 0 ? '' : `; ${counted(inPlace.size, 'path is', 'paths are')} already there`}`,
-    warnings: skipped.length === 0 ? [] : [`${caller} skipped or only partly saved: ${someOf(skipped)}`],
+    warnings: [...warnings],
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
     hasMatch: requested.length > 0,
     unsaved: requests.filter((request) => whyMissing(request, requested, saved).length > 0),

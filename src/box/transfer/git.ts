@@ -29,6 +29,12 @@ const failure = (folder: string, stderr: string): Error => {
   )
 }
 
+/** For another repository than the caller's: in a git hook, these variables name the hook's. */
+export const withoutRepository = (environment: Environment): Environment => {
+  const { GIT_DIR: _folder, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...rest } = environment
+  return rest
+}
+
 /** The result throws BoxError invalid_input with git's own message. */
 export const gitIn =
   (folder: string, environment: Environment): Git =>
@@ -38,7 +44,8 @@ export const gitIn =
       // An unpacked archive brings its own .git/config, in which this key names a program.
       const safely = ['-c', 'core.fsmonitor=false', ...trusting(folder, environment[workspaceVariable])]
       execFile('git', [...safely, ...words], options, (error, stdout, stderr) => {
-        if (error === null) resolve(stdout)
+        // Status 1 of check-ignore means that no path matched.
+        if (error === null || (error.code === 1 && words.includes('check-ignore'))) resolve(stdout)
         else reject(error.code === 'ENOENT' ? invalidSync('needs git, which was not found; install it') : failure(folder, stderr))
       })
         .stdin?.on('error', () => {})

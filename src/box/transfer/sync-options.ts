@@ -8,16 +8,20 @@ import { checkSize, readWorkTree, type WorkTree } from './work-tree.ts'
 export interface SyncOptions {
   /** Also builds a `.git` in the box. */
   git: boolean
-  /** Default: 500 MB. */
+  /** Brings the box's edits back: earlier ones before the sync, and the command's after it. */
+  back?: boolean
+  /** In each direction. */
   limitBytes?: number | undefined
   /** As in .gitignore. */
   excludes?: readonly string[]
 }
 
+export const defaultLimitBytes = 500e6
+
 /** @param gitFolder where the files of the box's `.git` are kept; null leaves them out */
 export const readSyncTree = async (
   place: { folder: string; environment: Environment },
-  { git, limitBytes = 500e6, excludes }: SyncOptions,
+  { git, limitBytes = defaultLimitBytes, excludes }: SyncOptions,
   gitFolder: string | null,
   purpose: 'send' | 'measure' = 'send',
 ): Promise<WorkTree> => {

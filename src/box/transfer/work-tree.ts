@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parentOf } from '../../model/repo/sync.ts'
 import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
-import { gitIn } from './git.ts'
+import { gitIn, withoutRepository } from './git.ts'
 
 export interface LocalFile {
   size: number
@@ -24,9 +24,14 @@ export interface WorkTree {
   /** The caller's folder below the root; empty at the root. */
   prefix: string
   files: Map<string, LocalFile>
+  /** With which the tree was read. */
+  environment: Environment
+  excludes: readonly string[]
   /** Tracked paths that are not checked out. */
   absent: { sparse: string[]; submodules: string[] }
 }
+
+export const sourceOf = ({ root, files }: WorkTree, path: string): string => files.get(path)?.source ?? `${root}/${path}`
 
 /** The coarsest timestamps of a file system. */
 const resolutionMs = 2000
@@ -84,9 +89,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, patter
   if (notFiles.size > 0 && existsSync(join(tree.root, below, '.gitmodules')))
     for (const [, name = ''] of (await git(['ls-files', '-z', '--stage'])).matchAll(/(?<=^|\0)160000 [^\t]+\t([^\0]+)/g))
       if (notFiles.has(below + name)) tree.absent.submodules.push(below + name)
-  // In a git hook these variables name the outer repository.
-  const { GIT_DIR: _folder, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...rest } = env
-  for (const path of nested) await listFiles(tree, `${path}/`, rest, patterns)
+  for (const path of nested) await listFiles(tree, `${path}/`, withoutRepository(env), patterns)
 }
 
 export const byteSize = (bytes: number): string => {
@@ -116,7 +119,14 @@ export const readWorkTree = async (
   const root = (await gitIn(folder, environment)(['rev-parse', '--show-toplevel'])).replace(/\n$/, '')
   const prefix = relative(realpathSync.native(root), realpathSync.native(folder))
   const isOutside = prefix === '..' || prefix.startsWith('../')
-  const tree: WorkTree = { root, prefix: isOutside ? '' : prefix, files: new Map(), absent: { sparse: [], submodules: [] } }
+  const tree: WorkTree = {
+    root,
+    prefix: isOutside ? '' : prefix,
+    files: new Map(),
+    environment,
+    excludes,
+    absent: { sparse: [], submodules: [] },
+  }
   await listFiles(tree, '', environment, excludes)
   checkSize(tree, limitBytes)
   return tree

@@ -2,8 +2,10 @@
 import { posix, relative } from 'node:path'
 import { hasCode } from '../../box/errors.ts'
 import { isGone } from '../../box/lease/get.ts'
+import { stateFolder } from '../../box/tree/box-list.ts'
+import { retryAdvice } from '../../box/tree/index.ts'
 import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
-import type { Downloaded, RunResult } from '../../leasing/run.ts'
+import type { RunResult } from '../../leasing/run.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { isCloud } from '../../providers/registry.ts'
@@ -23,7 +25,17 @@ export interface Run {
   flags: Flags
 }
 
-export const isUnsaved = ({ state }: Downloaded): boolean => state === 'failed' || state === 'skipped'
+export const isUnsaved = ({ downloaded, syncedBack }: RunResult): boolean =>
+  [downloaded, syncedBack].some(({ state }) => state !== 'saved' && state !== 'not-wanted')
+
+export const reportSyncBack = ({ cli, flags }: Run, { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>): void => {
+  if (!('why' in syncedBack)) return
+  cli.say(`--sync-back failed: ${syncedBack.why}`)
+  if (isGone(lease)) return
+  const copy = `leasehold cp ${lease.slug}:PATH .${flags['direct'] ? ' --direct' : ''}`
+  const byHand = `Copy the files that you need with "${copy}". Edits that a sync replaced are in the box's ${stateFolder}/replaced-*.tar`
+  cli.say(syncedBack.state === 'failed' ? retryAdvice(named(flags, lease)) : byHand)
+}
 
 /** Prints the lease of a detached command, which then lives until its TTL. */
 export const leaveRunning = async (context: Run, result: RunResult): Promise<number> => {
@@ -59,7 +71,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   if (isGone(result.lease) || (hasLeaseEnded && !isOwn)) return isOwn ? release() : undefined
   if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
   const wasInterrupted = result.endedBy === 'interrupt'
-  const unfinished = isUnsaved(result.downloaded) || (result.state === 'unknown' && !wasInterrupted)
+  const unfinished = isUnsaved(result) || (result.state === 'unknown' && !wasInterrupted)
   const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
   if (isOwn && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)

@@ -50,6 +50,7 @@ export const holderOf = (cli: Cli, session: Session, flags: Flags, folder = cli.
     environment: cli.io.environment,
     folder,
     now: cli.io.now,
+    commandFlags: flags['direct'] ? ' --direct' : '',
     reporter: reporterOf(cli, flags),
     notify: (notice) => cli.warn(withFlags(notice, flags)),
     ...(cli.io.door && { transport: cli.io.door }),

@@ -51,6 +51,8 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
   if (flags.replace && !(flags.detach && (flags.id ?? flags['reuse']) !== undefined))
     throw usageError('--replace requires --detach and --id or --reuse')
   if (flags.detach) {
+    if (flags['syncBack'])
+      throw usageError('--detach cannot sync back: use --sync --no-sync-back, and later "leasehold run --id ID --sync-back"')
     if (flags['download']) throw usageError('--detach cannot download: fetch the files later with "leasehold cp"')
     if (idleSeconds(flags) !== undefined || flags.keepOnFailure)
       throw usageError('--detach keeps the lease until its TTL, so --idle and --keep-on-failure do not apply')
@@ -68,7 +70,10 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
 export const readRunOptions = ({ flags, ...defaulted }: Defaulted, purpose: RunOptions['purpose'], io: Io): RunOptions => {
   const { words, install, jobs = [] } = defaulted
   const known = jobs.length === 0 ? '' : `. The jobs are ${jobs.join(', ')}`
-  if (words.length === 0) throw usageError(`no command: leasehold run [options] -- COMMAND, or leasehold run --job NAME${known}`)
+  const onlySyncsBack = words.length === 0 && flags['syncBack'] && (flags['id'] ?? flags['reuse']) !== undefined
+  if (onlySyncsBack && flags['download']) throw usageError('--download needs a command; copy files with "leasehold cp"')
+  if (words.length === 0 && !onlySyncsBack)
+    throw usageError(`no command: leasehold run [options] -- COMMAND, or leasehold run --job NAME${known}`)
   if (words[0] === '') throw usageError('the command name is empty: leasehold run [options] -- COMMAND')
   if (words.some((word) => Buffer.byteLength(word) > mostVariableBytes))
     throw usageError(`the command has a script or an argument above ${mostVariableBytes / 1000} kB; put it in a file`)

@@ -44,12 +44,17 @@ const confirmedLeases = async (cli: Cli, flags: Flags, client: Client): Promise<
   return leases.map(({ id }) => id)
 }
 
-const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOne): Promise<void> => {
-  const session = await cli.session(flags)
+export const findReused = async (session: Awaited<ReturnType<Cli['session']>>, reuse: string): Promise<LeaseView> => {
   const query = { reuse, project: session.settings.project.value }
   const [lease] = (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query })).leases
   if (lease?.reuse !== reuse)
     throw new CliError(`you have no lease with the reuse name "${reuse}"; see "leasehold list"`, exitCodes.notFound)
+  return lease
+}
+
+const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOne): Promise<void> => {
+  const session = await cli.session(flags)
+  const lease = await findReused(session, reuse)
   return stopOne({ ...cli, session: () => Promise.resolve(session) }, flags, lease.id)
 }
 

@@ -43,7 +43,7 @@ const givenIn = (flags: Flags): RepoOptions => {
   const install = flags['install'] === false ? false : undefined
   const spot = flags['spot'] ?? (flags['onDemand'] ? false : undefined)
   const all = { ...flags, spot, install, idle: idleSeconds(flags), sync, env: variablesOf((flags['env'] as string[] | undefined) ?? []) }
-  return Object.fromEntries(Object.entries(all).filter(([key, value]) => key in defaultKeys && value !== undefined))
+  return Object.fromEntries(Object.entries(all).filter(([key, value]) => (key in defaultKeys || key === 'syncBack') && value !== undefined))
 }
 
 const jobOf = (file: string, { jobs }: RepoFile, name: string): RepoOptions => {
@@ -68,13 +68,14 @@ const unusedKeys = (flags: Flags, command: 'run' | 'warmup', syncs: boolean): st
   return [
     ...(flags['id'] === undefined ? [] : leaseKeys),
     ...(flags['detach'] ? ['idle', 'download'] : []),
-    ...(syncs ? [] : ['exclude', 'syncLimit', 'install']),
+    ...(syncs ? [] : ['exclude', 'syncLimit', 'install', 'syncBack']),
   ]
 }
 
 /** @throws a usage error if the file is invalid or has no such job */
 export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: Flags, words: string[] = []): Promise<Defaulted> => {
   const name = flags['job'] as string | undefined
+  if (flags['syncBack'] && flags['sync'] === false) throw usageError('--sync-back cannot be combined with --no-sync')
   if (flags['defaults'] === false && name !== undefined) throw usageError('--job cannot be combined with --no-defaults')
   if (flags['defaults'] === false) return { flags, words }
   const root = repositoryRoot(cli.io.folder)
@@ -84,7 +85,12 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   const content = await readRepoFile(file)
   const job = name === undefined ? {} : jobOf(file, content, name)
   const [wanted, given] = [layered(content.defaults, job), givenIn(flags)]
-  const applied = without(remaining(wanted, given), unusedKeys(flags, command, Boolean(given.sync ?? wanted.sync)))
+  const syncs = Boolean(given.sync ?? (wanted.sync || wanted.syncBack || given.syncBack))
+  const onlySyncsBack = given.syncBack && name === undefined && words.length === 0
+  const applied = without(remaining(wanted, given), [
+    ...unusedKeys(flags, command, syncs),
+    ...(onlySyncsBack ? ['download', 'env', 'install'] : []),
+  ])
   const unset = forwardedBy(applied).find((one) => cli.io.environment[one] === undefined)
   if (unset !== undefined) throw usageError(`${file} forwards ${unset}, which is not set here: export it, or pass --env ${unset}=VALUE`)
   const { env = {}, sync, run, exclude, install, description: _, ...merged } = layered(applied, given)
@@ -94,7 +100,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
       ...merged,
       isRepositorysImage: applied.image !== undefined,
       ...(exclude?.length ? { exclude } : {}),
-      sync: sync === true,
+      sync: command === 'run' && syncs && sync !== 'git',
       syncGit: sync === 'git',
       env: Object.entries(env).map(([one, value]) => (value === null ? one : `${one}=${value}`)),
     },

@@ -113,6 +113,7 @@ export const defaultKeys = {
 export const jobKeys: Record<keyof RepoOptions, Key> = {
   run: key(command, "A shell script, or a list of a program and its arguments. It starts at the repository's root.", commandShape),
   description: key(scalar, 'What the job does.'),
+  syncBack: key(boolean, "Sync, and apply the box's edits to the checkout afterwards. It needs approval.", { type: 'boolean' }),
   ...defaultKeys,
 }
 

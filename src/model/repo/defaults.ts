@@ -21,6 +21,8 @@ export interface RepoOptions {
   ttl?: number
   idle?: number
   sync?: boolean | 'git'
+  /** Only in a job. */
+  syncBack?: boolean
   syncLimit?: number
   exclude?: string[]
   /** Null forwards the local value. */

@@ -3,13 +3,16 @@
 /** A path as `stat` shows it on the box: its mode in hex, its size and its modification time in UTC, separated by spaces. */
 export type Signature = string
 
-/** What the last sync left on the box under one path. The fields are empty while it is being sent. */
+/** What the last sync left on the box under one path. An empty field is unknown. */
 export interface Sent {
   /** Of the local file. While it is the same, so is the hash. */
   version: string
   /** Of the content and the mode. */
   hash: string
-  signature: Signature
+  /** Null if the install deleted the file. */
+  signature: Signature | null
+  /** Set if the install changed the file: the hash of the result, which `signature` then describes. */
+  installed?: string | undefined
   /** Of the local file. Version 0.2 did not record it. */
   modifiedMs?: number | null | undefined
 }
@@ -37,6 +40,8 @@ export interface SyncSteps {
   /** The sent paths that have left the work tree, and those of them to delete. */
   left: string[]
   remove: string[]
+  /** What the box has at the paths to send or delete whose folder exists. The sync changes nothing if that is outdated. */
+  replaced: Map<string, Signature | null>
   /** Folders to delete if they are empty, the deepest first. */
   emptied: string[]
   /** Synced folders that have become files or links. The files that were made in them on the box are moved aside. */
@@ -64,6 +69,28 @@ export const foldersOf = (paths: Iterable<string>): Set<string> => {
 }
 
 export const isFolder = (signature: Signature | null | undefined): boolean => signature?.[0] === '4'
+
+export const isRegular = (signature: Signature | null | undefined): boolean => signature?.[0] === '8'
+export const isLink = (signature: Signature | null | undefined): boolean => signature?.[0]?.toLowerCase() === 'a'
+export const modeOf = (signature: Signature): number => Number.parseInt(signature, 16) & 0o777
+export const sizeOf = (signature: Signature): number => Number(signature.split(' ', 2)[1])
+export const modifiedMsOf = (signature: Signature): number => Date.parse(`${signature.split(' ').slice(2, 4).join('T')}Z`)
+
+/** Whether the path is one of these, or below one. `.` covers every path. */
+export const isCovered = (path: string, tops: ReadonlySet<string>): boolean =>
+  tops.has(path) || (path !== '.' && isCovered(parentOf(path) || '.', tops))
+
+export const noSteps = (): SyncSteps => ({
+  send: [],
+  touch: [],
+  timeGroups: [],
+  left: [],
+  remove: [],
+  replaced: new Map(),
+  emptied: [],
+  displaced: [],
+  waitsForNextSecond: false,
+})
 
 const secondOf = (signature: Signature, { length }: string): string => {
   const at = signature.indexOf(' ', 5) + 1
@@ -116,9 +143,11 @@ export const planSync = ({ local, changed, touched = [], sent, onBox, boxTime }:
   const outdated = new Set([...changed, ...onBox.keys()])
   const hasGaps = [...needed].some((folder) => !isReachable(folder))
   // After the box's clock was set back, a file from the future would cause a rebuild every time.
-  sent.forEach(({ signature }, path) => (secondOf(signature, boxTime) > boxTime || (hasGaps && !there(path))) && outdated.add(path))
-  const touch = touched.filter((path) => !outdated.has(path))
-  const steps: SyncSteps = { send: [], touch, timeGroups: [], left, remove, emptied: [], displaced: [], waitsForNextSecond: false }
+  sent.forEach(({ signature }, path) => {
+    if (signature !== null && (secondOf(signature, boxTime) > boxTime || (hasGaps && !there(path)))) outdated.add(path)
+  })
+  const touch = touched.filter((path) => !outdated.has(path) && there(path) !== undefined)
+  const steps: SyncSteps = { ...noSteps(), touch, left, remove }
   for (const path of outdated) {
     const [size, signature] = [local.get(path)?.size, there(path)]
     if (size === undefined) continue
@@ -127,6 +156,8 @@ export const planSync = ({ local, changed, touched = [], sent, onBox, boxTime }:
     else if (wereFolders.has(path)) steps.displaced.push(path)
     else return { kind: 'blocked', by: path, here: 'file' }
   }
+  for (const path of [...steps.send, ...remove])
+    if (isReachable(parentOf(path)) && !isFolder(there(path))) steps.replaced.set(path, there(path) ?? null)
   const emptied = [...wereFolders].filter((folder) => !needed.has(folder) && isReachable(folder))
   return { kind: 'go', ...steps, timeGroups: groupByTime([...steps.send, ...touch], local), emptied: emptied.toSorted().toReversed() }
 }

@@ -8,6 +8,7 @@ export type RunsIn = 'box' | 'local' | 'moved-here'
  * - `place`: needs approval if it moves the command to this machine.
  * - `code`: needs approval in a process box.
  * - `variables`: forwarding one needs approval. So does setting one in a process box, where PATH can run code.
+ * - `writes`: always needs approval, because it can change scripts that the user will run.
  * - `confined`: needs none, but reads only in the work tree, and writes neither inside `.git` nor through a link.
  */
 export const repoKeyTrust = {
@@ -19,6 +20,7 @@ export const repoKeyTrust = {
   run: 'code',
   download: 'confined',
   sync: 'confined',
+  syncBack: 'writes',
   syncLimit: 'harmless',
   exclude: 'harmless',
   type: 'harmless',
@@ -30,7 +32,7 @@ export const repoKeyTrust = {
   ttl: 'harmless',
   idle: 'harmless',
   description: 'harmless',
-} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'confined' | 'harmless'>
+} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'writes' | 'confined' | 'harmless'>
 
 const keysIn = (applied: RepoOptions): (keyof RepoOptions)[] =>
   (Object.keys(repoKeyTrust) as (keyof RepoOptions)[]).filter((key) => applied[key])
@@ -59,6 +61,8 @@ const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn)
         ...(set.length > 0 ? [`sets ${set.join(', ')} for a command on this machine`] : []),
       ]
     }
+    case 'writes':
+      return ["applies the box's edits to your files"]
     case 'confined':
     case 'harmless':
       return []
@@ -73,5 +77,5 @@ export const toApprove = (applied: RepoOptions, runsIn: RunsIn): { actions: stri
   const { run, install, backend, provider, fleet, image } = applied
   const actions = [...new Set(keysIn(applied).flatMap((key) => actionsOf(key, applied, runsIn)))]
   const entries = [runsIn !== 'box', forwardedBy(applied).toSorted(), setBy(applied).toSorted(), run, backend, provider, fleet, image]
-  return { actions, entries: install ? [...entries, install.run] : entries }
+  return { actions, entries: [...entries, ...(install ? [install.run] : []), ...(applied.syncBack ? [{ syncBack: true }] : [])] }
 }

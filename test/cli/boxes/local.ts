@@ -26,3 +26,13 @@ export const busyBox = (folder, root) => {
   execFileSync('/bin/busybox', ['--install', '-s', bin])
   return localBox(folder, { PATH: bin }, join(bin, 'sh'))
 }
+
+/** A checkout's side of a sync to such a box, with its files below `root`. */
+export const pairingAt = (root, name = 'record') => ({
+  record: join(root, name),
+  places: [join(root, 'job'), join(root, 'job')],
+  lease: { name: 'box', flags: '' },
+  createdMs: Date.now(),
+  isUnused: false,
+  info() {},
+})

@@ -104,12 +104,13 @@ describe.runIf(hasSshd)('on an SSH box', () => {
     await first.ended
   })
 
-  const [checkout, release] = [join(import.meta.dirname, '../../..'), 'b7c2b6a4']
-  const hasRelease = spawnSync('git', ['cat-file', '-e', release], { cwd: checkout }).status === 0
-  it.runIf(hasRelease)('continues the sync and the detached command of an earlier release', async () => {
+  const checkout = join(import.meta.dirname, '../../..')
+  const hasRelease = (release) => spawnSync('git', ['cat-file', '-e', release], { cwd: checkout }).status === 0
+  it.each(['b7c2b6a4', '19407c6b'].filter(hasRelease))('continues the sync and the detached command of release %s', async (release) => {
     const old = mkdtempSync(join(root, 'release-'))
     const unpack = `git archive ${release} bin src package.json | tar -xC "$0"; ln -s "$PWD/node_modules" "$0"`
     execFileSync('sh', ['-ec', unpack, old], { cwd: checkout })
+    await box.sh('true', ['--sync'])
     box.write({ stays: 'same', leaves: '' })
     const words = ['run', '--id', box.id, '--sync', '--detach', '--', 'sh', '-c', 'echo old; exec sleep 600']
     expect(await box.start([join(old, 'bin/leasehold'), ...words]).ended).toMatchObject({ status: 0 })
@@ -195,7 +196,7 @@ describe.runIf(hasSshd)('on an SSH box', () => {
       }
     }
     await expect.poll(() => readdirSync('/proc').filter(inBox)).toEqual([])
-    expect(readdirSync(folder, { recursive: true }).filter((path) => path.includes('.leasehold-'))).toEqual([])
+    expect(readdirSync(folder, { recursive: true }).filter((path) => /\.leasehold-(?!tree)/.test(path))).toEqual([])
     expect(successes).toBeGreaterThan(0)
   })
 })

@@ -93,6 +93,7 @@ export const syncs = (box) => {
       '',
       '-top',
       '.gitignore',
+      '.leasehold-tree',
       '@top',
       'dangling',
       'link',
@@ -120,6 +121,14 @@ export const syncs = (box) => {
       out: 'Techo tool\nmade\ngone\n',
       summary: 'synced 2 files (11 B), 14 unchanged, 2 deleted',
     })
+  })
+
+  it('syncs back after a failed command, and earlier edits before it sends anything', async () => {
+    box().write({ 'back/early': '1', 'back/late': '1', 'back/gone': '1' })
+    await sync('echo 2 > back/early')
+    const ran = await box().sh('cat back/early; echo 3 > back/late; rm back/gone; exit 4', ['--sync-back'])
+    expect(ran).toMatchObject({ status: 4, out: '2\n', err: expect.stringContaining('2 files: back/late, back/gone (deleted)') })
+    expect(tree(here('back')).map((name) => readFileSync(here(`back/${name}`), 'utf8'))).toEqual(['2\n', '3\n'])
   })
 
   it('finds the programs of the login profile, in run and in ssh', async () => {

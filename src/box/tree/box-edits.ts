@@ -1,0 +1,92 @@
+/** Finds the work in a box that a sync would replace, and plans its archive. */
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { hex } from '../../lib/ids.ts'
+import { archiveLimits, archivesToDelete } from '../../model/repo/archives.ts'
+import { compareFile } from '../../model/repo/compare.ts'
+import { type Signature, sizeOf, type SyncSteps } from '../../model/repo/sync.ts'
+import { hashOf } from '../transfer/archive.ts'
+import { someOf } from '../transfer/report.ts'
+import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
+import { stateFolder } from './box-list.ts'
+import { commitsInBox, fetchCommand, shellWord } from './commits.ts'
+import { listFolders, readFiles } from './read-box.ts'
+import type { SyncRecord } from './record.ts'
+import type { SyncSession } from './session.ts'
+import type { Update } from './update.ts'
+
+export interface BoxEdits {
+  edited: string[]
+  /** Sent files that were deleted in the box, and are sent again. */
+  deleted: string[]
+  /** Files that are as the install left them. */
+  installed: string[]
+  hasCommits: boolean
+}
+
+const isGitFile = (path: string): boolean => path.startsWith('.git/')
+
+export const findBoxEdits = async (session: SyncSession, tree: WorkTree, record: SyncRecord, steps: SyncSteps): Promise<BoxEdits> => {
+  const { sent, savedCommits } = record
+  const existing = [...steps.replaced].filter((entry): entry is [string, Signature] => entry[1] !== null)
+  const suspects = existing.filter(([path, signature]) => !isGitFile(path) && signature !== sent.get(path)?.signature)
+  // A file of a new size is an edit, and need not be read.
+  const sizesOf = (path: string): unknown[] => [tree.files.get(path)?.size, sizeOf(sent.get(path)?.signature ?? '')]
+  const { hashes } = await readFiles(
+    session,
+    suspects.filter(([path, signature]) => sizesOf(path).includes(sizeOf(signature))),
+  )
+  const isEdited = (path: string): boolean => {
+    const local = tree.files.has(path) ? hashOf(sourceOf(tree, path)) : null
+    return ['box', 'both'].includes(compareFile({ sent: sent.get(path)?.hash ?? null, box: hashes.get(path) ?? '', local }))
+  }
+  // Every `git status` in the box rewrites the index.
+  const changesRepository = existing.some(([path]) => isGitFile(path) && path !== '.git/index')
+  const commits = changesRepository ? await commitsInBox(session, tree, '.git', sent) : []
+  const isInstalled = ([path, signature]: [string, Signature]): boolean =>
+    sent.get(path)?.installed !== undefined && signature === sent.get(path)?.signature
+  return {
+    edited: suspects.map(([path]) => path).filter(isEdited),
+    deleted: steps.send.filter((path) => !isGitFile(path) && sent.get(path)?.signature && !steps.replaced.get(path)),
+    installed: existing.filter(isInstalled).map(([path]) => path),
+    hasCommits: commits.some((id) => !savedCommits.includes(id)),
+  }
+}
+
+const archivePath = (number: number): string => `${stateFolder}/replaced-${number}.tar`
+
+/**
+ * The install's changes are archived too, because another command may have made some of them at the same time.
+ * @param lease how `leasehold cp` names the box, and its flags
+ */
+export const planArchive = async (
+  session: SyncSession,
+  { edited, deleted, installed, hasCommits }: BoxEdits,
+  { replaced }: SyncSteps,
+  lease: { name: string; flags: string },
+): Promise<{ save?: Update['save']; discard: string[]; warnings: string[]; notes: string[] }> => {
+  const warnings = deleted.length === 0 ? [] : [`the sync restored files that were deleted in the box: ${someOf(deleted)}`]
+  const paths = [...edited, ...installed, ...(hasCommits ? ['.git'] : [])]
+  if (paths.length === 0) return { discard: [], warnings, notes: [] }
+  const { found, problem } = await listFolders(session, [stateFolder])
+  if (problem !== null) throw new Error(`the edits in the box could not be saved, so nothing was changed: ${problem}`)
+  const existing = [...found].flatMap(([path, signature]) => {
+    const number = Number(/replaced-(\d{1,9})\.tar$/.exec(path)?.[1])
+    return Number.isNaN(number) ? [] : [{ number, bytes: sizeOf(signature) }]
+  })
+  const number = Math.max(0, ...existing.map((one) => one.number)) + 1
+  const archive = archivePath(number)
+  const bytes = paths.reduce((sum, path) => sum + (sizeOf(replaced.get(path) ?? '') || 0), 0)
+  const discard = archivesToDelete(existing, bytes).map((one) => archivePath(one.number))
+  const folder = shellWord(join(tmpdir(), `leasehold-${lease.name}-${hex(3)}`))
+  const get = `leasehold cp ${lease.name}:${archive} ${folder}/${lease.flags} && tar -xf ${folder}/replaced-${number}.tar -C ${folder}`
+  if (edited.length > 0) warnings.push(`the sync replaced edits that were made in the box: ${someOf(edited)}. Get them with "${get}"`)
+  if (hasCommits)
+    warnings.push(`the sync replaced commits that were made in the box. Get them with "${get} && ${fetchCommand(`${folder}/.git`)}"`)
+  if (discard.length > 0)
+    warnings.push(
+      `deleted ${someOf(discard)}: a box keeps ${archiveLimits.count} archives of replaced edits, up to ${byteSize(archiveLimits.bytes)}`,
+    )
+  const notes = installed.length === 0 ? [] : [`replaced the install's changes to ${someOf(installed)}; a copy is in ${archive} in the box`]
+  return { save: { paths, archive }, discard, warnings, notes }
+}

@@ -1,0 +1,79 @@
+/**
+ * The box's own list of the files that were sent to it, and its history of syncs. Any program in the box can change both, so they never
+ * justify a change on this machine.
+ *
+ * The list is a journal, so that a small sync sends little. An entry is NUL, rows as JSON, NUL, and the output of `stat` for new files.
+ */
+import type { SyncEvent } from '../../model/repo/sharing.ts'
+import type { Sent, Signature } from '../../model/repo/sync.ts'
+import { relativePath } from '../transfer/paths.ts'
+
+/** In the working folder, so that a wipe deletes it with the files that it describes. */
+export const stateFolder = '.leasehold-tree'
+
+/** Whether the path is in one of the hidden folders that Leasehold keeps in a box. */
+export const isOwnPath = (path: string): boolean => /(^|\/)\.leasehold-(tree|install|moved-\w+|(sync|copy)\.\w+)(\/|$)/.test(path)
+
+/** Parses the output of `stat`. Paths outside the working folder are dropped. */
+export const parseStat = (text: string): Map<string, Signature> => {
+  const found = new Map<string, Signature>()
+  for (const record of text.split('//\n').slice(0, -1)) {
+    const at = record.indexOf(' ./')
+    // The stage names touched files from two folders down.
+    const path = record.slice(at + 3).replace(/^\.\.\/\.\.\//, '')
+    if (at !== -1 && isTreePath(path)) found.set(path, record.slice(0, at))
+  }
+  return found
+}
+
+const isTreePath = (path: string): boolean => path !== '.' && !path.includes('\0') && relativePath(path) === path
+
+/** A row with only a path deletes it from the list. */
+export const listEntry = (paths: Iterable<string>, sent: ReadonlyMap<string, Sent>): Buffer => {
+  const rows = Array.from(paths, (path) => {
+    const file = sent.get(path)
+    return file ? [path, file.hash, file.signature, file.installed] : [path]
+  })
+  return Buffer.from(`\0${JSON.stringify(rows)}\0`)
+}
+
+const parseRows = (text: string): unknown[][] | null => {
+  try {
+    const rows: unknown = JSON.parse(text)
+    return Array.isArray(rows) && rows.every(Array.isArray) ? rows : null
+  } catch {
+    return null
+  }
+}
+
+/** @returns null if the list is damaged */
+export const parseList = (text: string): Map<string, Sent> | null => {
+  const parts = text.split('\0')
+  if (parts[0] !== '' || parts.length < 3) return null
+  const sent = new Map<string, Sent>()
+  for (let at = 1; at < parts.length; at += 2) {
+    const rows = parseRows(parts[at] ?? '')
+    if (rows === null) return null
+    const signatures = parseStat(parts[at + 1] ?? '')
+    for (const [path, hash, listed, installed] of rows) {
+      if (typeof path !== 'string' || !isTreePath(path)) return null
+      const signature = signatures.get(path) ?? (typeof listed === 'string' ? listed : null)
+      if (typeof hash !== 'string') sent.delete(path)
+      else sent.set(path, { version: '', hash, signature, installed: typeof installed === 'string' ? installed : undefined })
+    }
+  }
+  return sent
+}
+
+/** The first word is for the box's script: the checkout that synced last. */
+export const historyLine = (history: readonly SyncEvent[]): string => {
+  const events = history.map(({ id, checkout, changedFiles }) => `${id}:${checkout}:${Number(changedFiles)}`)
+  return `${history.at(-1)?.checkout} ${events.join(' ')}\n`
+}
+
+export const parseHistory = (line: string): SyncEvent[] =>
+  Array.from(line.matchAll(/(\w{16}):(\w{16}):([01])/g), ([, id = '', checkout = '', flag]) => ({
+    id,
+    checkout,
+    changedFiles: flag === '1',
+  }))

@@ -1,0 +1,66 @@
+/** Asks git which paths are ignored. A folder's path ends in a slash, because it may not exist here. */
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { parentOf } from '../../model/repo/sync.ts'
+import type { Environment } from '../context.ts'
+import { type Git, gitIn, withoutRepository } from '../transfer/git.ts'
+
+/** With `./`, git does not take a leading colon for a pathspec's magic. */
+const checkIgnore = async (git: Git, paths: readonly string[], settings: string[] = []): Promise<string[]> => {
+  const output = await git([...settings, 'check-ignore', '--no-index', '-z', '--stdin'], paths.map((path) => `./${path}\0`).join(''))
+  return output
+    .split('\0')
+    .slice(0, -1)
+    .map((path) => path.slice(2))
+}
+
+/** Whether a file or a link is where the path needs a folder. */
+export const isObstructed = (root: string, path: string): boolean => {
+  const parent = parentOf(path)
+  return parent !== '' && (isObstructed(root, parent) || lstatSync(join(root, parent), { throwIfNoEntry: false })?.isDirectory() === false)
+}
+
+/** Those of the paths that the checkout ignores, each by the rules of its own repository or submodule. */
+export const ignoredIn = async (root: string, environment: Environment, paths: readonly string[]): Promise<string[]> => {
+  const repositoryOf = (path: string): string => {
+    const parent = parentOf(path)
+    if (parent === '') return ''
+    return existsSync(join(root, parent, '.git')) ? `${parent}/` : repositoryOf(parent)
+  }
+  // Git refuses a path below a link, and a link with a final slash.
+  const askable = paths
+    .map((path) => (isObstructed(root, path) ? path.replace(/\/$/, '') : path))
+    .filter((path) => !isObstructed(root, path))
+  const ignored: string[][] = []
+  for (const [below, own] of Map.groupBy(askable, (path) => repositoryOf(path.replace(/\/$/, '')))) {
+    const git = gitIn(join(root, below), below === '' ? environment : withoutRepository(environment))
+    const found = await checkIgnore(
+      git,
+      own.map((path) => path.slice(below.length)),
+    )
+    ignored.push(found.map((path) => below + path))
+  }
+  return ignored.flat()
+}
+
+/** Those of the paths that these ignore files match. @param files the content of each `.gitignore`, by its path */
+export const ignoredBy = async (
+  files: ReadonlyMap<string, string>,
+  environment: Environment,
+  paths: readonly string[],
+): Promise<string[]> => {
+  if (files.size === 0 || paths.length === 0) return []
+  const scratch = mkdtempSync(join(tmpdir(), 'leasehold-ignore-'))
+  try {
+    const git = gitIn(scratch, withoutRepository(environment))
+    await git(['init', '-q', '--template='])
+    for (const [path, content] of files) {
+      mkdirSync(dirname(join(scratch, path)), { recursive: true })
+      writeFileSync(join(scratch, path), content)
+    }
+    return await checkIgnore(git, paths, ['-c', 'core.excludesFile=/dev/null'])
+  } finally {
+    rmSync(scratch, { recursive: true, force: true })
+  }
+}

@@ -1,0 +1,36 @@
+/** Records what an install has changed, so that later syncs leave it and `--sync-back` does not take it for an edit. */
+import { isSameFile } from '../../model/repo/compare.ts'
+import type { Sent, Signature } from '../../model/repo/sync.ts'
+import { runScript, type Shell } from '../script.ts'
+import { isInGitFolder } from '../transfer/confine.ts'
+import { readFiles } from './read-box.ts'
+import { type SyncRecord, writeRecord } from './record.ts'
+import { inTurn, type Pairing } from './sync.ts'
+import { readList, recordChanges } from './update.ts'
+
+/** @param base the record of the sync before the install, which this advances */
+export const recordInstall = async (shell: Shell, pairing: Pairing, base: SyncRecord): Promise<void> => {
+  await inTurn(shell, pairing, undefined, async (session, record) => {
+    const listed = await readList(session, record)
+    const onBox = new Map<string, Signature | null>()
+    await session.list([], listed ?? record.sent, onBox)
+    // Files that another sync has replaced meanwhile are left out.
+    const isAsSent = (path: string): boolean =>
+      [listed ?? record.sent, record.sent].every((sent) => sent.get(path)?.hash === base.sent.get(path)?.hash)
+    const changed = [...onBox].filter(([path]) => !isInGitFolder(path) && isAsSent(path))
+    const { hashes } = await readFiles(
+      session,
+      changed.filter((entry): entry is [string, Signature] => entry[1] !== null),
+    )
+    const rows = new Map<string, Sent>()
+    for (const [path, signature] of changed) {
+      const sent = base.sent.get(path) as Sent
+      const hash = hashes.get(path) ?? ''
+      rows.set(path, { ...sent, signature, installed: isSameFile(hash, sent.hash) ? undefined : hash })
+    }
+    await recordChanges(session, record, listed, rows)
+    rows.forEach((row, path) => base.sent.set(path, row))
+    if (rows.size > 0) writeRecord(pairing.record, record)
+  })
+  await runScript(shell, '[ ! -s .leasehold-install/pending ] || mv -f .leasehold-install/pending .leasehold-install/done')
+}

@@ -1,0 +1,51 @@
+/** Where this machine keeps what it knows about the tree of a lease's box. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { repositoryRoot } from '../../lib/git-root.ts'
+import { hex } from '../../lib/ids.ts'
+import { sha256 } from '../../lib/sha256.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
+import type { Connection } from '../connection.ts'
+import type { BoxContext } from '../context.ts'
+import { placesOf } from '../detached/index.ts'
+import type { Protection } from './protect.ts'
+import { readRecord } from './record.ts'
+import type { Pairing } from './sync.ts'
+
+/** A folder of the checkout's own, below the lease's private one. */
+export const checkoutFolder = ({ claims }: BoxContext, { id }: LeaseView, root: string): string =>
+  join(claims.privateFiles(id).folder, 'checkouts', sha256(root).slice(0, 16))
+
+const recordFiles = (context: BoxContext, lease: LeaseView, root: string): { record: string; earlierRecord: string } => ({
+  record: join(checkoutFolder(context, lease, root), 'synced.json'),
+  earlierRecord: context.claims.privateFiles(lease.id).synced,
+})
+
+export const pairingOf = (context: BoxContext, connection: Connection, isUnused = false): Pairing => {
+  const { lease } = connection
+  return {
+    ...recordFiles(context, lease, repositoryRoot(context.folder)),
+    places: placesOf(connection),
+    lease: { name: lease.slug, flags: context.commandFlags ?? '' },
+    createdMs: Date.parse(lease.createdAt),
+    isUnused,
+    info: (text) => context.reporter.info(text),
+  }
+}
+
+export const newDownloadFolder = (parent: string, { slug }: LeaseView): string => join(parent, `leasehold-${slug}-${hex(3)}`)
+
+export const protectionOf = (context: BoxContext, lease: LeaseView): Protection => ({
+  environment: context.environment,
+  backups: join(dirname(context.claims.folder), 'replaced'),
+  newFolder() {
+    const folder = newDownloadFolder(context.folder, lease)
+    mkdirSync(folder)
+    writeFileSync(join(folder, '.gitignore'), '*\n')
+    return folder
+  },
+  sentFrom(root) {
+    const { record, earlierRecord } = recordFiles(context, lease, root)
+    return readRecord(record, earlierRecord).sent
+  },
+})

@@ -1,0 +1,100 @@
+/** What one checkout has sent to one box. Every hash in it was computed on this machine, so it can justify a change to the checkout. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { hex } from '../../lib/ids.ts'
+import type { SyncEvent } from '../../model/repo/sharing.ts'
+import type { Sent, Signature } from '../../model/repo/sync.ts'
+import { tryFileLock } from '../../store/claim-lock.ts'
+import { replaceFile } from '../../store/claims.ts'
+
+export interface SyncRecord {
+  checkout: string
+  /** The box's history after the last sync. Empty before the first one. */
+  history: SyncEvent[]
+  sent: Map<string, Sent>
+  /** How many rows the box's list has, including outdated ones. */
+  listRows: number
+  excludes: readonly string[]
+  /** The unsent files that the box had when this checkout took it over. Null: another checkout's command was still running. */
+  foreign: [string, Signature][] | null
+  /** Commits of the box that have been saved on this machine. */
+  savedCommits: string[]
+}
+
+/** Version 0.1 wrote only the first two fields, so its files are sent once more. */
+type Row = [
+  path: string,
+  version: string,
+  hash?: string,
+  signature?: string | null,
+  modifiedMs?: number | null | undefined,
+  installed?: string | null | undefined,
+]
+
+/** @param earlier the one record that versions up to 0.3 kept for all checkouts, which has only the rows. A sync deletes it, so it is the newer one if it exists */
+export const readRecord = (file: string, earlier = file): SyncRecord => {
+  const found = [earlier, file].find((one) => existsSync(one))
+  const stored = (found === undefined ? [] : JSON.parse(readFileSync(found, 'utf8'))) as Row[] | { rows: Row[] }
+  const { rows, ...rest } = Array.isArray(stored) ? { rows: stored } : stored
+  const sent = new Map<string, Sent>()
+  for (const [path, version, hash = '', signature = '', modifiedMs, installed] of rows)
+    sent.set(path, { version, hash, signature, modifiedMs, installed: installed ?? undefined })
+  return { checkout: hex(8), history: [], listRows: 0, excludes: [], foreign: [], savedCommits: [], ...rest, sent }
+}
+
+export const writeRecord = (file: string, { sent, ...rest }: SyncRecord): void => {
+  const rows = Array.from(sent, ([path, one]): Row => [path, one.version, one.hash, one.signature, one.modifiedMs, one.installed])
+  replaceFile(file, JSON.stringify({ ...rest, rows }))
+}
+
+const pollMs = 25
+
+/** Runs `work` under a kernel lock, which a killed process releases. */
+export const withLock = async <T>(file: string, signal: AbortSignal, onWait: () => void, work: () => Promise<T>): Promise<T> => {
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+  let unlock = await tryFileLock(`${file}.lock`)
+  if (unlock === null) onWait()
+  while (unlock === null) {
+    await sleep(pollMs, undefined, { signal })
+    unlock = await tryFileLock(`${file}.lock`)
+  }
+  try {
+    return await work()
+  } finally {
+    unlock()
+  }
+}
+
+/** From the oldest to the newest. */
+export const runCopies = (file: string): string[] => {
+  const names = existsSync(`${file}.runs`) ? readdirSync(`${file}.runs`).toSorted() : []
+  return names.filter((name) => /^\d+-\w+$/.test(name)).map((name) => join(`${file}.runs`, name))
+}
+
+const deleteCopy = (copy: string): void => [copy, `${copy}.lock`].forEach((one) => rmSync(one, { force: true }))
+
+/**
+ * Stores a run's own copy of the record, for a retry of `--sync-back`. A parallel sync advances the main record, and output that the run
+ * made from an older file would then pass for an edit of the newer one.
+ * @returns a function for the end of the run
+ */
+export const storeRunCopy = async (file: string, record: SyncRecord): Promise<(then: 'keep' | 'delete') => void> => {
+  const copy = join(`${file}.runs`, `${Date.now()}-${hex(4)}`)
+  mkdirSync(dirname(copy), { recursive: true, mode: 0o700 })
+  const unlock = await tryFileLock(`${copy}.lock`)
+  writeRecord(copy, record)
+  return (then) => {
+    if (then === 'delete') deleteCopy(copy)
+    unlock?.()
+  }
+}
+
+/** Deletes the copies of runs that have ended, once their edits have been returned or archived. */
+export const deleteEndedCopies = async (file: string): Promise<void> => {
+  for (const copy of runCopies(file)) {
+    const unlock = await tryFileLock(`${copy}.lock`)
+    if (unlock !== null) deleteCopy(copy)
+    unlock?.()
+  }
+}

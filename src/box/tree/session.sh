@@ -1,0 +1,142 @@
+# shellcheck shell=sh disable=SC2016,SC2154
+# Takes its turn and answers requests, until `apply`, `end` or `leave`. $1 ends each answer. The turn's folder is also the stage, and
+# nothing outside it changes until the whole archive has arrived. session.ts adds the functions that transfers share.
+export TZ=UTC0
+for tool in tar stat find xargs head; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done
+
+mark=$1 state=.leasehold-tree
+{ read -r checkout kind label && read -r first_place && read -r second_place; } || exit
+set -- "$first_place" "$second_place"
+. ../detached/locate.sh
+. ./users.sh
+
+# No path contains `//`, so that ends a signature even if a name has line breaks.
+if stat -c %s / > /dev/null 2>&1; then
+  stat="stat -c '%f %s %y %n//'"
+else
+  stat="stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//'"
+fi
+# These read names on stdin. Each batch of `signatures` begins with the working folder, which shows that stat works.
+signatures() { eval "xargs -0 $stat ." 2> /dev/null; }
+existing() { eval "xargs -0 $stat" 2> /dev/null; }
+children() {
+  xargs -0 sh -c 'for folder; do [ -h "$folder" ] || [ ! -d "$folder" ] || printf "%s\0" "$folder"; done' sh |
+    xargs -0 sh -c '[ $# = 0 ] || find "$@" -mindepth 1 -maxdepth 1 -exec '"$stat"' {} +' sh
+}
+# Prints the output of a command, then a NUL, its status and its errors.
+checked() {
+  "$@" 2> "$stage/errors"
+  printf '\0%s ' $?
+  head -c 500 "$stage/errors"
+}
+answer() {
+  case $request in
+    list) signatures ;;
+    children) checked children ;;
+    read) checked xargs -0 cat ;;
+    readlink) checked xargs -0 -n 1 readlink ;;
+  esac
+}
+newer_than() { find . -name node_modules -prune -o -name .git -prune -o -type f -newer "$1" "$2" 2> /dev/null; }
+
+# Each name on stdin begins with a letter for its step.
+remove() {
+  xargs -0 sh -c '
+    files() { for entry; do case $entry in f*) printf "%s\0" "${entry#?}" ;; esac; done; }
+    files "$@" | xargs -0 rm -f || exit 255
+    for entry; do
+      path=${entry#?}
+      case $entry in
+        d*) rmdir "$path" 2> /dev/null ;;
+        m*) [ ! -d "$path" ] || { mkdir -p "$0/${path%/*}" && echo "*" > "$0/.gitignore" && mv "$path" "$0/$path" && printf "%s\0" "$path"; } || exit 255 ;;
+      esac
+    done
+    exit 0' "$moved"
+}
+
+# Files get the box's time just before they move, so that they are newer than every earlier build. The lists `times.N` have them in the
+# order of their times at home, and the clock ticks between two lists.
+set_times() {
+  group=0
+  while [ -f "../times.$group" ]; do
+    [ $group = 0 ] || sleep 0.01 2> /dev/null
+    xargs -0 touch -c < "../times.$group" || return
+    group=$((group + 1))
+  done
+}
+
+# Some versions of head read ahead, so the client sends each part only after the answer to the one before.
+parts() {
+  while read -r bytes more && head -c "$bytes" && [ "$more" = more ]; do printf 'next%s' "$mark" >&3; done
+}
+
+# No tar reads a list of any names on every system, so the files are first collected in a folder.
+save_edits() {
+  rm -rf "$stage/old" && mkdir "$stage/old" &&
+    TAR_OPTIONS=--no-unquote xargs -0 sh -c 'tar -cf "$0.tar" "$@" && tar -xopf "$0.tar" -C "$0"' "$stage/old" < "$stage/save" &&
+    tar -cf "$stage/old.tar" -C "$stage/old" .
+}
+
+# Files from the future are set to the present. The second mark spares files that are being written.
+settle_clock() {
+  future=
+  [ -z "$newer" ] || future=$(newer_than "$stage/began" -print0 |
+    xargs -0 sh -c '[ $# = 0 ] || { touch "$0.now"; find "$@" -newer "$0.now" -exec touch -c -r "$0" {} + -print; }' "$stage/began" 2> /dev/null)
+  [ -z "$future" ] || second=$(date +%s)
+  while [ "$second" != none ] && [ "$(date +%s)" = "$second" ]; do sleep 0.03 2> /dev/null || sleep 1; done
+  if [ -n "$future" ] || [ "$second" != none ]; then sleep 0.02 2> /dev/null; fi
+}
+
+# The history changes first, so that no client takes its record for current after an interruption. The list changes after the deletions
+# and before the new files, so that it has every sent file at any time.
+apply() {
+  if ! { { parts | receive "$stage"; } 3>&1 && true > "$stage/began"; }; then
+    [ -d "$stage" ] || echo 'it made no progress, so a sync from another checkout took its turn' >&2
+    return 1
+  fi
+  [ ! -f "$stage/changes" ] || settle_clock
+  if [ -f "$stage/save" ] && ! { { save_edits || save_edits; } 2> /dev/null || save_edits; }; then
+    echo 'the edits in the box could not be saved, so nothing was changed' >&2
+    return 1
+  fi
+  if [ -f "$stage/targets" ] && [ "$(existing < "$stage/targets")" != "$(cat "$stage/expected")" ]; then
+    printf outdated
+    request=leave
+    return
+  fi
+  [ -f $state/.gitignore ] || { mkdir -p $state && echo '*' > $state/.gitignore; } || return
+  [ ! -f "$stage/save" ] || mv "$stage/old.tar" "$archive" || return
+  mv -f "$stage/history" $state/history || return
+  [ ! -f "$stage/changes" ] || [ -z "$detached" ] || true > "$_lh_job/replaced"
+  [ ! -s "$stage/steps" ] || remove < "$stage/steps" || return
+  (cd "$stage/new" && set_times && { signatures < ../names > ../signatures || [ -s ../signatures ]; }) || return
+  if [ -f "$stage/list" ]; then
+    cat "$stage/signatures" >> "$stage/list" && mv -f "$stage/list" $state/list
+  else
+    cat "$stage/entry" "$stage/signatures" >> $state/list
+  fi || return
+  printf %s "$mark"
+  pack < "$stage/signatures" && merge "$stage/new" .
+}
+
+_lh_take_turn .leasehold-sync || exit
+stage=$_lh_turn installed=
+unset newer
+{ echo '*' > "$stage/.gitignore"; } 2> /dev/null
+[ ! -f .leasehold-install/done ] || installed=yes
+printf '%s\0' "$(list_compressors)" "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR"
+print_users
+printf %s "$mark"
+while read -r request format size second moved archive || exit; do
+  case $request in apply | end | leave) break ;; esac
+  { echo >> "$stage/progress"; } 2> /dev/null
+  if [ "$format" = none ] || command -v gzip > /dev/null; then head -c "$size" | unpack | answer | pack; else head -c "$size" > /dev/null; fi
+  printf %s "$mark"
+  # This search for files from the future runs while the listing is on its way, and usually finds none.
+  [ "$request" != list ] || : "${newer=$(newer_than "$stage/.gitignore" -print)}"
+done
+[ "$request" != apply ] || apply || exit
+[ "$request" = leave ] || [ "$kind" = none ] || register_run
+rm -rf "$stage"
+printf %s "$mark"
+if [ "$request" = leave ] || [ "$kind" != none ]; then follow_run; fi

@@ -1,0 +1,218 @@
+/** One session of `session.sh`, which reads and changes the tree in a box. */
+import { pipeline, Readable } from 'node:stream'
+import { hex } from '../../lib/ids.ts'
+import { shellScript } from '../../lib/shell-script.ts'
+import type { SyncEvent, TreeUser } from '../../model/repo/sharing.ts'
+import type { Sent, Signature } from '../../model/repo/sync.ts'
+import { type Dialogue, firstLines, type Shell, startDialogue } from '../script.ts'
+import { batched } from '../transfer/archive.ts'
+import { chooseCompression, compressionFunctions, compressor, listCompressors } from '../transfer/compression.ts'
+import { mergeFunctions } from '../transfer/merge.ts'
+import { turnFunctions } from '../turns.ts'
+import { parseHistory, parseStat } from './box-list.ts'
+
+/** Never empty, because Apple's xargs then runs nothing. */
+export const nameList = (paths: readonly string[]): Buffer =>
+  Buffer.from(paths.length === 0 ? '.\0' : `${paths.map((path) => (path === '' ? '.' : `./${path}`)).join('\0')}\0`)
+
+const script = `${compressionFunctions}\n${turnFunctions}\n${mergeFunctions}\nlist_compressors() { ${listCompressors}\n}\n${shellScript('./session.sh', import.meta.url)}`
+
+/**
+ * Adds the paths whose signature is not that in `sent`, and null for the missing ones. The listing has the order of the request, which
+ * spares a large tree a lookup for each file.
+ * @throws unless the listing has the working folder itself, because a failed `stat` must not look like an empty box
+ */
+const parseSignatures = (
+  text: string,
+  others: readonly string[],
+  sent: ReadonlyMap<string, Sent>,
+  into: Map<string, Signature | null>,
+): void => {
+  if (!text.includes(' .//\n')) throw new Error('stat printed nothing in the box')
+  let at = 0
+  const take = (path: string, expected: Signature | null): void => {
+    let name = text.indexOf(' ./', at)
+    while (name !== -1 && text.startsWith('/\n', name + 3)) {
+      at = name + 5
+      name = text.indexOf(' ./', at)
+    }
+    const exists = name !== -1 && text.startsWith('//\n', name + 3 + path.length) && text.slice(name + 3, name + 3 + path.length) === path
+    const signature = exists ? text.slice(at, name) : null
+    if (signature !== expected) into.set(path, signature)
+    if (exists) at = name + path.length + 6
+  }
+  for (const path of others) take(path, null)
+  sent.forEach(({ signature }, path) => take(path, signature))
+}
+
+export interface TreeUse {
+  /** Empty if the box has no list of sent files. */
+  history: SyncEvent[]
+  /** The runs of other checkouts. */
+  others: TreeUser[]
+}
+
+export interface BoxFacts extends TreeUse {
+  compressors: string
+  /** The box's clock, in seconds since 1970 and as in a signature. */
+  second: string
+  time: string
+  isInstalled: boolean
+  folder: string
+  /** The working folder began with the image's files. */
+  isOverImage: boolean
+  /** The image's own working folder, or empty. */
+  imageFolder: string
+}
+
+const parseUse = (text: string): TreeUse => {
+  const [history = '', ...lines] = text.split('\n')
+  const others = lines.flatMap((line) => {
+    const [, kind, label = ''] = /^(attached|returning|detached) ?(.*)/.exec(line) ?? []
+    return kind === undefined ? [] : [{ kind: kind as TreeUser['kind'], label }]
+  })
+  return { history: parseHistory(history), others }
+}
+
+const parseFacts = (reply: Buffer): BoxFacts => {
+  const [compressors = '', date = '', installed, folder = '', workdir, imageFolder = '', use = ''] = reply.toString().split('\0')
+  const [, second, time] = /^(\d+) ([\d :-]+)$/.exec(date) ?? []
+  if (second === undefined || time === undefined) throw new Error('date printed nothing in the box')
+  return {
+    compressors,
+    second,
+    time,
+    isInstalled: installed === 'yes',
+    folder,
+    isOverImage: Boolean(workdir),
+    imageFolder,
+    ...parseUse(use),
+  }
+}
+
+export interface Caller {
+  checkout: string
+  /** Registers a run when the turn ends, until `release`. */
+  run?: TreeUser | undefined
+  /** The two possible folders of the lease's detached command. */
+  places: readonly string[]
+}
+
+export interface Applied {
+  /** Of the files that were sent or touched. */
+  signatures: Map<string, Signature>
+  /** The displaced folders that were not empty, and the folder to which they were moved. */
+  moved: string[]
+  to: string
+}
+
+export interface SyncSession {
+  /** Call this first. */
+  introduce(caller: Caller): void
+  /** Resolves when the session has its turn. */
+  facts: Promise<BoxFacts>
+  /** Adds to `onBox` those of `others` that exist, and the `sent` paths that are not as they were left. */
+  list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<void>
+  /** Lists folders, or reads files or links. `problem` is set if the output is incomplete. */
+  query(request: 'children' | 'read' | 'readlink', paths: readonly string[]): Promise<{ output: Buffer; problem: string | null }>
+  /** Ends the turn. @returns null if a file changed after it was listed; nothing was then applied */
+  apply(archive: Iterable<Buffer>, options: { waitsForNextSecond: boolean; saveAs: string }): Promise<Applied | null>
+  /** Ends the turn without a change. `leave` registers no run, and allows `poll`. */
+  endTurn(how: 'end' | 'leave'): Promise<void>
+  poll(): Promise<TreeUse>
+  renew(): void
+  /** Ends the run and the session. */
+  release(): Promise<TreeUse>
+  cancel(): void
+}
+
+/** Each part costs a round trip, so they grow. A small first one lets the box start unpacking early. */
+const partBytes = { first: 1024 ** 2, most: 16 * 1024 ** 2 }
+
+/** Sends a stream without closing the script's input, which a run still needs. */
+const sendInParts = async (dialogue: Dialogue, source: AsyncIterable<Buffer>): Promise<void> => {
+  let chunks: Buffer[] = []
+  let bytes = 0
+  let limit = partBytes.first
+  const send = async (which: 'more' | 'last'): Promise<void> => {
+    if (limit > partBytes.first) await dialogue.reply()
+    dialogue.input.write(Buffer.concat([Buffer.from(`${bytes} ${which}\n`), ...chunks]))
+    chunks = []
+    bytes = 0
+    limit = Math.min(2 * limit, partBytes.most)
+  }
+  for await (const chunk of source) {
+    if (bytes >= limit) await send('more')
+    chunks.push(chunk)
+    bytes += chunk.length
+  }
+  await send('last')
+}
+
+export const startSession = (shell: Shell): SyncSession => {
+  const dialogue = startDialogue(shell, script)
+  const { input } = dialogue
+  const { gunzipSync, gzipSync, zstdDecompressSync } = process.getBuiltinModule('node:zlib')
+  const facts = dialogue.reply().then(parseFacts)
+  facts.catch(() => {})
+  let hasRun = false
+  let plain = shell.isLocal
+  /** The first request does not wait for the facts, so it is repeated if the box has no gzip. */
+  const ask = async (request: string, paths: readonly string[]): Promise<Buffer> => {
+    const names = plain ? nameList(paths) : gzipSync(nameList(paths), { level: 1 })
+    input.write(Buffer.concat([Buffer.from(`${request} ${plain ? 'none' : 'gzip'} ${names.length}\n`), names]))
+    const { compressors } = await facts
+    const output = await dialogue.reply()
+    if (plain) return output
+    if (compressors.includes('gzip')) return gunzipSync(output, { chunkSize: 1024 * 1024 })
+    plain = true
+    return ask(request, paths)
+  }
+  const say = async (request: string): Promise<string> => {
+    input.write(`${request}\n`)
+    await facts
+    return (await dialogue.reply()).toString()
+  }
+  return {
+    facts,
+    introduce({ checkout, run, places }) {
+      hasRun = run !== undefined
+      input.write(`${checkout} ${run?.kind ?? 'none'} ${run?.label ?? ''}\n${places.join('\n')}\n`)
+    },
+    list: async (others, sent, onBox) => parseSignatures((await ask('list', [...others, ...sent.keys()])).toString(), others, sent, onBox),
+    async query(request, paths) {
+      const reply = await ask(request, paths)
+      const end = reply.lastIndexOf(0)
+      const [, status, errors = ''] = /^\0(\d+) (.*)/s.exec(reply.subarray(end).toString()) ?? []
+      return { output: reply.subarray(0, end), problem: status === '0' ? null : firstLines(errors) || 'the answer was cut short' }
+    },
+    async apply(archive, { waitsForNextSecond, saveAs }) {
+      const { compressors, second } = await facts
+      const compression = chooseCompression(shell, compressors)
+      const to = `.leasehold-moved-${hex(3)}`
+      input.write(`apply ${compression} 0 ${waitsForNextSecond ? second : 'none'} ${to} ${saveAs}\n`)
+      await sendInParts(
+        dialogue,
+        pipeline(Readable.from(batched(archive), { highWaterMark: 2 }), compressor(compression), () => {}),
+      )
+      const moved = (await dialogue.reply()).toString()
+      if (moved === 'outdated') return null
+      const unpack = { zstd: zstdDecompressSync, gzip: gunzipSync, none: (same: Buffer) => same }[compression]
+      const signatures = parseStat(unpack(await dialogue.reply()).toString())
+      if (!hasRun) dialogue.cancel()
+      return { signatures, moved: moved.split('\0').flatMap((path) => (path === '' ? [] : [path.slice(2)])), to }
+    },
+    async endTurn(how) {
+      await say(how)
+      if (how === 'end' && !hasRun) dialogue.cancel()
+    },
+    poll: async () => parseUse(await say('poll')),
+    renew: () => void input.write('renew\n'),
+    release() {
+      const answer = say('release')
+      input.end()
+      return answer.then(parseUse).finally(() => dialogue.cancel())
+    },
+    cancel: () => dialogue.cancel(),
+  }
+}

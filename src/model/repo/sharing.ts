@@ -1,0 +1,57 @@
+/** Decides how several checkouts share the tree of one box. */
+
+export interface SyncEvent {
+  id: string
+  /** A random id, because CI runners can have the same host name and path. */
+  checkout: string
+  changedFiles: boolean
+}
+
+const mostEvents = 20
+
+/** A box's history keeps each checkout's latest sync, and its latest that changed files. The newest is last. */
+export const withEvent = (history: readonly SyncEvent[], event: SyncEvent): SyncEvent[] => {
+  const others = history.filter(({ checkout, changedFiles }) => checkout !== event.checkout || changedFiles !== event.changedFiles)
+  return [...others, event].slice(-mostEvents)
+}
+
+/** What other checkouts have done since this one read the history. `unknown`: the box has lost its history. */
+export const othersSince = (
+  known: { checkout: string; history: readonly SyncEvent[] },
+  history: readonly SyncEvent[],
+): 'nothing' | 'synced' | 'replaced' | 'unknown' => {
+  if (history.length === 0) return 'unknown'
+  const events = history.filter(({ id, checkout }) => checkout !== known.checkout && !known.history.some((one) => one.id === id))
+  if (events.some(({ changedFiles }) => changedFiles)) return 'replaced'
+  return events.length > 0 ? 'synced' : 'nothing'
+}
+
+/**
+ * Whose edits the box has, for `--sync-back`.
+ * @param known `foreign` is null if another checkout's command was running during the sync
+ * @param wasAlone no other checkout can have synced, whatever became of the history
+ */
+export const editsBelongTo = (
+  known: { checkout: string; history: readonly SyncEvent[]; foreign: object | null },
+  history: readonly SyncEvent[],
+  wasAlone: boolean,
+): 'caller' | 'nobody' | 'shared' | 'unknown' => {
+  if (known.history.length === 0) return 'nobody'
+  const others = othersSince(known, history)
+  if (known.foreign === null || others === 'synced' || others === 'replaced') return 'shared'
+  return others === 'unknown' && !wasAlone ? 'unknown' : 'caller'
+}
+
+export interface TreeUser {
+  /** `returning`: an attached run with `--sync-back`. */
+  kind: 'attached' | 'returning' | 'detached'
+  /** The host and the folder. */
+  label: string
+}
+
+/**
+ * The run of another checkout for which a sync to a reused box waits. Runs with equal files can share the box, unless one brings edits
+ * back: it could not tell its own edits from the other's.
+ */
+export const runToWaitFor = (others: readonly TreeUser[], sync: { changesFiles: boolean; returns: boolean }): TreeUser | undefined =>
+  others.find(({ kind }) => kind === 'returning' || (kind === 'attached' && (sync.changesFiles || sync.returns)))
