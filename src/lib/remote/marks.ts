@@ -10,6 +10,9 @@ import type { Channel, Open, Output } from './transport.ts'
 /** Carries a command that has a terminal. The sshd of Debian and Ubuntu accepts `LC_*` by default, and the user data adds it elsewhere. */
 export const variablesName = 'LC_LEASEHOLD'
 
+/** A provider sets this in a session whose input ends when the client leaves. A wrapper in mode `hold` then reads it to its end. */
+export const inputEndsName = '_lh_input_ends'
+
 /** No text contains this byte, so the end of a chunk rarely has to be held back as the possible start of a mark. */
 const lead = 0xf8
 const mostMarkBytes = 200
@@ -50,8 +53,8 @@ export interface Wrapping {
   tag: string
   /**
    * `direct`: the program writes to the connection. `watch`: the wrapper then waits briefly for other writers. `copy`: the program writes
-   * to pipes, which count its output and stay open for its background jobs. `hold`: the wrapper also waits for the end of the input, and
-   * after a large output for `confirmOutput`, because Docker and Kubernetes drop what is undelivered when it exits.
+   * to pipes, which count its output and stay open for its background jobs. `hold`: after a large output the wrapper also waits
+   * for `confirmOutput`, because Docker and Kubernetes drop what is undelivered when it exits.
    */
   mode: 'direct' | 'watch' | 'copy' | 'hold'
   /** `setsid` gives the program a process group of its own, if the box has that program. */

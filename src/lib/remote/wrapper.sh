@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # Runs a program, and reports in marks inside its output that the session is ready, how the program ended, and that its outputs closed.
 # Arguments: the tag of the marks, the mode, `setsid` or `stay`, and the program. marks.ts describes the modes.
-_lh_tag=$1 _lh_mode=$2 _lh_session=$3
+_lh_tag=$1 _lh_mode=$2 _lh_session=$3 _lh_drains=${_lh_input_ends-}
 shift 3
+unset _lh_input_ends
 . ./box-state.sh
 _lh_mark() { printf '\370%s%s;' "$_lh_tag" "$*"; }
 _lh_mark_both() {
@@ -123,7 +124,7 @@ done
 
 # A connection that closes with unread input is reset, which drops the output that is on its way.
 trap - HUP TERM
-cat > /dev/null 3>&- 4>&-
+[ -z "$_lh_drains" ] || cat > /dev/null 3>&- 4>&-
 
 # Less than this fits in the buffers on the way. The client confirms more with URG.
 if [ "$_lh_bytes" -gt 250000 ]; then

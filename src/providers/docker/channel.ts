@@ -6,6 +6,7 @@ import { parseAddress } from '../../lib/docker/address.ts'
 import { createEngineClient, type EngineClient } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { execResult, type ExecSpec, readOutput, startExec } from '../../lib/docker/exec.ts'
+import { inputEndsName } from '../../lib/remote/marks.ts'
 import type { Access } from '../../model/wire/index.ts'
 import type { ExecChannel } from '../cloud/exec.ts'
 
@@ -31,8 +32,9 @@ export const openChannel = async (
   const client = clientOf(access)
   const closing = new AbortController()
   const { signal } = closing
+  const env = { ...options.env, [inputEndsName]: '1' }
   // The container's own user is root, which runs its backstop.
-  const spec = { command, folder: '/', user: access.user ?? '0:0', stdin: true, ...options }
+  const spec = { command, folder: '/', user: access.user ?? '0:0', stdin: true, ...options, env }
   const { id, stream } = await startExec(client, access.container, spec, signal).catch((error: unknown) => {
     client.close()
     throw new Error(whyNotEntered(error, access.container), { cause: error })

@@ -2,7 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import { Readable, Writable } from 'node:stream'
 import { redact } from '../../lib/redact.ts'
-import { collect, shellWords } from '../../lib/remote/marks.ts'
+import { collect, inputEndsName, shellWords } from '../../lib/remote/marks.ts'
 import { watchSilence } from '../../lib/remote/silence.ts'
 import { CloudError } from '../cloud/errors.ts'
 import type { Exec } from '../cloud/exec.ts'
@@ -54,7 +54,7 @@ const notStarted = /OCI runtime exec failed/
 const cannotExecuteStatus = 126
 
 /** Exec takes no UID precondition, so the command checks the UID itself in case the pod was replaced since it was read. */
-const samePod = `[ "$${uidVariable}" = "$0" ] || { echo 'another pod now has this name' >&2; exit 125; }; unset ${uidVariable}; ${ensureHome}; exec "$@"`
+const samePod = `[ "$${uidVariable}" = "$0" ] || { echo 'another pod now has this name' >&2; exit 125; }; unset ${uidVariable}; ${ensureHome}; export ${inputEndsName}=1; exec "$@"`
 
 /** The server's errors quote the kubelet's URL, whose query is the whole command. */
 const withoutCommand = (message: string): string => message.replace(/\?command=[^\s"]*/g, '')

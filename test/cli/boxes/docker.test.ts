@@ -12,6 +12,7 @@ import { tier } from '../../support/tiers.ts'
 import { patience } from '../../support/until.ts'
 import { boxAt } from './box.ts'
 import { supportsDailyUse } from './daily.ts'
+import { leavesNoWrapper } from './output.ts'
 import { endsCommands, worksInParallel } from './parallel.ts'
 import { passesVariablesAndDownloads, syncs } from './transfer.ts'
 import { behavesAsWithoutRun } from './transparency.ts'
@@ -43,6 +44,7 @@ withEachEngine("run in a Docker box (needs Debian's busybox-static)", () => {
   supportsDailyUse(() => box)
   worksInParallel(() => box)
   endsCommands(() => box)
+  leavesNoWrapper(() => box)
 
   it('carries data through a tunnel after the server has closed its sending side', async () => {
     await box.sh('mkfifo /tmp/got; wc -c < /tmp/got & echo hello | nc -l -p 7000 > /tmp/got; wait', ['--detach'])

@@ -43,3 +43,12 @@ export const deliversOutput = (get) => {
     },
   )
 }
+
+/** In a container the wrapper waits for its client, and is the ancestor without a parent. */
+export const leavesNoWrapper = (get) =>
+  it('leaves no wrapper behind after a large output, although its input stays open', async () => {
+    const top = 'up=$$; while [ $up != 0 ]; do read -r pid _ _ up _ < /proc/$up/stat; done; echo $pid >&2; seq 100000'
+    const { err } = await get().start([...get().prefix, 'sh', '-c', top]).ended
+    expect(err).toMatch(/^\d+\n$/)
+    await expect.poll(async () => (await get().sh(`test -d /proc/${err}`)).status).toBe(1)
+  })

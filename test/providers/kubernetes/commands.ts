@@ -6,6 +6,7 @@ import { loadCredentials } from '../../../src/providers/kubernetes/credentials.t
 import { execIn } from '../../../src/providers/kubernetes/exec.ts'
 import { boxAt } from '../../cli/boxes/box.ts'
 import { supportsDailyUse } from '../../cli/boxes/daily.ts'
+import { leavesNoWrapper } from '../../cli/boxes/output.ts'
 import { endsCommands } from '../../cli/boxes/parallel.ts'
 import { passesVariablesAndDownloads, syncs } from '../../cli/boxes/transfer.ts'
 import { behavesAsWithoutRun } from '../../cli/boxes/transparency.ts'
@@ -68,6 +69,7 @@ export const runsCommands = (cluster) => {
     syncs(() => w.box)
     supportsDailyUse(() => w.box)
     endsCommands(() => w.box)
+    leavesNoWrapper(() => w.box)
     if (tools !== 'busybox') return
 
     it('ends a command that ignores SIGPIPE when its reader has left', async () => {

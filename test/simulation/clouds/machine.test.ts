@@ -68,6 +68,12 @@ eachStore('choosing a machine', (open) => {
       await expect(request(one, { fleet: 'ci', machine: { type: 'small' } })).rejects.toThrow(/determines its machines/)
     })
 
+    it('refuses a workdir', async () => {
+      const { one } = await watched()
+      const creating = createFleet(one.engine.context, root, { name: 'ci', size: 1, machine: { workdir: '/app' } })
+      await expect(creating).rejects.toThrow('a fleet cannot have a workdir')
+    })
+
     it('limits an operator as it does a user', async () => {
       const { one } = await watched()
       const fleet = { name: 'ci', size: 1, machine: { type: 'huge' } }
