@@ -9,6 +9,7 @@ import { addPlaceholder, type Placeholders } from '../model/prune/swarm/encrypte
 import { textOf, type FileResult, type FileTree } from './file-tree.ts'
 import type { Decrypt } from './sops.ts'
 import { parseYaml } from './yaml.ts'
+import { isSpent, type YamlBudget } from './yaml-limits.ts'
 
 export interface Reading {
   tree: FileTree
@@ -19,6 +20,7 @@ export interface Reading {
   decrypt?: Decrypt | undefined
   /** Replaces `tree` for the files that a rendered chart references. */
   chartFiles?: ChartFiles
+  budget?: YamlBudget
   faults: Fault[]
   warnings: Fault[]
   placeholders: Placeholders
@@ -83,7 +85,7 @@ const conceal = <T extends Json>(from: Reading, name: string, value: T, stored: 
 
 /** A parser's message could quote plain text, so it is not passed on. */
 const encryptedValues = (from: Reading, { path, encrypted }: File, text: string): Document | null => {
-  const [plain, stored] = [text, encrypted ?? ''].map((one) => parseYaml(path, one, 'verbatim'))
+  const [plain, stored] = [text, encrypted ?? ''].map((one) => parseYaml(path, one, 'verbatim', from.budget))
   if (!plain?.ok || !isMap(plain.document.value)) {
     from.faults.push(faultOf(path, 'the decrypted file is not a YAML mapping', 'Write one NAME: value per line'))
     return null
@@ -105,11 +107,12 @@ export const readDocuments = async (from: Reading, role: 'compose' | 'values'): 
       if (document) documents.push(document)
       continue
     }
-    const parsed = parseYaml(path, text, role === 'values' ? 'verbatim' : 'compose')
+    const parsed = parseYaml(path, text, role === 'values' ? 'verbatim' : 'compose', from.budget)
     if (parsed.ok) {
       documents.push(parsed.document)
       from.warnings.push(...parsed.warnings)
     } else from.faults.push(...parsed.faults)
+    if (isSpent(from.budget)) break
   }
   return documents
 }

@@ -22,7 +22,7 @@ import { mergeValues } from '../model/prune/values.ts'
 import { renderChart, type Charts } from './chart/index.ts'
 import { readDocuments, readEnvFile, readReferenced, type Reading } from './release-files.ts'
 
-export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'releaseFile' | 'decrypt'> {
+export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'releaseFile' | 'decrypt' | 'budget'> {
   /** Null: objects carry the release's name only. */
   stamp: Stamp | null
   /** Null if the application's `allow` lists are unknown here, in which case they are not checked. */

@@ -9,6 +9,7 @@ import type { Charts } from './chart/index.ts'
 import type { FileTree } from './file-tree.ts'
 import { renderRelease } from './render-release.ts'
 import type { Decrypt } from './sops.ts'
+import { isSpent, yamlBudget } from './yaml-limits.ts'
 
 export interface RenderedRelease {
   entry: ReleaseEntry
@@ -38,10 +39,12 @@ export const renderReleases = async ({
 }: RenderReleasesInput): Promise<{ rendered: RenderedRelease[]; faults: Fault[] }> => {
   const faults: Fault[] = []
   const rendered: RenderedRelease[] = []
+  const budget = yamlBudget()
   for (const entry of releases) {
-    const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile, charts, decrypt })
+    const result = await renderRelease({ tree, release: entry, stamp: null, allow, releaseFile, charts, decrypt, budget })
     if (result.ok) rendered.push({ entry, objects: result.objects, warnings: result.warnings })
     else faults.push(...result.faults)
+    if (!result.ok && isSpent(budget)) break
   }
   for (const { kind, name, first, second } of collisions(rendered.map((one) => one.objects))) {
     const index = releases.find((one) => one.name === second)?.index ?? 0

@@ -2,10 +2,11 @@
  * The YAML reader for configuration, app sets, values and Compose files. It reads as `docker stack deploy` does (`0440` is octal, `<<`
  * merges), but is strict: one document, no duplicate keys, no tags, and limits on size, depth and aliases.
  */
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Node, type Pair, type Scalar, type Tags } from 'yaml'
+import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, type Pair, type Scalar, type Tags } from 'yaml'
 import { oddSpace, oddSpaceIn } from '../lib/text.ts'
 import type { Document, Json, JsonMap, Path } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
+import { mostFaults, parseBounded, spend, yamlBudget, YamlLimitError, type YamlBudget } from './yaml-limits.ts'
 
 export type ParseResult = { ok: true; document: Document; warnings: Fault[] } | { ok: false; faults: Fault[] }
 
@@ -20,13 +21,11 @@ export type ParseResult = { ok: true; document: Document; warnings: Fault[] } | 
 export type Scalars = 'strict' | 'compose' | 'chart' | 'verbatim' | 'settings'
 
 const longestFileBytes = 4 * 1024 * 1024
-const mostAliases = 100
-const mostValues = 4_000_000
 const deepest = 100
 const tooDeep = `nested too deeply (the limit is ${deepest} levels)`
 
 /** `file` is the name used in errors. An empty file is null. */
-export const parseYaml = (file: string, source: string, scalars: Scalars = 'strict'): ParseResult => {
+export const parseYaml = (file: string, source: string, scalars: Scalars = 'strict', budget: YamlBudget = yamlBudget()): ParseResult => {
   if (Buffer.byteLength(source) > longestFileBytes) {
     return {
       ok: false,
@@ -37,8 +36,10 @@ export const parseYaml = (file: string, source: string, scalars: Scalars = 'stri
   }
   if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, `the file is ${tooDeep}`)] }
   try {
-    return parse(file, source.replaceAll(/\r\n?/g, '\n'), scalars)
+    spend(budget, 0, source.length)
+    return parse(file, source.replaceAll(/\r\n?/g, '\n'), scalars, budget)
   } catch (error) {
+    if (error instanceof YamlLimitError) return { ok: false, faults: [faultOf(file, error.message, 'Make the file smaller')] }
     // The parser is recursive, so extreme nesting overflows the stack.
     const why = error instanceof RangeError ? `the file is ${tooDeep}` : error instanceof Error ? error.message : 'unknown'
     return { ok: false, faults: [faultOf(file, `invalid YAML: ${why}`)] }
@@ -52,14 +53,14 @@ export const parseYaml = (file: string, source: string, scalars: Scalars = 'stri
 export const findMapping = (source: string, key: string): { value: JsonMap; start: number; end: number } | null => {
   if (Buffer.byteLength(source) > longestFileBytes || opensTooMuch(source)) return null
   try {
-    const parsed = parseDocument(source, { uniqueKeys: false, prettyErrors: false })
+    const parsed = parseBounded(source, { uniqueKeys: false })
     if (parsed.errors.length > 0 || !isMap(parsed.contents)) return null
     const [pair, second] = parsed.contents.items.filter((one) => isScalar(one.key) && one.key.value === key)
     const node = pair?.value
     if (second !== undefined || !isMap(node)) return null
-    return { value: node.toJS(parsed, { maxAliasCount: mostAliases }) as JsonMap, start: node.range[0], end: node.range[1] }
+    return { value: node.toJS(parsed, { maxAliasCount: 0 }) as JsonMap, start: node.range[0], end: node.range[1] }
   } catch {
-    // Too many aliases, or too deep for the parser.
+    // An alias in the mapping, or a file beyond the limits.
     return null
   }
 }
@@ -95,18 +96,20 @@ const spaceFault = (spot: Spot, text: string): Fault =>
     'Replace it with an ordinary space, or quote the text',
   )
 
-const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
+const parse = (file: string, source: string, scalars: Scalars, budget: YamlBudget): ParseResult => {
   const lines = new LineCounter()
-  const parsed = parseDocument(source, {
-    version: '1.1',
-    customTags: plainTags,
-    intAsBigInt: scalars === 'chart',
-    lineCounter: lines,
-    prettyErrors: false,
-    // Duplicate keys are found in the walk, because the parser's check is quadratic.
-    uniqueKeys: false,
-    strict: true,
-  })
+  const parsed = parseBounded(
+    source,
+    {
+      version: '1.1',
+      customTags: plainTags,
+      intAsBigInt: scalars === 'chart',
+      // Duplicate keys are found in the walk, because the parser's check is quadratic.
+      uniqueKeys: false,
+      strict: true,
+    },
+    lines,
+  )
   const spot = (offset: number): Spot => {
     const { line, col } = lines.linePos(offset)
     return { file, line: Math.max(1, line), column: Math.max(1, col) }
@@ -123,23 +126,12 @@ const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
   })
   if (space) faults.unshift(spaceFault(spot(space.index), space[0]))
   if (faults.length > 0) return { ok: false, faults }
-  const spots = new Map<string, { key: number; value: number }>()
+  const spots: Walk['spots'] = new Map()
   const warnings: Fault[] = []
-  const to: Walk = { source, spots, spot, faults, warnings, scalars, anchors: new Map(), values: 0 }
-  walk(parsed.contents, [], to)
-  if (faults.length > 0) return { ok: false, faults }
-  const overLimit = (limit: string): ParseResult => ({
-    ok: false,
-    faults: [faultOf(file, `aliases (*name) expand this file beyond the limit of ${limit}`, 'Inline the values, or use fewer aliases')],
-  })
-  if (to.values > mostValues) return overLimit(`${mostValues / 1e6} million values`)
-  let value: Json
-  try {
-    value = parsed.toJS({ maxAliasCount: mostAliases }) as Json
-  } catch (error) {
-    if (!(error instanceof ReferenceError)) throw error
-    return overLimit(`${mostAliases} copies of an anchor`)
-  }
+  walk(parsed.contents, [], { source, spots, spot, faults, warnings, scalars, anchors: new Map(), budget })
+  if (faults.length > 0) return { ok: false, faults: faults.slice(0, mostFaults) }
+  // The walk has bounded the expansion. The library's own check of it takes quadratic time.
+  const value = parsed.toJS({ maxAliasCount: -1 }) as Json
   const spotOf: Document['spotOf'] = (path, of = 'value') => {
     for (let length = path.length; length >= 0; length -= 1) {
       const found = spots.get(JSON.stringify(path.slice(0, length)))
@@ -148,15 +140,14 @@ const parse = (file: string, source: string, scalars: Scalars): ParseResult => {
     }
     return { file, line: 1, column: 1 }
   }
-  return { ok: true, document: { file, value: value ?? null, spotOf }, warnings }
+  return { ok: true, document: { file, value: value ?? null, spotOf }, warnings: warnings.slice(0, mostFaults) }
 }
 
 interface Walk {
   source: string
-  /** The number of values in each anchor; null while the walk is inside it. */
-  anchors: Map<string, number | null>
-  /** The number of values so far, with aliases expanded. */
-  values: number
+  /** What each anchor cost; null while the walk is inside it. */
+  anchors: Map<string, YamlBudget | null>
+  budget: YamlBudget
   spots: Map<string, { key: number; value: number }>
   spot: (offset: number) => Spot
   faults: Fault[]
@@ -167,17 +158,19 @@ interface Walk {
 const startOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 0
 
 const walk = (node: unknown, path: Path, to: Walk): void => {
-  if (!to.spots.has(JSON.stringify(path))) to.spots.set(JSON.stringify(path), { key: startOf(node), value: startOf(node) })
+  const place = JSON.stringify(path)
   const anchor = (node as Node | null)?.anchor
-  const before = to.values
-  to.values += 1
+  const { values, characters } = to.budget
+  // Positions and messages repeat a value's keys, so those count for every value.
+  spend(to.budget, 1, place.length + (isScalar(node) ? (node.source?.length ?? 0) : 0))
+  if (!to.spots.has(place)) to.spots.set(place, { key: startOf(node), value: startOf(node) })
   if (anchor) to.anchors.set(anchor, null)
   if (path.length > deepest) {
     to.faults.push(faultAt(to.spot(startOf(node)), `this value is ${tooDeep}`))
   } else if (isAlias(node)) {
     const size = to.anchors.get(node.source)
     const problem = size === null ? 'this alias is inside its own anchor' : 'this alias (*name) has no anchor (&name) before it'
-    if (typeof size === 'number') to.values = Math.min(to.values + size, mostValues + 1)
+    if (size) spend(to.budget, size.values, size.characters + size.values * place.length)
     else to.faults.push(faultAt(to.spot(startOf(node)), problem, 'Correct the alias, or quote the value'))
   } else if (isMap(node)) {
     const seen = new Set<string>()
@@ -203,7 +196,7 @@ const walk = (node: unknown, path: Path, to: Walk): void => {
         ),
       )
   }
-  if (anchor) to.anchors.set(anchor, to.values - before)
+  if (anchor) to.anchors.set(anchor, { values: values - to.budget.values, characters: characters - to.budget.characters })
 }
 
 /** Warns of a Unicode space where YAML syntax has an ordinary one. It is an error where the text cannot be meant as a value. */
@@ -241,7 +234,7 @@ const walkPair = (pair: Pair, path: Path, seen: Set<string>, to: Walk): void => 
   if (key.value === '<<' || typeof key.value === 'symbol') return walk(pair.value, [...path, '<<'], to)
   keepText(key, to.scalars)
   if (to.scalars === 'chart' && typeof key.value !== 'string') key.value = key.source
-  if (key.anchor) to.anchors.set(key.anchor, 1)
+  if (key.anchor) to.anchors.set(key.anchor, { values: 1, characters: key.source?.length ?? 0 })
   // An empty key names the default Swarm.
   if (to.scalars === 'settings') key.value ??= ''
   if (typeof key.value !== 'string')

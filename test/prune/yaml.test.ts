@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { parseBounded } from '../../src/prune/yaml-limits.ts'
+import { parseYaml } from '../../src/prune/yaml.ts'
 import { mentions } from '../support/mentions.ts'
 import { faultsOf, parsed } from '../support/releases.ts'
 
@@ -44,6 +46,26 @@ describe('YAML of applications', () => {
     for (const open of ['[', '{', '- ', '? ']) expect(faultsOf(open.repeat(100_000))[0], open).toMatch(/nested too deeply/)
     expect(faultsOf(`a: ${'['.repeat(200)}${']'.repeat(200)}`)[0]).toMatch(/nested too deeply/)
     expect(faultsOf('a: &a [1]\nb: *a\nc: *a\n')).toEqual([])
+  })
+
+  it.each([
+    ['values', () => `[${'0,'.repeat(1_900_000)}0]`, 'YAML tokens'],
+    ['lines', () => `a: |\n${'\n'.repeat(600_000)} b`, 'YAML tokens'],
+    ['anchors', () => `[${'&a 0,'.repeat(10_001)}]`, 'anchors and aliases'],
+    ['copies of a long string', () => `[&a ${'x'.repeat(1e6)}${',*a'.repeat(40)}]`, 'million characters'],
+    ['values under a long key', () => `? ${'x'.repeat(1e6)}\n: [${'0,'.repeat(40)}]`, 'million characters'],
+  ])('refuses too many %s', (_, text, limit) => {
+    expect(faultsOf(text())).toEqual([mentions(limit)])
+  })
+
+  it('counts the files that share a budget together', () => {
+    const budget = { values: 5, characters: 1000 }
+    expect(['a', 'b'].map((file) => parseYaml(file, '[1, 2]', 'strict', budget).ok)).toEqual([true, false])
+  })
+
+  it('keeps few of a flood of syntax errors', () => {
+    for (const text of [`"${'\\q'.repeat(1000)}"`, `a: 1\n${']'.repeat(1000)}`])
+      expect(parseBounded(text, {}).errors.length).toBeLessThan(110)
   })
 
   it('parses a mapping with very many keys in less than quadratic time', () => {

@@ -85,16 +85,29 @@ export interface InterpolationProblem {
   fix: string | null
 }
 
+/** A short file can repeat a long value many times. */
+const mostAddedCharacters = 4_000_000
+
 /** Substitutes variables in every string, and converts the result where Compose expects a number or a boolean. */
 export const interpolate = (value: Json, values: Values): { value: Json; problems: InterpolationProblem[] } => {
   const problems: InterpolationProblem[] = []
+  let added = 0
   const go = (one: Json, path: Path): Json => {
     if (Array.isArray(one)) return one.map((item, index) => go(item, [...path, index]))
     if (isMap(one)) return Object.fromEntries(Object.entries(one).map(([key, item]) => [key, go(item, [...path, key])]))
-    if (typeof one !== 'string' || !one.includes('$')) return one
+    if (typeof one !== 'string' || !one.includes('$') || added > mostAddedCharacters) return one
     const done = substitute(one, values)
     if (!done.ok) {
       problems.push({ path, message: done.message, fix: done.fix })
+      return one
+    }
+    added += done.text.length - one.length
+    if (added > mostAddedCharacters) {
+      problems.push({
+        path,
+        message: `variables add more than ${mostAddedCharacters / 1e6} million characters to this file`,
+        fix: 'Put long text in a config',
+      })
       return one
     }
     const cast = done.text === one ? undefined : castAt(path)

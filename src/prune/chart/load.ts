@@ -8,12 +8,14 @@ import { faultAt, faultOf, type Fault } from '../../model/prune/fault.ts'
 import { blame, text as textAt } from '../../model/prune/reader.ts'
 import { textOf, type FileTree } from '../file-tree.ts'
 import { parseYaml, type Scalars } from '../yaml.ts'
+import type { YamlBudget } from '../yaml-limits.ts'
 import { mostChartBytes, mostChartFiles } from './archive.ts'
 import { ChartError } from './error.ts'
 
 /** The tree's name is the folder that faults show. */
 export interface Loading {
   tree: FileTree
+  budget?: YamlBudget
   faults: Fault[]
   warnings: Fault[]
 }
@@ -31,8 +33,8 @@ const readText = async (from: Loading, path: string): Promise<Template> => {
 }
 
 /** No document if the text is empty or invalid. */
-export const parseMapping = ({ faults, warnings }: Loading, { file, text }: Template, scalars: Scalars): Document[] => {
-  const parsed = parseYaml(file, text, scalars)
+export const parseMapping = ({ faults, warnings, budget }: Loading, { file, text }: Template, scalars: Scalars): Document[] => {
+  const parsed = parseYaml(file, text, scalars, budget)
   if (!parsed.ok) faults.push(...parsed.faults)
   if (!parsed.ok || parsed.document.value === null) return []
   warnings.push(...parsed.warnings)
