@@ -2,8 +2,9 @@
 import { holdReasons } from '../../model/prune/holds.ts'
 import { rolloutStates } from '../../model/prune/rollout/types.ts'
 import { Type, type TSchema } from 'typebox'
-import { answer, component, flag, oneOf, orNull, ref, text, textOrNull, time, timeOrNull, whole, wholeOrNull } from './kinds.ts'
+import { answer, component, flag, may, oneOf, orNull, ref, text, textOrNull, time, timeOrNull, whole, wholeOrNull } from './kinds.ts'
 import { pruneSweep } from './prune-sweeps.ts'
+import { roles } from '../../model/prune/role.ts'
 
 export const syncs = ['synced', 'out-of-sync', 'unknown'] as const
 export const healths = ['healthy', 'progressing', 'degraded', 'missing', 'unknown'] as const
@@ -159,7 +160,15 @@ const Rollout = component(
   {
     ...rolloutState(),
     workedAt: timeOrNull(),
-    services: Type.Array(Type.Object({ release: text(), service: text(), ...rolloutState() })),
+    services: Type.Array(
+      Type.Object({
+        release: text(),
+        service: text(),
+        ...rolloutState(),
+        role: may(oneOf(roles)),
+        blocksVolumes: may(flag({ description: 'It may be an unfinished migration, so prune deletes no volume.' })),
+      }),
+    ),
   },
   'Whether the commit has worked: every declared service has run its spec for the grace period without a failure, or has completed.',
 )

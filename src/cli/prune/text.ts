@@ -2,6 +2,7 @@
 import { counted } from '../../lib/counted.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { faultLine, type Fault } from '../../model/prune/fault.ts'
+import { volumeWait } from '../../model/prune/sweep/ordering.ts'
 import { rolloutFailure } from '../../model/prune/rollout/failure.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
 import type { ApplicationView, AppSetView, LeftoversView, PruneStatusView, SwarmView } from '../../prune/wire.ts'
@@ -182,6 +183,7 @@ export const describeApplication = (cli: Cli, one: ApplicationView): string => {
     ['health', healthText(one)],
     ['drift', one.drift],
     ['rollout', [rolloutIn(one)?.state, rolloutIn(one)?.why].filter(Boolean).join(': ') || null],
+    ['volume prune', policy.pruneVolumes ? volumeWait(one.name, rolloutIn(one)?.services ?? []) : null],
     ['swarm', `${swarmText(one.swarm)}${one.clusterId === null ? '' : ` (${one.clusterId})`}`],
     [
       'source',

@@ -17,7 +17,7 @@ import { requestedRemovals, type RequestedRemovals } from './resolve.ts'
 import { evidenceIn, evidenceOf } from './record-fields.ts'
 import { chainedRecords } from './verify-chain.ts'
 import { receiptOf } from './removal.ts'
-import { pruneRemovalsNamed } from '../../store/prune/removals.ts'
+import { pruneRemovalsNamed, pruneRemovalsOfObject } from '../../store/prune/removals.ts'
 import { prunedReceipt } from './pruned.ts'
 
 /** The most removals in one receipt. Others can be requested by id. */
@@ -104,8 +104,10 @@ export const readReceipt = async (context: Pick<EngineContext, 'store'>, actor: 
   return context.store.read(async (session) => {
     const asked = await requestedRemovals(session, actor, key, now)
     const pruned: ReceiptView['removals'] = []
-    if (!asked && actor.project === null)
-      for (const one of await pruneRemovalsNamed(session, key)) pruned.push(await prunedReceipt(session, one))
+    if (!asked && actor.project === null) {
+      const named = await pruneRemovalsNamed(session, key)
+      for (const one of named.length > 0 ? named : await pruneRemovalsOfObject(session, key)) pruned.push(await prunedReceipt(session, one))
+    }
     if (pruned.length > 0)
       return {
         key,

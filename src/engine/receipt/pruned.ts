@@ -91,6 +91,8 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
       ...(member.gone && !proofs.some(isOf) ? [`the verification record for the ${objectText(member)} is missing`] : []),
     ]
   })
+  // Volumes are found node by node, so only the calls name them. They come first, because a short receipt shows few resources.
+  const volumes = new Map(calls.flatMap(({ resource }) => (resource.kind === 'volume' ? [[resource.immutableID, resource] as const] : [])))
   return {
     removalID: id,
     state: states[state],
@@ -114,7 +116,10 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
     causeText: ruleTexts[body.rule],
     orderedBy: body.approval?.by ?? systemActor,
     orderedAt: iso(removal.openedAt),
-    resources: body.members.map((one) => ({ location: clusterId, kind: one.kind, nativeID: one.name, immutableID: one.id })),
+    resources: [
+      ...volumes.values(),
+      ...body.members.map((one) => ({ location: clusterId, kind: one.kind, nativeID: one.name, immutableID: one.id })),
+    ],
     found: foundOf(removal),
     calls,
     proofs,

@@ -9,6 +9,7 @@ import type { SwarmKind } from './names.ts'
 import { namespaceLabel, uidLabel } from './swarm/stamp.ts'
 import { specUses } from './sweep/wanted.ts'
 import { isSuperseded } from './swarm/versions.ts'
+import { withoutScheduledRuns } from './role.ts'
 
 export type DriftKind = 'modified' | 'missing' | 'unexpected' | 'rolled-back'
 
@@ -121,7 +122,7 @@ const driftOfService = (
   const declared = manifest?.services.get(name)
   if (declared === undefined) return []
   const { seen, recorded } = comparable(name, one.Spec, declared)
-  const changes = serviceChanges(seen, recorded, networkName)
+  const changes = withoutScheduledRuns(recorded, serviceChanges(seen, recorded, networkName))
   if (changes.length === 0) return []
   // Drift reads from deployed to live, the reverse of a plan.
   const turned = changes.map(({ field, from, to }) => ({ field, from: to, to: from }))

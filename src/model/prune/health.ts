@@ -1,6 +1,7 @@
 /** The health of a release's services, based only on their tasks. It is independent of whether they match the declaration. */
 import { nameIn, type Listing, type LiveObject, type LiveTask } from './diff/observed.ts'
-import { isMap, valueAt, type Json, type JsonMap } from './document.ts'
+import { isMap, type Json, type JsonMap } from './document.ts'
+import { restartOf, roleLabel, roleOf, type Role } from './role.ts'
 
 /** Ordered from worst to best. */
 export type Health = 'unknown' | 'missing' | 'degraded' | 'progressing' | 'healthy'
@@ -18,15 +19,23 @@ export interface ReleaseHealth {
   services: ServiceHealth[]
 }
 
-/** @param names the Swarm names of the services that the release declares */
-export const healthOf = (names: readonly string[], services: Listing<LiveObject>, tasks: Listing<LiveTask>): ReleaseHealth => {
+/**
+ * @param names the Swarm names of the services that the release declares
+ * @param servers those of them that earlier checks showed to be servers
+ */
+export const healthOf = (
+  names: readonly string[],
+  services: Listing<LiveObject>,
+  tasks: Listing<LiveTask>,
+  servers: readonly string[] = [],
+): ReleaseHealth => {
   const of = names.map((service): ServiceHealth => {
     if (!services.ok) return { service, health: 'unknown', why: `the services could not be listed: ${services.why}` }
     const live = services.list.find(({ Spec }) => nameIn(Spec) === service)
     if (live === undefined) return { service, health: 'missing', why: 'not found' }
     if (!tasks.ok) return { service, health: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
     const own = tasks.list.filter((one) => one.serviceId === live.ID)
-    const { health, why } = summarizeTasks(live, own)
+    const { health, why } = summarizeTasks(live, own, roleOf(live.Spec, { ranUntilReplaced: servers.includes(service) }))
     return { service, health, why }
   })
   return { health: worst(of.map((one) => one.health)), services: of }
@@ -46,24 +55,16 @@ const failed: ReadonlySet<string> = new Set(['failed', 'rejected', 'orphaned'])
 const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {})
 const countOf = (value: Json | undefined, otherwise: number): number => (typeof value === 'number' ? value : otherwise)
 
-/** Servers commonly declare restart delays up to this long, in ns. */
-const longestServerDelay = 10e9
-
-/** Whether an exit with status 0 is a success: for good (`once`), until the next run (`periodic`), or not at all (`never`). */
-export const endingOf = (spec: JsonMap): 'job' | 'once' | 'periodic' | 'never' => {
-  const mode = mapOf(spec['Mode'])
-  if (isMap(mode['ReplicatedJob']) || isMap(mode['GlobalJob'])) return 'job'
-  const { Condition: condition, Delay: delay } = mapOf(valueAt(spec, ['TaskTemplate', 'RestartPolicy']))
-  if (condition === 'none' || condition === 'on-failure') return 'once'
-  return countOf(delay, 0) > longestServerDelay ? 'periodic' : 'never'
-}
+export const cleanExitText = `a task exited with status 0, but the service counts as a server; if it is meant to end, add ${roleLabel}: task to its deploy.labels`
 
 /** The tasks of a service's live spec at one moment. */
 export interface TaskSummary extends HealthResult {
   running: LiveTask[]
   /** Oldest first. */
   failures: LiveTask[]
-  /** It is meant to end, and the last run of every replica succeeded. */
+  /** The tasks that exited with status 0. */
+  exits: LiveTask[]
+  /** It is not a server, and the last run of every replica succeeded. */
   completed: boolean
   /** Swarm paused the update before it reached every replica. */
   halted: boolean
@@ -72,26 +73,27 @@ export interface TaskSummary extends HealthResult {
 const isUp = (one: LiveTask): boolean => one.state === 'running' && one.desiredState === 'running'
 const lastOfEachPlace = (tasks: readonly LiveTask[]): LiveTask[] => [...new Map(tasks.map((one) => [placeOf(one), one])).values()]
 
-export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[]): TaskSummary => {
+export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[], role: Role): TaskSummary => {
   const mode = mapOf(service.Spec['Mode'])
-  const ending = endingOf(service.Spec)
+  const restart = restartOf(service.Spec)
   const tasks = listed.toSorted((a, b) => a.createdMs - b.createdMs)
   const template = templateText(mapOf(service.Spec['TaskTemplate']))
   // Tasks of an earlier template keep running during an update and do not count.
   const current = tasks.filter((one) => templateText(one.spec) === template)
   const running = current.filter(isUp)
   const failures = current.filter((one) => failed.has(one.state))
-  if (ending === 'job') {
+  const exits = current.filter((one) => one.state === 'complete')
+  if (restart === 'job') {
     const job = healthOfJob(mode, current)
-    return { ...job, running, failures, completed: job.health === 'healthy' && current.length > 0, halted: false }
+    return { ...job, running, failures, exits, completed: job.health === 'healthy' && current.length > 0, halted: false }
   }
   // The next run of a periodic service already exists as a task while it waits.
-  const runs = ending === 'periodic' ? tasks.filter((one) => one.state === 'complete' || failed.has(one.state)) : tasks
-  const done = ending === 'never' ? [] : lastOfEachPlace(runs).filter((one) => one.state === 'complete' && current.includes(one))
+  const runs = restart !== 'never' ? tasks.filter((one) => one.state === 'complete' || failed.has(one.state)) : tasks
+  const done = role === 'server' ? [] : lastOfEachPlace(runs).filter((one) => one.state === 'complete' && current.includes(one))
   const healthyPlaces = new Set([...running, ...done].map(placeOf))
   const places = isMap(mode['Global']) ? nodesOf(tasks, current, healthyPlaces) : countOf(mapOf(mode['Replicated'])['Replicas'], 1)
   const outdated = tasks.filter((one) => isUp(one) && !current.includes(one))
-  const summary = { running, failures, completed: false, halted: false }
+  const summary = { running, failures, exits, completed: false, halted: false }
   if (healthyPlaces.size >= places) {
     if (outdated.length > 0) return { ...summary, health: 'progressing', why: 'tasks of an earlier spec are still running' }
     // With `start-first`, a task outlives a change of placement or ports until its replacement finds a node.
@@ -107,6 +109,12 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[])
     return { ...summary, health: 'degraded', why, halted: true }
   }
   const lacking = current.filter((one) => !healthyPlaces.has(placeOf(one)))
+  if (
+    role === 'server' &&
+    restart !== 'prompt' &&
+    lastOfEachPlace(lacking.filter((one) => runs.includes(one))).some((one) => exits.includes(one))
+  )
+    return { ...summary, health: 'degraded', why: `${missing}; ${cleanExitText}` }
   return { ...summary, ...healthOfLacking(missing, lacking) }
 }
 
@@ -153,7 +161,7 @@ const healthOfJob = (mode: JsonMap, tasks: readonly LiveTask[]): HealthResult =>
  * Equal for a task and the template that it was created from. Only the service's template has `Runtime`, and Swarm keeps a task if only
  * the placement changed.
  */
-const templateText = (template: JsonMap): string => {
+export const templateText = (template: JsonMap): string => {
   const { Runtime: _, Placement: __, ...rest } = template
   const text = templateTexts.get(template) ?? textOf(rest)
   templateTexts.set(template, text)

@@ -16,7 +16,7 @@ export interface DeclaredFrom {
  * - `never-planned`: it has no successful plan; a failed attempt does not count.
  * - `changed`: its app set entry changed since its last plan.
  * - `moved`: its destination Swarm changed since its last plan.
- * - `unresolved`: its revision was not resolved to a commit by the latest reconciliation, or by this process yet.
+ * - `unresolved`: its revision was not resolved to a commit by the latest reconciliation, or this process has not rendered it.
  * - `new-commit`: its revision points to a different commit than at its last plan.
  */
 export const holdReasons = ['leaving', 'never-planned', 'changed', 'moved', 'unresolved', 'new-commit'] as const
@@ -41,12 +41,15 @@ export interface ApplicationFacts {
   resolved: string | null
   /** This process has not reconciled it yet. */
   starting?: boolean
+  /** This process has not rendered its current declarations. A stored plan names releases, but not the objects that they use. */
+  unread?: boolean
   /** The releases in its last successful plan. */
   declared: readonly string[] | null
   declaredFrom: DeclaredFrom | null
 }
 
 export const startingText = 'its first reconciliation since the controller started has not finished'
+export const unreadText = 'its declarations could not be read'
 
 const whys: Readonly<Record<HoldReason, string>> = {
   leaving: 'it left the app set and still has operations in progress',
@@ -71,10 +74,16 @@ export const planChange = (
   return from.commit === now.commit ? null : 'new-commit'
 }
 
-const reasonOf = ({ state, clusterId, specHash, resolved, declared, declaredFrom }: ApplicationFacts): HoldReason | null => {
+const reasonOf = ({ state, clusterId, specHash, resolved, declared, declaredFrom, unread }: ApplicationFacts): HoldReason | null => {
   if (state === 'draining') return 'leaving'
   if (state === 'waiting' || declared === null || declaredFrom === null) return 'never-planned'
-  return planChange(declaredFrom, { clusterId, specHash, commit: resolved })
+  return planChange(declaredFrom, { clusterId, specHash, commit: resolved }) ?? (unread ? 'unresolved' : null)
+}
+
+const whyBlocked = ({ starting, resolved }: ApplicationFacts, reason: HoldReason): string => {
+  if (reason !== 'unresolved') return whys[reason]
+  if (starting) return startingText
+  return resolved === null ? whys[reason] : unreadText
 }
 
 /** What blocks a sweep and what it must spare, from one snapshot of all applications. */
@@ -89,8 +98,8 @@ export const pruneBlocksOf = (applications: readonly ApplicationFacts[]): PruneB
   const each = applications.map((one) => ({ one, reason: reasonOf(one) }))
   return {
     blockedBy: each
-      .flatMap(({ one: { application, clusterId, starting }, reason }) =>
-        reason === null ? [] : [{ application, reason, clusterId, why: starting && reason === 'unresolved' ? startingText : whys[reason] }],
+      .flatMap(({ one, reason }) =>
+        reason === null ? [] : [{ application: one.application, reason, clusterId: one.clusterId, why: whyBlocked(one, reason) }],
       )
       .toSorted((a, b) => (a.application < b.application ? -1 : 1)),
     desired: each.map(({ one: { application, clusterId, declared }, reason }) => ({

@@ -1,7 +1,7 @@
 /** The barrier between waves: waits until the releases have worked, or reports that they will not. */
 import { tasksByService } from '../../model/prune/diff/by-release.ts'
 import { rolloutOf } from '../../model/prune/rollout/index.ts'
-import { monitorMs } from '../../model/prune/rollout/service.ts'
+import { monitorMs } from '../../model/prune/rollout/history.ts'
 import type { RolloutHistory, RolloutInput, RolloutRelease } from '../../model/prune/rollout/types.ts'
 import type { Swarm } from '../../providers/swarm/index.ts'
 import { observeNetworks, observeServices } from './observe.ts'

@@ -48,6 +48,8 @@ const entryIn = (index: Json, { repository, name, version }: RepositoryChart): {
 
 export const createChartRepositories = (options: ChartRepositoriesOptions): ChartRepositories => {
   const archives = createCache<Buffer>(64 * 1024 * 1024)
+  /** The index entries of the versions whose digest was verified. */
+  const verified = new Map<string, { digest: string; hasDigest: boolean }>()
 
   const readIndex = async (repository: string, signal: AbortSignal): Promise<Json> => {
     const url = new URL(`${repository}/index.yaml`)
@@ -62,8 +64,16 @@ export const createChartRepositories = (options: ChartRepositoriesOptions): Char
     return async (chart) => {
       const index = indexes.get(chart.repository) ?? readIndex(chart.repository, signal)
       indexes.set(chart.repository, index)
-      const entry = entryIn(await index, chart)
-      const packed = archives.get(entry.digest) ?? (await download(entry.url, mostArchiveMebibytes, options, signal))
+      const key = JSON.stringify([chart.repository, chart.name, chart.version])
+      const known = verified.get(key)
+      const cached = known && archives.get(known.digest)
+      const listed = cached === undefined ? await index : await index.catch(() => null)
+      // A pinned archive cannot change, so it needs no repository.
+      if (listed === null && known && cached)
+        return { tree: await unpackChart(`${chart.name}-${chart.version}`, cached), hasDigest: known.hasDigest }
+      const entry = entryIn(listed, chart)
+      const packed =
+        (entry.digest === '' ? cached : archives.get(entry.digest)) ?? (await download(entry.url, mostArchiveMebibytes, options, signal))
       const digest = hash('sha256', packed)
       if (entry.digest !== '' && entry.digest !== digest)
         throw new ChartError(
@@ -78,6 +88,7 @@ export const createChartRepositories = (options: ChartRepositoriesOptions): Char
           `its digest changed from ${recorded} to ${digest} since it was first downloaded`,
           'Use another version, or review the archive and commit it to git',
         )
+      verified.set(key, { digest, hasDigest: entry.digest !== '' })
       return { tree, hasDigest: entry.digest !== '' }
     }
   }

@@ -9,9 +9,10 @@ import type { Entry } from './entry.ts'
 import type { Leader } from './leader.ts'
 import { planApplication, type PlannedApplication } from './plan.ts'
 import type { Rendered } from './render.ts'
-import { checkRollout } from './rollout.ts'
+import { checkRollout, withServerHealth } from './rollout.ts'
 import type { Snapshot } from './snapshots.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
+import { noteDropped } from './succession.ts'
 
 export interface PlanContext {
   loop: LoopContext
@@ -38,6 +39,7 @@ export const plannerFor =
   async (rendered, reading) => {
     const { loop, swarms, leader, reach } = context
     const [now, snapshot] = await Promise.all([loop.store.now(), reading])
+    const others = context.declared()
     const planned = await planWithOldVolumes(
       (oldVolumes) =>
         planApplication(application, rendered, snapshot, {
@@ -54,6 +56,8 @@ export const plannerFor =
         return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
       },
     )
+    if (snapshot.records.kind === 'read')
+      noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others })
     checkRollout(entry, planned, snapshot, now, context.graceMs)
-    return { ...planned, plannedAt: now }
+    return { ...withServerHealth(planned, entry, snapshot), plannedAt: now }
   }

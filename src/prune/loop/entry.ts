@@ -56,6 +56,8 @@ export interface Entry {
   rolloutHistory: RolloutHistory
   /** The releases that `rollout` is about; null until this process has a complete plan. */
   rolloutReleases: readonly RolloutRelease[] | null
+  /** The names and aliases of the deployed objects that it no longer declares. */
+  dropped: readonly string[]
   /** Consecutive reconciliations that could not reach git or the Swarm. Only these slow the polling. */
   outages: number
   /** Whether this process has finished a reconciliation of it. */
@@ -99,6 +101,9 @@ const nothing: Shown = {
 
 const parsed = <T>(text: string | null): T | null => (text === null ? null : (JSON.parse(text) as T))
 
+export const rolloutHistoryIn = (row: ApplicationRow | undefined): RolloutHistory =>
+  parsed<StoredBody>(row?.body ?? null)?.rolloutHistory ?? noHistory
+
 /** Restores the status that another process, or an earlier run, stored. */
 const shownOf = (row: ApplicationRow): Shown => ({
   ...(JSON.parse(row.body) as StoredBody),
@@ -129,7 +134,8 @@ export const createEntry = (application: Application, row: ApplicationRow | unde
     shown: { ...before, resolved: null, failures: row?.spec_hash === hash ? before.failures : 0 },
     rendered: null,
     rollout: unknownRollout,
-    rolloutHistory: parsed<StoredBody>(row?.body ?? null)?.rolloutHistory ?? noHistory,
+    rolloutHistory: rolloutHistoryIn(row),
+    dropped: [],
     rolloutReleases: null,
     outages: 0,
     reconciled: false,
@@ -181,7 +187,7 @@ export const statusOf = ({
 
 /** @param clusterId the id that its destination Swarm now reports; null if that is unreachable */
 export const applicationFactsOf = (
-  { application, specHash: hash, state, shown, reconciled }: Entry,
+  { application, specHash: hash, state, shown, reconciled, rendered }: Entry,
   clusterId: string | null,
 ): ApplicationFacts => ({
   application: application.name,
@@ -191,6 +197,7 @@ export const applicationFactsOf = (
   specHash: hash,
   resolved: shown.resolved,
   starting: !reconciled,
+  unread: rendered?.specHash !== hash || rendered.commit !== shown.resolved,
   declared: shown.declared,
   declaredFrom: shown.declaredFrom,
 })

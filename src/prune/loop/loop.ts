@@ -34,6 +34,7 @@ import { faultLine } from '../../model/prune/fault.ts'
 import type { SweepParts } from '../sweep/context.ts'
 import { createSweeper } from '../sweep/index.ts'
 import type { PruneSweepView } from '../sweep/view-types.ts'
+import { inheritedHistory } from './succession.ts'
 
 const leftoversMs = 60_000
 /** How often the overall status is written when only its timestamps changed. */
@@ -118,7 +119,9 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
       await resolveAgain({ entries, swarms }, sources, clusterId, context)
     },
     recheck(names) {
-      const named = [...entries.values()].filter((one) => names.includes(one.application.name))
+      const named = [...entries.values()].filter((one) =>
+        [one.application.name, ...(one.rolloutHistory.formerNames ?? [])].some((name) => names.includes(name)),
+      )
       return recheckRollouts(named, swarms, context, pruning.graceMs)
     },
     wake(name) {
@@ -189,6 +192,8 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     const stale = [...rows.keys()].filter((name) => !wanted.has(name) && !entries.has(name))
     const added = [...wanted.values()].filter((one) => !entries.has(one.name))
     const fresh = added.map((one) => createEntry(one, rows.get(one.name), now))
+    const leaving = [...rows.values()].filter((row) => !wanted.has(row.application))
+    for (const entry of fresh) if (!rows.has(entry.application.name)) entry.rolloutHistory = inheritedHistory(entry.application, leaving)
     const written = await leader.write(async (tx, holding) => {
       for (const name of stale) await removeApplication(tx, holding, name)
       for (const entry of fresh) await saveApplication(tx, holding, statusOf(entry))

@@ -26,6 +26,7 @@ import type { SwarmPlace, Swarms } from './swarm-place.ts'
 import { about, statusEvents, newlyUnhealthy, synced, syncStarted } from './status-events.ts'
 import { applyWaves, type WavesOutcome } from './waves.ts'
 import type { Sweeper } from '../sweep/index.ts'
+import { noteSteady } from './rollout.ts'
 
 /** A snapshot up to this age is shared. A write always takes its own. */
 const sharedSnapshotMs = 1000
@@ -169,7 +170,7 @@ const apply = async (
   planned: PlannedApplication,
   request: RequestView | null,
   writer: Extract<Awaited<ReturnType<Swarms['writer']>>, { kind: 'may' }>,
-): Promise<{ end: End; outcome: WavesOutcome }> => {
+): Promise<{ end: End; outcome: WavesOutcome; passed: ReadonlySet<string> }> => {
   const { application } = entry
   const { name, syncPolicy } = application
   const actor = { name: request?.by ?? systemActor }
@@ -195,6 +196,7 @@ const apply = async (
       obstacleTo({ clusterId: planned.clusterId, release: one.entry.name }, { members: [], volumeNames: [], createdAt: now }, obstacles) !==
       null,
   )
+  const passed = new Set<string>()
   const outcome = await context.swarms.during(place, () =>
     applyWaves(writer.context, {
       application: name,
@@ -206,6 +208,7 @@ const apply = async (
       exactly: request !== null && request.approve !== null,
       oldVolumes: planned.oldVolumes,
       history: entry.rolloutHistory,
+      passed,
       startedAt: now,
       slots: place.slots,
       time: context.loop.time,
@@ -217,7 +220,7 @@ const apply = async (
     await auditOperator(tx, actor, none, { action: 'application-applied', ...details, outcome: end.outcome, text: end.text })
     if (outcome.kind === 'applied') await appendEvents(tx, [synced(tx, name, planned.commit, outcome.summary, actor.name)])
   })
-  return { end, outcome }
+  return { end, outcome, passed }
 }
 
 const steps = async (context: ReconcileContext, entry: Entry, request: RequestView | null): Promise<{ end: End; synced: boolean }> => {
@@ -307,9 +310,10 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     return { end: { outcome: 'refused', text: before.why, failed: false, held: true, ...first }, synced: false }
   }
   entry.prunesFirstAt = null
-  const { end, outcome } = await apply(context, entry, place, planned, request, writer)
+  const { end, outcome, passed } = await apply(context, entry, place, planned, request, writer)
   // Plan again from the live state, also after a failure.
   const confirmed = await plan(rendered.rendered, place.snapshots.within(0))
+  noteSteady(entry, passed)
   await record(context, entry, { ...entry.shown, ...planShown(specHash, confirmed), waitsForPerson: false })
   if (outcome.kind === 'applied' && confirmed.sync !== 'synced') {
     const text = `${end.text}; changes are still pending after the sync`

@@ -1,5 +1,8 @@
 /** Keeps each application's answer to "has its commit worked?" current. Reconciliations store it, and sweeps check it again. */
 import { tasksByService } from '../../model/prune/diff/by-release.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
+import { healthOf, worst } from '../../model/prune/health.ts'
+import { roleOf } from '../../model/prune/role.ts'
 import { rolloutOf } from '../../model/prune/rollout/index.ts'
 import { unknownRollout, type RolloutInput, type RolloutRelease } from '../../model/prune/rollout/types.ts'
 import { observeServices } from '../apply/observe.ts'
@@ -20,7 +23,12 @@ export const rolloutRelease = ({ objects, planned }: PlannedPart): RolloutReleas
 type Reading = Omit<RolloutInput, 'history' | 'before'>
 
 const update = (entry: Entry, reading: Reading, graceMs: number): void => {
-  const { rollout, history } = rolloutOf({ ...reading, history: entry.rolloutHistory, before: { step: 'prune', graceMs } })
+  const { rollout, history } = rolloutOf({
+    ...reading,
+    dropped: entry.dropped,
+    history: entry.rolloutHistory,
+    before: { step: 'prune', graceMs },
+  })
   entry.rollout = rollout
   entry.rolloutHistory = history
 }
@@ -34,6 +42,26 @@ export const checkRollout = (entry: Entry, planned: PlannedApplication, { observ
   entry.rolloutReleases = planned.sync === 'unknown' || !networks.ok ? null : planned.parts.map(rolloutRelease)
   if (entry.rolloutReleases === null) entry.rollout = unknownRollout
   else update(entry, { releases: entry.rolloutReleases, services, tasksOf, networkName, now }, graceMs)
+}
+
+/** A plan has no history, so it takes a server that only the rollout recognizes for a task that may end. */
+export const withServerHealth = (planned: PlannedApplication, { rollout }: Entry, { observation }: Snapshot): PlannedApplication => {
+  const servers = rollout.services.flatMap((one) => (one.role === 'server' && one.state !== 'worked' ? [one.service] : []))
+  const parts = planned.parts.map((part) => {
+    const { services } = part.objects
+    if (!services.some((one) => servers.includes(one.Name) && roleOf(one as unknown as JsonMap) === 'unknown')) return part
+    const names = services.map((one) => one.Name)
+    return { ...part, planned: { ...part.planned, health: healthOf(names, observation.objects.services, observation.tasks, servers) } }
+  })
+  return { ...planned, parts, health: worst(parts.map((one) => one.planned.health.health)) }
+}
+
+/** Records that these releases passed a wave's barrier. Otherwise only the next reconciliation would find them steady. */
+export const noteSteady = (entry: Entry, passed: ReadonlySet<string>): void => {
+  const releases = (entry.rolloutReleases ?? []).filter((one) => passed.has(one.release))
+  const revisions = new Map(releases.flatMap(({ services, revision }) => services.map((one) => [one.Name, revision])))
+  for (const history of Object.values(entry.rolloutHistory.services))
+    if (history.since !== null) history.steadyRevision = revisions.get(history.lineage?.name ?? '') ?? history.steadyRevision
 }
 
 /** Lists the services and tasks of each destination once. An application whose state changed is reconciled at once, which stores it. */

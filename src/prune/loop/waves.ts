@@ -20,6 +20,8 @@ export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVo
   /** Applies exactly the planned changes, or nothing. */
   exactly: boolean
   history: RolloutHistory
+  /** Receives the names of the releases that pass a barrier. */
+  passed: Set<string>
   /** In ms of the store's clock. */
   startedAt: number
   slots: Slots
@@ -125,12 +127,16 @@ export const applyWaves = async (context: RecordsContext, input: WavesInput): Pr
     const unsettled = behind.filter((part) => progress.written.includes(part) || part.planned.health.health !== 'healthy' || deploys)
     const left = unsettled.filter((part) => part.objects.services.length > 0)
     if (left.length === 0) return undefined
-    const releases = left.map(rolloutRelease).map((one) => ({ ...one, revision: one.revision ?? 'just deployed' }))
+    const releases = left.map((part) => {
+      const release = rolloutRelease(part)
+      return { ...release, revision: release.revision ?? 'just deployed', isWritten: progress.written.includes(part) }
+    })
     const settled = await settle(context.swarm, waiting, releases, history)
     if (settled.kind === 'cancelled') return null
     if (settled.kind !== 'worked')
       return settled.kind === 'failed' ? settled.why : `${settled.why}, after waiting ${policy.timeoutMs / 1000} s`
     history = settled.history
+    for (const { release } of releases) input.passed.add(release)
     return undefined
   }
   let error: string | null = null

@@ -4,6 +4,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
 import { decideContinuation, type ContinuationInput } from '../../model/prune/sweep/continuation.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
+import { outageText } from '../../model/prune/sweep/ordering.ts'
 import { isReversible, objectText, swarmScope, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
 import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -14,7 +15,7 @@ import { Paused, StartOver, blockOn, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { aboutRemoval, noteWanted, save, type Journal } from './journal.ts'
 import { inspect } from './member.ts'
-import { wantedIn } from './signs.ts'
+import { rolloutTerms, wantedIn } from './signs.ts'
 import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remove.ts'
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
@@ -55,11 +56,16 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
       null,
     ...blockOn(removal, body, await loop.store.read((session) => readObstacles(session, now))),
     now: unitNow(survey, body.uid),
+    outage: rolloutTerms(sweep, { application: removal.application, rule: body.rule }).outage,
     others,
   })
   const withdraw = async (why: string): Promise<Reached> => {
     await restore(journal, records, why)
     return { state: 'withdrawn', why }
+  }
+  if (continuation.kind === 'outage') {
+    body.outage = continuation.outage
+    return withdraw(outageText(removal.release, body.outage))
   }
   if (continuation.kind === 'withdraw') return withdraw(continuation.why)
   // Also while the removal waits, because the other release may be gone again when it continues.

@@ -14,6 +14,7 @@ export interface Declaration extends GateApplication {
   /** Its current commit is deployed at its destination. */
   converged: boolean
   rollout: Rollout
+  formerNames: readonly string[]
   /** As they were last rendered. */
   releases: readonly ReleaseObjects[]
 }
@@ -24,13 +25,13 @@ export interface Declarations extends Omit<GateSnapshot, 'overrides'> {
 
 /** @param found the id of its destination Swarm; null if that is unreachable */
 export const declarationOf = (entry: Entry, found: string | null): Declaration => {
-  const { application, clusterId, specHash, resolved, declared, declaredFrom } = applicationFactsOf(entry, found)
+  const { application, clusterId, specHash, resolved, declared, declaredFrom, unread = false } = applicationFactsOf(entry, found)
   const { shown, rendered } = entry
   const policy = entry.application.syncPolicy
   const plan = declared === null || declaredFrom === null ? null : { ...declaredFrom, releases: declared }
   // A running reconciliation may have rendered a commit that it has not planned yet.
   const { commit } = entry.newer ?? (rendered !== null && resolved === plan?.commit ? rendered : { commit: resolved })
-  const gate = { application, clusterId, specHash, commit, plan, starting: !entry.reconciled }
+  const gate = { application, clusterId, specHash, commit, plan, unread, starting: !entry.reconciled }
   const current = rendered !== null && countsAsPlan(gate)
   const synced = current && found !== null && shown.sync === 'synced'
   // `pruneFirst` does not wait for the rollout, but `wait` still delays the objects that are pruned after its apply.
@@ -42,6 +43,7 @@ export const declarationOf = (entry: Entry, found: string | null): Declaration =
     progress,
     converged: synced,
     rollout: entry.rollout,
+    formerNames: entry.rolloutHistory.formerNames ?? [],
     releases: rendered?.releases.map((one) => one.objects) ?? [],
   }
 }
@@ -58,7 +60,9 @@ export const basisOf = ({ applications, ...rest }: Declarations): string =>
       one.plan,
       one.progress,
       one.converged,
+      one.unread,
       one.rollout.state,
+      one.rollout.services.some((service) => service.blocksVolumes),
     ]),
   ])
 

@@ -71,7 +71,7 @@ const noUsers: Users = { services: { ok: true, list: [] }, tasks: { ok: true, li
  */
 export const deleteMember = async (work: Work, member: BoundObject): Promise<DeleteResult> => {
   const { sweep, context, records } = work
-  if (member.kind !== 'record') await requireWorked(work)
+  if (member.kind !== 'record') await requireWorked(work, member.kind)
   // Nothing can use a service or a record.
   const isUsable = member.kind !== 'service' && member.kind !== 'record'
   const users = isUsable ? await observeServices(context.swarm, context.signal) : noUsers

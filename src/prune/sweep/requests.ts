@@ -10,6 +10,7 @@ import type { ApplicationRow } from '../../store/prune/applications.ts'
 import { saveOverride } from '../../store/prune/overrides.ts'
 import { pruneRemovalsNamed, recentPruneRemovals } from '../../store/prune/removals.ts'
 import type { Store } from '../../store/store.ts'
+import { rolloutHistoryIn } from '../loop/entry.ts'
 import type { StatusView } from '../loop/service.ts'
 import { applicationView } from '../loop/views.ts'
 import { removalItem, sparedItem } from './views.ts'
@@ -73,11 +74,16 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
 }
 
 /** The override that would end prune's wait for the application's deployed commit; undefined if prune does not wait for it. */
-const rolloutBlock = (status: StatusView, row: ApplicationRow): Omit<HoldOverride, 'id'> | undefined => {
+const rolloutBlock = async (store: Store, status: StatusView, row: ApplicationRow): Promise<Omit<HoldOverride, 'id'> | undefined> => {
   const { name, sync, rollout, policy } = applicationView(row)
-  const items = status.sweeps.flatMap((one) => one.items)
-  const waits = items.some(({ application, rule }) => application === name && rule !== null && needsRollout(rule, policy))
-  if (!waits || sync !== 'synced' || rollout.state === 'worked') return undefined
+  const dependent = { application: name, policy, formerNames: rolloutHistoryIn(row).formerNames ?? [] }
+  const items = status.sweeps
+    .flatMap((one) => one.items)
+    .filter(({ application, rule }) => application !== null && rule !== null && needsRollout({ application, rule }, dependent))
+  if (items.length === 0 || sync !== 'synced') return undefined
+  const removals = await store.read((session) => Promise.all(items.map((one) => pruneRemovalsNamed(session, one.target))))
+  const hadOutage = removals.flat().some(({ body }) => body.outage?.commit === row.commit_id)
+  if (rollout.state === 'worked' && !hadOutage && !rollout.services.some((one) => one.blocksVolumes)) return undefined
   return { application: name, code: 'not-worked', specHash: row.spec_hash, commit: row.commit_id }
 }
 
@@ -95,7 +101,7 @@ export const overrideBlock = async (
 ): Promise<{ application: string; endsAt: number }> => {
   if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
   const { application } = row
-  const [hold = rolloutBlock(status, row)] = status.sweeps
+  const [hold = await rolloutBlock(store, status, row)] = status.sweeps
     .flatMap((one) => one.heldBy)
     .flatMap((one) => (one.application === application ? (one.overridable ?? []) : []))
   if (hold === undefined)

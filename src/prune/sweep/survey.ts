@@ -15,7 +15,7 @@ import { departed, stampForSweep, type Candidate, type OwnedRelease, type Spared
 import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
 import type { Gate } from '../../model/prune/sweep/gate.ts'
 import { networksLeft, removalOf } from '../../model/prune/sweep/removal-order.ts'
-import { orderingOf } from '../../model/prune/sweep/ordering.ts'
+import { orderingOf, outageText } from '../../model/prune/sweep/ordering.ts'
 import { anonymousVolumesOf } from '../../model/prune/sweep/specs.ts'
 import { beginWalk, byKind, endWalk, isDone, undeclaredIn, walk, walkFolded } from '../../model/prune/sweep/undeclared.ts'
 import { keptNote, objectText, ruleTexts, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
@@ -27,7 +27,7 @@ import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/rea
 import type { Sweep, SweepParts } from './context.ts'
 import { sameName, type Declaration } from './declarations.ts'
 import { externalsOf, factsOf, labelledVolumesOf, runningOf } from './object-facts.ts'
-import { rolloutTerms, takenOverIn, wantedIn } from './signs.ts'
+import { outageIn, rolloutTerms, takenOverIn, wantedIn } from './signs.ts'
 
 export interface Survey {
   /** In deletion order. */
@@ -47,7 +47,7 @@ export interface SurveyInput {
   observation: Observation
   records: SwarmRecords
   open: readonly PruneRemoval[]
-  /** The cancelled removals of releases that are not declared. */
+  /** The cancelled removals of the Swarm's releases. */
   withdrawn: readonly PruneRemoval[]
   appSetChanged: boolean
 }
@@ -141,7 +141,10 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     ...ownedObjects.filter(isAdoptedSecret).map(({ name }) => ({ kind: 'secret' as const, name })),
     ...adoptedVolumes.map((name) => ({ kind: 'volume' as const, name })),
   ]
+  const caused = outageIn(sweep, withdrawn, { application, rule, uid })
+  const outage = caused === undefined ? null : outageText(release, caused)
   const ordering = orderingOf({
+    outage,
     rule,
     application: inSet ?? null,
     emptySet: gate.kind === 'needs-approval',
@@ -151,9 +154,10 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     emptiedOf: found.emptiedOf ?? [],
     takenOver: volumeNames.length === 0 ? [] : takenOverIn(withdrawn, uid),
   })
-  const rollout = rolloutTerms(sweep, application, rule)
+  const rollout = rolloutTerms(sweep, { application, rule })
   const effect = rule === 'undeclared' ? 'is kept' : 'protects the whole release'
-  const stoppedBy = labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || rollout.stoppedBy
+  const stoppedBy =
+    labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || (rollout.stoppedBy && (outage ?? rollout.stoppedBy))
   const wanted = wantedIn(sweep, release, objects, volumeNames)
   const newest = newestOf(records.revisions)
   const proof = [

@@ -41,9 +41,8 @@ const takeSurvey = async (begun: Begun, overrides: HoldOverride[], open: readonl
   const standing = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.standing
   if (standing?.mode !== 'act')
     return nothing(`this controller may not write to the Swarm: ${standing?.why ?? 'it has not registered yet'}`)
-  const names = new Set(gate.ground.declared.flatMap((one) => (one.clusterId === sweep.clusterId ? [one.release] : [])))
-  const dropped = records.records.releases.map((one) => one.release).filter((release) => !names.has(release))
-  const withdrawn = dropped.length === 0 ? [] : await sweep.loop.store.read((session) => withdrawnPruneRemovals(session, sweep, dropped))
+  const names = records.records.releases.map((one) => one.release)
+  const withdrawn = names.length === 0 ? [] : await sweep.loop.store.read((session) => withdrawnPruneRemovals(session, sweep, names))
   const input = { gate, observation, records: records.records, open, withdrawn, appSetChanged: standing.appSetChanged }
   return { sweep, gate, at, survey: known(surveyOf(sweep, input)) }
 }

@@ -14,7 +14,7 @@ import { fenced, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { audit, identityOf, intend, note, noteWanted, requireNeverWanted, type Work } from './journal.ts'
 import { applicationsWanting, externalsOf, labelledVolumesOf, type Users } from './object-facts.ts'
-import { requireWorked } from './signs.ts'
+import { requireWorked, rolloutTerms } from './signs.ts'
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
@@ -42,7 +42,7 @@ const journalOf = (work: Work): VolumeJournal => {
     write: (body) => fenced(sweep, body),
     // Users' labels may contain secrets, so they stay out of the audit log.
     async intend(nodeId, { labels: _labels, ...seen }) {
-      await requireWorked(work)
+      await requireWorked(work, 'volume')
       await intend(work, volumeOn(nodeId, seen.name), { by: 'label and claim', seen })
     },
     // Fenced, unlike other outcomes: a process that takes over resolves the same intent from its own listing.
@@ -91,6 +91,9 @@ export const volumeStage = async (work: Work, users: Users): Promise<Purged['sta
   }
   // A use counts even if it begins and ends while the volume's node is unreachable.
   if (users.services.ok) for (const name of removal.body.volumeNames) wantedBy(name, users.services.list)
+  const { rule, volumeNames } = removal.body
+  const why = rolloutTerms(sweep, { application, rule }).volumesWaitFor
+  if (why !== null && volumeNames.length > 0) return { complete: false, open: [{ kind: 'volume', name: volumeNames.join(', '), why }] }
   const { stage, lines, notes } = await purgeVolumes({
     store: sweep.loop.store,
     // A running job is stopped once the release is declared again.

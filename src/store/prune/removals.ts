@@ -1,5 +1,6 @@
 /** Removals on Swarms, kept forever. Written only under the lock of the app set. */
 import type { Selectable } from 'kysely'
+import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import type { PruneRemoval, PruneRemovalBody } from '../../model/prune/sweep/unit.ts'
 import type { PruneRemovalsTable } from '../schema/prune.ts'
 import type { Session, Tx } from '../store.ts'
@@ -73,4 +74,19 @@ export const pruneRemovalsNamed = async (session: Session, key: string): Promise
     .limit(50)
     .execute()
   return rows.map(removalOf)
+}
+
+/** The newest 50 removals that include an object or volume of this name, newest first. It scans the table, so it is for requests only. */
+export const pruneRemovalsOfObject = async (session: Session, name: string): Promise<PruneRemoval[]> => {
+  if (!/^[\w.-]+$/.test(name)) return []
+  const rows = await session.db
+    .selectFrom('prune_removals')
+    .selectAll()
+    .where((where) => where.or([where('body', 'like', `%"${name}"%`), where('body', 'like', '%{{%')]))
+    .orderBy('opened_at', 'desc')
+    .execute()
+  return rows
+    .map(removalOf)
+    .filter(({ body }) => body.members.some((one) => one.name === name) || body.volumeNames.some((one) => mayExpandTo(one, name)))
+    .slice(0, 50)
 }

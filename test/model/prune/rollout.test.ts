@@ -16,35 +16,51 @@ interface Moment {
   image?: string
   declared?: string
   replicas?: number
+  /** A variable that was set by hand. */
+  env?: string
   update?: string
   revision?: string | null
   input?: Partial<RolloutInput>
 }
 
 /** One service, declared with the image `new`. Each check is `afterMs` later than the last. */
-const watch = (restart: keyof typeof restarts = 'any', more: object = {}) => {
-  const spec = (image: string, replicas = 1) => ({
+const watch = (restart: keyof typeof restarts = 'any', more: object = {}, container: object = {}) => {
+  const spec = (image: string, replicas = 1, env?: string) => ({
     Name: 'web',
     Mode: { Replicated: { Replicas: replicas } },
-    TaskTemplate: { ContainerSpec: { Image: image }, RestartPolicy: restarts[restart] },
+    TaskTemplate: { ContainerSpec: { Image: image, ...container, ...(env && { Env: [env] }) }, RestartPolicy: restarts[restart] },
     ...more,
   })
   let history = noHistory
   let now = 0
-  return ({ tasks, declared = 'new', image = declared, replicas, update, revision = 'r2', input }: Moment, afterMs = graceMs) => {
+  let version = 0
+  let written = ''
+  return ({ tasks, declared = 'new', image = declared, replicas, env, update, revision = 'r2', input }: Moment, afterMs = graceMs) => {
     now += afterMs
+    if (written !== [image, replicas, env].join()) version++
+    written = [image, replicas, env].join()
     const list = tasks
       .split(' ')
       .filter(Boolean)
       .map((text, createdMs) => {
         const [id, state, own = image] = text.split(':')
         const desiredState = ['running', 'pending'].includes(state) ? 'running' : 'shutdown'
-        return { id, state, desiredState, createdMs, serviceId: 's', nodeId: 'n', slot: 1, message: state, spec: spec(own).TaskTemplate }
+        return {
+          id,
+          state,
+          desiredState,
+          createdMs,
+          serviceId: 's',
+          nodeId: 'n',
+          slot: 1,
+          message: state,
+          spec: spec(own, 1, env).TaskTemplate,
+        }
       })
     const live = {
       ID: 's',
-      Version: { Index: image.length },
-      Spec: spec(image, replicas),
+      Version: { Index: version },
+      Spec: spec(image, replicas, env),
       UpdateStatus: update && { State: update, Message: '' },
     }
     const check = rolloutOf({
@@ -59,11 +75,13 @@ const watch = (restart: keyof typeof restarts = 'any', more: object = {}) => {
       ...input,
     })
     history = JSON.parse(JSON.stringify(check.history))
-    return check.rollout.state
+    const { state, services } = check.rollout
+    return state === 'worked' && services[0].blocksVolumes ? 'keeps volumes' : state
   }
 }
 
 const running = { tasks: 'a:running' }
+const dropping = { dropped: ['db'] }
 const wave = { before: { step: 'wave' } } as const
 
 describe.each(['pause', 'continue', 'rollback'])('with failure_action %s', (action) => {
@@ -71,7 +89,7 @@ describe.each(['pause', 'continue', 'rollback'])('with failure_action %s', (acti
   const ended = (state: string): Moment =>
     action === 'rollback'
       ? { tasks: `a:${state}:new b:running`, image: 'old', update: 'rollback_completed' }
-      : { tasks: `o:shutdown:old a:${state}`, update: action === 'pause' ? 'paused' : 'completed' }
+      : { tasks: `o:complete:old a:${state}`, update: action === 'pause' ? 'paused' : 'completed' }
 
   describe.each(['none', 'on-failure', 'any', 'periodic'] as const)('and restart %s', (restart) => {
     const completion = restart === 'any' ? 'progressing' : 'worked'
@@ -160,17 +178,18 @@ describe('a commit that has worked', () => {
   const edited = { tasks: 'b:running', image: 'edited' }
   const unlisted = { ok: false, why: 'no answer' } as const
 
-  it.each([
-    ['an edit', edited],
-    ['scaling to zero', { tasks: '', replicas: 0 }],
-    ['a lost task history', { tasks: '' }],
-  ])('still counts after %s, which blocks a commit that has not', (_, moment) => {
+  it('still counts after an unrelated edit, which blocks a commit that has not', () => {
+    const moment = { tasks: 'b:running', env: 'DEBUG=1', input: dropping }
     const check = afterWorking()
     expect(check(moment)).toBe('worked')
     expect([check({ ...moment, revision: 'r3' }), check({ ...moment, revision: 'r3' })]).toEqual(['progressing', 'progressing'])
   })
 
   it.each([
+    ['a return to another image', edited, 'failed'],
+    ['an edit that names a dropped service', { tasks: 'b:running', env: 'URL=tcp://db:5432', input: dropping }, 'failed'],
+    ['scaling to zero', { tasks: '', replicas: 0 }, 'progressing'],
+    ['the loss of its tasks', { tasks: '' }, 'progressing'],
     ['a failure', { tasks: 'a:failed b:running' }, 'failed'],
     ['a rollback', { ...edited, update: 'rollback_completed' }, 'failed'],
     ['the loss of its service', { tasks: '', input: { services: { ok: true, list: [] } } }, 'failed'],
@@ -182,10 +201,80 @@ describe('a commit that has worked', () => {
     expect(afterWorking()(moment)).toBe(state)
   })
 
+  it('still counts at a scale that no node has room for, and soon after a single restart', () => {
+    expect(afterWorking()({ ...running, replicas: 3 })).toBe('worked')
+    const check = afterWorking()
+    expect([check({ tasks: 'a:complete b:running' }), check({ tasks: 'a:complete b:running' })]).toEqual(['settling', 'worked'])
+  })
+
   it('opens a wave despite drift, but not once a manual update hides a rollback', () => {
     const check = afterWorking()
     expect(check({ ...edited, input: wave })).toBe('worked')
     check({ ...edited, update: 'rollback_completed' })
     expect([check(edited), check({ ...edited, input: wave })]).toEqual(['progressing', 'progressing'])
+  })
+})
+
+describe.each(['none', 'on-failure', 'any', 'periodic'] as const)('status 0 under restart %s', (restart) => {
+  const ports = { EndpointSpec: { Ports: [{ TargetPort: 80 }] } }
+  const restarted = restart === 'any' || restart === 'periodic'
+  const old = { declared: 'old', revision: 'r1' }
+  /** Each returns the check after the earlier commit, if there was one. */
+  const servers = {
+    ports: () => watch(restart, ports),
+    'a health check': () => watch(restart, {}, { Healthcheck: { Test: ['CMD', 'true'] } }),
+    'its label': () => watch(restart, { Labels: { 'leasehold-role': 'server' } }),
+    'its predecessor': () => {
+      const check = watch(restart)
+      check({ ...old, tasks: 'o:running' })
+      return check
+    },
+  }
+  const endings = {
+    'stays down': ['a:complete', 'a:complete'],
+    'leaves no task history': restarted ? ['b:running', 'c:running'] : ['', ''],
+    ...(restarted && { 'is up at every check': ['a:complete b:running', 'a:complete b:complete c:running'] }),
+  }
+
+  describe.each(Object.keys(servers))('of a server known by %s', (sign) => {
+    it.each(Object.keys(endings))('blocks prune before and after the dropped release is stopped, if it %s', (ending) => {
+      const states = (check) => endings[ending].map((tasks) => check({ tasks, input: dropping }))
+      const [before, after] = [servers[sign](), servers[sign]()]
+      after({ ...running, input: dropping })
+      expect(after({ ...running, input: dropping })).toBe('worked')
+      expect([...states(before), ...states(after)].join()).not.toMatch(/worked|keeps/)
+    })
+  })
+
+  it('is a success for a labelled task, whatever its other signs', () => {
+    const check = watch(restart, { ...ports, Labels: { 'leasehold-role': 'task' } })
+    expect([check(running), check(running), check({ tasks: 'a:complete' })]).toEqual(['progressing', 'progressing', 'worked'])
+  })
+
+  it('blocks prune if the service ran unchanged until the drop', () => {
+    const check = watch(restart)
+    check(running)
+    expect(check({ ...running, input: dropping })).toBe('worked')
+    expect(check({ tasks: 'a:complete', input: dropping })).toBe(restart === 'any' ? 'progressing' : 'failed')
+  })
+
+  if (restart === 'any') return
+
+  it('opens a wave despite the signs of a server', () => {
+    expect(servers.ports()({ tasks: 'a:complete', input: wave })).toBe('worked')
+  })
+
+  it.each([
+    ['completes', { tasks: 'a:complete' }, 'worked'],
+    ['fails', { tasks: 'a:failed' }, 'failed'],
+    ['outlasts another commit', { ...running, revision: 'r3' }, 'keeps volumes'],
+    ['is replaced half-way', { tasks: 'a:shutdown:new b:running', declared: 'newer', revision: 'r3' }, 'keeps volumes'],
+  ])('is awaited before volumes are deleted, from a migration that %s', (_, moment, state) => {
+    const check = watch(restart)
+    check({ ...old, tasks: 'o:complete' })
+    check(running)
+    expect(check({ ...running, input: dropping })).toBe('keeps volumes')
+    check({ ...moment, input: dropping })
+    expect(check({ ...moment, input: dropping })).toBe(state)
   })
 })

@@ -85,6 +85,26 @@ withHelm('a chart repository', () => {
     await w.pass(3)
     expect([w.names(), charts.requests().length]).toEqual([[], requests])
   })
+
+  it('is not needed for a cached chart, but a stored plan does not open prune after a restart', async () => {
+    const charts = await chartRepository()
+    charts.publish('1.0.0')
+    const file = (name: string) =>
+      JSON.stringify({ repositories: [{ name: 'ops', url: charts.url }], releases: [{ name, chart: 'ops/site', version: '1.0.0' }] })
+    const apps = [{ name: 'blog' }, { name: 'shop' }]
+    const w = await pruneWorld({ apps, files: { 'blog.releases.yaml': file('site') }, controller: { environment: charts.environment } })
+    charts.files.delete(index)
+    w.repo.commit({ 'blog.releases.yaml': file('next') })
+    await w.pass()
+    expect(imagesOn(w.fake)).toContain('next_app app:1')
+    w.declare({ name: 'blog' })
+    await w.restart()
+    await w.pass(3)
+    expect([w.names(), (await w.prune().service.status()).pruneHeldBy]).toMatchObject([wholeShop, [{ why: mentions('could not be read') }]])
+    charts.publish('1.0.0')
+    await w.pass(3)
+    expect(w.names()).toEqual([])
+  })
 })
 
 withHelm('source.chart', () => {

@@ -1,5 +1,5 @@
 /** Each row is an application whose next commit updates a service and drops a release with a volume. */
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { noPruning } from '../../../src/prune/sweep/context.ts'
 import { realWorld } from '../../support/prune-real.ts'
@@ -13,8 +13,17 @@ const scripts = {
   fails: 'exit 1',
   // The test decides when: after Swarm has called the update complete.
   late: 'until [ -e /signals/fail ]; do sleep 1; done; exit 1',
+  forks: 'sleep 3601 & exit 0',
+  // These two end once the dropped release is stopped.
+  quits: 'until [ -e /signals/quit ]; do sleep 1; done; exit 0',
+  crashes: 'until [ -e /signals/quit ]; do sleep 1; done; exit 1',
+  // The first version of these two completed.
   completes: 'exit 0',
+  migrates: 'sleep 3602',
 }
+/** The failure action makes no difference to these, so they run with only one. */
+const independent = ['quits', 'crashes', 'migrates']
+const isTask = ({ restart, version }): boolean => ['completes', 'migrates'].includes(version) && restart !== 'any'
 const restarts = {
   none: { condition: 'none' },
   'on-failure': { condition: 'on-failure', delay: '10s' },
@@ -24,7 +33,9 @@ const restarts = {
 
 /** Swarm rolls back a task that ends during `monitor`, whatever its status. Under `any` with a short delay, a task is not meant to end. */
 const hasWorked = (action: string, restart: string, version: string): boolean =>
-  version === 'works' || (version === 'completes' && restart !== 'any' && action !== 'rollback')
+  version === 'works' ||
+  (version === 'migrates' && restart === 'any') ||
+  (version === 'completes' && restart !== 'any' && action !== 'rollback')
 
 for (const engine of ['installed', '26'] as const)
   serviceOr(
@@ -56,15 +67,18 @@ for (const engine of ['installed', '26'] as const)
           await swarm.docker(['service', 'rm', ...(await services()).map((one) => one.ID)])
         }, 120_000)
         const rows = Object.keys(restarts).flatMap((restart) =>
-          Object.keys(scripts).map((version) => ({ restart, version, name: `${action}-${restart}-${version}` })),
+          Object.keys(scripts)
+            .filter((version) => action === 'continue' || !independent.includes(version))
+            .map((version) => ({ restart, version, name: `${action}-${restart}-${version}` })),
         )
-        // The host network saves creating 32 overlay networks.
+        // The host network saves creating an overlay network for each release.
         const stack = (app: object, volumes = {}) =>
           JSON.stringify({ services: { app: w.service({ ...app, networks: ['host'] }) }, volumes, networks: { host: { external: true } } })
         const commit = (which: 'first' | 'second') => {
           const files = rows.flatMap(({ name, restart, version }) => {
             const deploy = { restart_policy: restarts[restart], update_config: { failure_action: action, monitor: '8s' } }
-            const command = ['sh', '-c', which === 'first' ? 'sleep 3600' : scripts[version]]
+            const first = isTask({ restart, version }) ? 'true' : 'sleep 3600'
+            const command = ['sh', '-c', which === 'first' ? first : scripts[version]]
             return [
               [`${name}.releases.yaml`, releaseFile({ [name]: {}, ...(which === 'first' && { [`${name}-old`]: { compose: 'old.yml' } }) })],
               [`${name}.yml`, stack({ command, deploy, volumes: [`${w.scratch.folder}:/signals:ro`] })],
@@ -81,14 +95,27 @@ for (const engine of ['installed', '26'] as const)
           )
         const named = (version: string) => rows.filter((one) => one.version === version).map((one) => one.name)
 
+        // Two earlier prunes end the canary stages, so that all rows are stopped in one sweep.
+        for (const canary of action === 'continue' ? ['one', 'two'] : []) {
+          w.repo.commit({ 'warm.releases.yaml': releaseFile({ [canary]: {} }), [`${canary}.yml`]: stack({ deploy: { replicas: 0 } }) })
+          w.declare({ name: 'warm', policy: { prune: true }, more: { allow: { networks: ['host'] } } })
+          await w.pass()
+          w.repo.commit({ 'warm.releases.yaml': releaseFile({}) })
+          await w.pass(4)
+        }
+
         commit('first')
         const allow = { networks: ['host'], hostPaths: [w.scratch.folder] }
         w.declare(...rows.map(({ name }) => ({ name, policy: { prune: true, pruneVolumes: true }, more: { allow } })))
         await w.pass()
         expect((await w.prune().service.applications()).flatMap((one) => (one.error === null ? [] : [one.error, one.faults]))).toEqual([])
         await allHave(
-          rows.flatMap(({ name }) => [name, `${name}-old`]),
+          rows.flatMap((row) => [...(isTask(row) ? [] : [row.name]), `${row.name}-old`]),
           'running',
+        )
+        await allHave(
+          rows.filter(isTask).map(({ name }) => name),
+          'complete',
         )
         expect(await volumes()).toEqual(volumesOf(rows))
 
@@ -101,13 +128,29 @@ for (const engine of ['installed', '26'] as const)
         writeFileSync(`${w.scratch.folder}/fail`, '')
         await allHave(named('late'), 'failed')
 
+        const dependent = [...named('quits'), ...named('crashes')]
+        if (dependent.length > 0) {
+          await w.pass()
+          expect(await w.stages()).toEqual(expect.arrayContaining(dependent.map((name) => `${name}-old scaled`)))
+          writeFileSync(`${w.scratch.folder}/quit`, '')
+          await allHave(named('quits'), 'complete')
+          await allHave(named('crashes'), 'failed')
+          await w.polled(
+            async () => (await w.tasks(`${action}-any-quits`)).filter((state) => state === 'complete').length > 1,
+            'it exits again',
+          )
+          await w.pass()
+          rmSync(`${w.scratch.folder}/quit`)
+          await allHave([...dependent.map((name) => `${name}-old`), `${action}-any-quits`, `${action}-any-crashes`], 'running')
+        }
+
         const kept = rows.filter(({ restart, version }) => !hasWorked(action, restart, version))
         await w.passUntil(async () => (await volumes()).length <= kept.length, 'the volumes of the working commits are deleted')
         await w.pass(3)
         expect(await volumes()).toEqual(volumesOf(kept))
-        for (const { name } of kept) {
+        for (const { name, version } of kept) {
           expect((await w.prune().service.explain(`${name}-old`))[0]?.why).toContain(`service ${name}_app`)
-          expect(await w.tasks(`${name}-old`)).toEqual(['running'])
+          expect(await w.tasks(`${name}-old`)).toEqual(version === 'migrates' ? [] : ['running'])
         }
       },
     )

@@ -46,11 +46,10 @@ describe('a dropped release', () => {
     expect(w.replicas('shop_app')).toBe(0)
   })
 
-  it('is deleted after a restart although its successor has since drifted and lost its tasks', async () => {
+  it('is deleted after a restart although its successor has since drifted', async () => {
     const w = await replaced()
     await w.pass()
     w.fake.change('service', 'next_app', (spec) => Object.assign(spec.TaskTemplate.ContainerSpec, { Env: ['DEBUG=1'] }))
-    w.fake.tasks.set('next_app', [])
     await w.restart()
     await w.pass(2)
     expect(w.names()).toEqual([])

@@ -12,6 +12,7 @@ import type { Change } from './changes.ts'
 import { type Compared, compareConfig, compareNetwork, compareSecret, rolledBackText, serviceChanges, wasRolledBack } from './compare.ts'
 import { labelsIn, nameIn, type Observed, type Listing, type LiveNetwork, type LiveObject } from './observed.ts'
 import { restartsTasks, whyRejected } from './service-write.ts'
+import { withoutScheduledRuns } from '../role.ts'
 
 export type PlannedKind = SwarmKind
 /** The kinds that a manager can list. Volumes are local to each node. */
@@ -112,8 +113,11 @@ export const planRelease = (wanted: ReleaseObjects, observed: Observed, uid: str
       compareSecret(want, Spec, record?.secretDigest(want.Name), versionable.has(want.Name)),
     ),
     ...entriesOf('service', wanted.services, observed.services, about, (want, seen) => {
-      const changes = serviceChanges(seen.Spec, want as unknown as JsonMap, nameOf)
-      const back = wasRolledBack(seen) && record?.wasPushed(want.Name, seen) === true
+      const declared = want as unknown as JsonMap
+      const all = serviceChanges(seen.Spec, declared, nameOf)
+      const wasPushed = all.length > 0 && record?.wasPushed(want.Name, seen) === true
+      const changes = wasPushed && withoutScheduledRuns(declared, all).length === 0 ? [] : all
+      const back = wasRolledBack(seen) && wasPushed
       return back ? { changes, why: rolledBackText(seen), refusal: 'rolled-back' } : { changes, why: null }
     }).map(checked),
   ]

@@ -34,11 +34,19 @@ export const rolloutOf = (input: RolloutInput): RolloutCheck => {
     release.services.map((declared) => {
       const live = byName.get(declared.Name)
       const check = checkService({ release, declared, live, commitWorked: recorded !== null }, input)
-      if (live !== undefined && check.history !== undefined) histories[live.ID] = check.history
+      if (check.history !== undefined) histories[live?.ID ?? declared.Name] = check.history
       return { ...check, release: release.release, service: declared.Name }
     }),
   )
-  const services = checks.map(({ release, service, state, why, steadyAt = null }) => ({ release, service, state, why, steadyAt }))
+  const services = checks.map(({ release, service, state, why, steadyAt = null, role = 'unknown', blocksVolumes = false }) => ({
+    release,
+    service,
+    state,
+    why,
+    steadyAt,
+    role,
+    blocksVolumes,
+  }))
   const waiting = services.filter((one) => one.state !== 'worked')
   const unapplied = releases.find((one) => one.revision === null)
   const states = new Set(waiting.map((one) => one.state))
@@ -49,6 +57,7 @@ export const rolloutOf = (input: RolloutInput): RolloutCheck => {
   const worked = kept ?? (state === 'worked' && input.before.step === 'prune' ? { revisions, at: now } : null)
   const times = waiting.flatMap((one) => one.steadyAt ?? [])
   const needsOnlyTime = unapplied === undefined && times.length > 0 && times.length === waiting.length
+  const isInstalled = history.isInstalled === true || history.worked !== null || unapplied === undefined
   return {
     rollout: {
       state,
@@ -57,7 +66,7 @@ export const rolloutOf = (input: RolloutInput): RolloutCheck => {
       workedAt: worked?.at ?? null,
       services,
     },
-    history: state === 'unknown' ? history : { services: histories, worked },
+    history: state === 'unknown' ? history : { ...history, services: histories, worked, isInstalled },
     stuck: checks.some((one) => one.stuck !== undefined),
   }
 }

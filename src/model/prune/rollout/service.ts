@@ -1,19 +1,18 @@
 /** One service's part of `rolloutOf`. */
 import { formatDuration } from '../../../lib/duration.ts'
 import { rolledBackText, serviceChanges, wasRolledBack } from '../diff/compare.ts'
-import type { LiveObject, LiveTask } from '../diff/observed.ts'
+import type { LiveObject } from '../diff/observed.ts'
 import { taskParts } from '../diff/service-write.ts'
 import { valueAt, type JsonMap } from '../document.ts'
-import { endingOf, summarizeTasks, type TaskSummary } from '../health.ts'
+import { cleanExitText, summarizeTasks } from '../health.ts'
+import { isAtZero, restartOf, roleOf, statedRole, type Role } from '../role.ts'
 import type { ServiceSpec } from '../swarm/types.ts'
-import type { RolloutInput, RolloutRelease, RolloutState, ServiceHistory } from './types.ts'
+import { monitorMs, nextHistory, type Facts } from './history.ts'
+import { nextLineage, revertingEdit } from './lineage.ts'
+import type { RolloutInput, RolloutState, ServiceHistory } from './types.ts'
 
-interface Subject {
-  release: RolloutRelease
-  declared: ServiceSpec
+interface Subject extends Pick<Facts, 'release' | 'declared' | 'commitWorked'> {
   live: LiveObject | undefined
-  /** An earlier check recorded that the whole commit has worked. */
-  commitWorked: boolean
 }
 
 interface Verdict {
@@ -23,102 +22,67 @@ interface Verdict {
   stuck?: 'rollback' | 'pause' | 'drift'
 }
 
-interface Facts extends Subject {
-  live: LiveObject
-  tasks: readonly LiveTask[]
-  summary: TaskSummary
-  differs: boolean
+interface ServiceCheck extends Verdict {
+  role?: Role
+  blocksVolumes?: boolean
+  history?: ServiceHistory | undefined
 }
 
 const worked: Verdict = { state: 'worked', why: null }
 const pending: Verdict = { state: 'pending', why: 'not applied yet' }
-const defaultMonitorMs = 5000
-const mostRemembered = 20
-
-export const monitorMs = ({ UpdateConfig: update }: ServiceSpec): number => Math.ceil((update?.Monitor ?? 0) / 1e6) || defaultMonitorMs
+const modified: Verdict = {
+  state: 'progressing',
+  why: 'it was modified outside Leasehold; "leasehold swarm apply" restores it',
+  stuck: 'drift',
+}
 
 const jsonOf = (spec: ServiceSpec): JsonMap => spec as unknown as JsonMap
-const isAtZero = (spec: JsonMap): boolean => valueAt(spec, ['Mode', 'Replicated', 'Replicas']) === 0
 
 /** A service that was only relabelled, or scaled to a count other than zero, still runs the declared spec. */
-const differsFrom = ({ release, declared }: Subject, live: LiveObject, { networkName }: RolloutInput): boolean => {
-  if (live.Version !== undefined && release.unchanged?.get(live.ID) === live.Version.Index) return false
+const editsOf = ({ release, declared }: Subject, live: LiveObject, { networkName }: RolloutInput): Facts['edits'] => {
+  if (live.Version !== undefined && release.unchanged?.get(live.ID) === live.Version.Index) return []
   const want = jsonOf(declared)
-  if (isAtZero(live.Spec) && !isAtZero(want)) return true
+  if (isAtZero(live.Spec) && !isAtZero(want)) return [{ field: 'Mode.Replicas', from: '0', to: null }]
   const changes = wasRolledBack(live)
     ? serviceChanges(live.Spec, want, networkName)
     : serviceChanges(taskParts(live.Spec), taskParts(want), networkName)
   // A declaration has no ownership labels.
-  return changes.some(({ field }) => !field.includes('Labels.leasehold.'))
-}
-
-/** Swarm may keep no failed task, so the tasks from the start of the period must still be listed, and one must still run. */
-const ranThrough = ({ running }: ServiceHistory, { tasks, summary }: Facts): boolean => {
-  if (summary.completed) return true
-  if (running.length === 0) return summary.running.length === 0
-  return running.every((id) => tasks.some((one) => one.id === id)) && summary.running.some(({ id }) => running.includes(id))
-}
-
-/** A failure stops counting once git has replaced the spec that failed. */
-const earlierFailure = (last: ServiceHistory | undefined, { tasks, summary, differs }: Facts): ServiceHistory['failure'] => {
-  const task = tasks.find(({ id }) => id === last?.failure?.task)
-  const isReplaced = task !== undefined && !differs && !summary.failures.includes(task)
-  return isReplaced ? null : (last?.failure ?? null)
-}
-
-const nextHistory = (last: ServiceHistory | undefined, facts: Facts, now: number): ServiceHistory => {
-  const { summary, differs, live, tasks, release, declared } = facts
-  const newFailure = last && summary.failures.findLast(({ id }) => !last.failed.includes(id))
-  const isHealthy = summary.health === 'healthy' && !differs
-  const continues = last !== undefined && last.since !== null && newFailure === undefined && ranThrough(last, facts)
-  const start = continues ? last : { since: now, running: summary.running.slice(0, mostRemembered).map(({ id }) => id) }
-  const version = live.Version?.Index ?? null
-  const lostHistory = last?.completedVersion === version && tasks.every((one) => ['complete', 'shutdown'].includes(one.state))
-  const isSteady = isHealthy && (summary.completed || now - (start.since ?? now) >= monitorMs(declared))
-  const steadyBefore = differs && wasRolledBack(live) ? null : (last?.steadyRevision ?? null)
-  return {
-    since: isHealthy ? start.since : null,
-    running: start.running,
-    failed: summary.failures.map(({ id }) => id),
-    failure: newFailure === undefined ? earlierFailure(last, facts) : { task: newFailure.id, at: now, message: newFailure.message },
-    completedVersion: summary.completed || lostHistory ? version : null,
-    steadyRevision: isSteady ? release.revision : steadyBefore,
-  }
+  return changes.filter(({ field }) => !field.includes('Labels.leasehold.'))
 }
 
 const rollbackVerdict = ({ live, declared }: Facts): Verdict => {
   const hint = '; if its task exited with status 0, which Swarm counts as a failed update, set update_config.failure_action to continue'
-  return { state: 'failed', why: `${rolledBackText(live)}${endingOf(jsonOf(declared)) === 'never' ? '' : hint}`, stuck: 'rollback' }
+  return { state: 'failed', why: `${rolledBackText(live)}${roleOf(jsonOf(declared)) === 'server' ? '' : hint}`, stuck: 'rollback' }
 }
 
 /** Explains why a service whose tasks succeed never becomes steady. */
-const exitHint = ({ live, tasks }: Facts): string =>
-  endingOf(live.Spec) === 'never' && tasks.some((one) => one.state === 'complete')
-    ? '; a task exited with status 0: if it is meant to end, set restart_policy.condition to on-failure, or a delay of over 10s'
-    : ''
+const exitHint = ({ role, summary }: Facts): string => (role === 'server' && summary.exits.length > 0 ? `; ${cleanExitText}` : '')
+
+/** Whether a commit's earlier success still covers this service, whatever its scale and its other edits. */
+const stillWorks = ({ role, summary, tasks, differs, live, periodMs }: Facts, { exits }: ServiceHistory, now: number): boolean => {
+  const isRunning = summary.running.length > 0
+  if (role === 'task') return differs || isRunning || !tasks.some((one) => one.state === 'pending')
+  return isRunning && !isAtZero(live.Spec) && now >= (exits?.at ?? -Infinity) + periodMs
+}
 
 /** The verdict on a service that has no failed replica now. */
 const steadinessOf = (facts: Facts, history: ServiceHistory, { before, now }: RolloutInput): Verdict => {
-  const { release, declared, live, tasks, summary, differs, commitWorked } = facts
-  const periodMs = Math.max(monitorMs(declared), before.step === 'prune' ? before.graceMs : 0)
+  const { release, live, role, summary, differs, commitWorked, periodMs } = facts
   const { failure, since } = history
-  const hasCompleted = history.completedVersion !== null && !differs
+  const restart = restartOf(live.Spec)
+  const hasCompleted = role !== 'server' && history.completedVersion !== null && !differs
   // A retry that succeeded makes up for a failure, but the next run of a periodic service does not.
-  if (hasCompleted && endingOf(live.Spec) !== 'periodic') return worked
+  if (hasCompleted && (restart === 'job' || restart === 'never')) return worked
   if (failure !== null && now < failure.at + periodMs) {
     const why = `a task failed in the last ${formatDuration(periodMs)}: ${failure.message}`
     return { state: 'failed', why, ...(since !== null && { steadyAt: since + periodMs }) }
   }
   if (hasCompleted && summary.failures.length === 0) return worked
-  const hasNoNode = !differs && summary.running.length === 0 && tasks.some((one) => one.state === 'pending')
-  if (before.step === 'prune' && commitWorked && !hasNoNode) return worked
-  if (differs) {
-    if (before.step === 'prune' || history.steadyRevision !== release.revision)
-      return { state: 'progressing', why: 'it was modified outside Leasehold; "leasehold swarm apply" restores it', stuck: 'drift' }
-    if (summary.health === 'healthy') return worked
-  }
+  if (before.step === 'prune' && commitWorked && stillWorks(facts, history, now)) return worked
+  if (differs && (before.step === 'prune' || history.steadyRevision !== release.revision || isAtZero(live.Spec))) return modified
+  if (differs && summary.health === 'healthy') return worked
   if (since === null) return { state: 'progressing', why: `${summary.why}${exitHint(facts)}` }
-  if (isAtZero(live.Spec)) return worked
+  if (role === 'task' && restart !== 'job' && !facts.lineage.hasCompleted) return { state: 'progressing', why: 'it has not completed yet' }
   const isGlobal = ['Global', 'GlobalJob'].some((mode) => valueAt(live.Spec, ['Mode', mode]))
   if (before.step === 'prune' && isGlobal && summary.running.length === 0 && !hasCompleted)
     return { state: 'progressing', why: 'no node runs it; check its placement constraints' }
@@ -130,33 +94,60 @@ const steadinessOf = (facts: Facts, history: ServiceHistory, { before, now }: Ro
   }
 }
 
+/** A service that has worked at its current revision blocks a later wave only if it should run and is wholly down. */
+const opensWave = ({ release, role, summary, lineage }: Facts, last: ServiceHistory | undefined): boolean => {
+  if (release.isWritten === true || release.revision === null || last?.steadyRevision !== release.revision) return false
+  return (role !== 'server' && lineage.hasCompleted) || (role !== 'task' && summary.running.length > 0)
+}
+
 const verdictOf = (facts: Facts, history: ServiceHistory, input: RolloutInput): Verdict => {
-  const { release, live, summary, differs } = facts
+  const { release, declared, live, role, summary, differs, edits, lineage, commitWorked } = facts
   if (differs && release.revision === null) return pending
+  if (isAtZero(jsonOf(declared))) return worked
   if (differs && wasRolledBack(live)) return rollbackVerdict(facts)
+  if (input.before.step === 'wave' && opensWave(facts, input.history.services[live.ID])) return worked
+  const edit = input.before.step === 'prune' && commitWorked && role !== 'task' ? revertingEdit(edits, lineage, input.dropped) : undefined
+  if (edit !== undefined)
+    return {
+      state: 'failed',
+      why: `its ${edit.field} was changed outside Leasehold, which may undo the commit; "leasehold swarm apply" restores it`,
+    }
   // An update that Swarm paused for a task's success looks unfinished once that task is no longer listed.
-  if (summary.health === 'degraded' && history.completedVersion === null)
+  if (summary.health === 'degraded' && (role === 'server' || history.completedVersion === null))
     return { state: 'failed', why: summary.why, ...(summary.halted && { stuck: 'pause' }) }
   return steadinessOf(facts, history, input)
 }
 
-export const checkService = (subject: Subject, input: RolloutInput): Verdict & { history?: ServiceHistory } => {
-  const { release, declared, live, commitWorked } = subject
-  if (!input.services.ok) return { state: 'unknown', why: `the services could not be listed: ${input.services.why}` }
-  if (live === undefined) {
-    if (release.revision === null) return pending
-    const ranOnce = endingOf(jsonOf(declared)) === 'job' || declared.TaskTemplate.RestartPolicy?.Condition === 'none'
-    return commitWorked && ranOnce ? worked : { state: 'failed', why: 'not found; "leasehold swarm apply" creates it again' }
-  }
+/** A one-off task may be deleted once it has completed. */
+const checkMissing = ({ release, declared, commitWorked }: Subject, input: RolloutInput): ServiceCheck => {
+  if (release.revision === null) return pending
+  const spec = jsonOf(declared)
+  const history = Object.values(input.history.services).find((one) => one.lineage?.name === declared.Name)
+  const role = roleOf(spec, history?.lineage ?? { hasCompleted: commitWorked })
+  const runsOnce = restartOf(spec) === 'job' || declared.TaskTemplate.RestartPolicy?.Condition === 'none'
+  if (isAtZero(spec) || (commitWorked && runsOnce && role === 'task')) return { ...worked, role, history }
+  return { state: 'failed', why: 'not found; "leasehold swarm apply" creates it again', role, history }
+}
+
+export const checkService = (subject: Subject, input: RolloutInput): ServiceCheck => {
+  const { declared, live } = subject
+  const { services, before } = input
+  if (!services.ok) return { state: 'unknown', why: `the services could not be listed: ${services.why}` }
+  if (live === undefined) return checkMissing(subject, input)
   const tasks = input.tasksOf([live.ID])
   if (!tasks.ok) return { state: 'unknown', why: `the tasks could not be listed: ${tasks.why}` }
-  const facts = {
-    ...subject,
-    live,
-    tasks: tasks.list,
-    summary: summarizeTasks(live, tasks.list),
-    differs: differsFrom(subject, live, input),
-  }
-  const history = nextHistory(input.history.services[live.ID], facts, input.now)
-  return { ...verdictOf(facts, history, input), history }
+  const spec = jsonOf(declared)
+  const last = input.history.services[live.ID]
+  const edits = editsOf(subject, live, input)
+  const certain = statedRole(spec)
+  const stated = summarizeTasks(live, tasks.list, certain)
+  const periodMs = Math.max(monitorMs(declared), before.step === 'prune' ? before.graceMs : 0)
+  const observed = { ...subject, live, tasks: tasks.list, stated, differs: edits.length > 0, periodMs }
+  const lineage = nextLineage(last, observed, input)
+  const role = before.step === 'wave' ? certain : roleOf(spec, lineage)
+  const facts = { ...observed, edits, lineage, role, summary: role === certain ? stated : summarizeTasks(live, tasks.list, role) }
+  const history = nextHistory(last, facts, input.now)
+  // Replacing an unfinished migration makes it look like a server, which must not release the volumes.
+  const mayMigrate = (role === 'unknown' && lineage.isChanged) || (lineage.wasInDoubt && roleOf(spec) === 'unknown')
+  return { ...verdictOf(facts, history, input), role, blocksVolumes: mayMigrate && !isAtZero(spec), history }
 }

@@ -1,10 +1,11 @@
 /** The inputs and results of `rolloutOf`. Times are in ms of the controller's clock. */
 import type { Listing, LiveObject, LiveTask } from '../diff/observed.ts'
 import type { ServiceSpec } from '../swarm/types.ts'
+import type { Role, RoleSigns } from '../role.ts'
 
 /**
  * Ordered from worst to best.
- * - `failed`: a task failed recently, or the service was rolled back or deleted.
+ * - `failed`: a task failed recently, a server ended, or the service was rolled back or deleted.
  * - `pending`: the declared spec has not been applied.
  * - `progressing`: it was applied, but not all replicas run it.
  * - `settling`: all replicas run it, but not for long enough yet.
@@ -21,6 +22,10 @@ export interface ServiceRollout {
   why: string | null
   /** When it will count as steady if nothing fails; null unless it only needs time. */
   steadyAt: number | null
+  /** This and the next field are missing in data from earlier versions. */
+  role?: Role
+  /** It may be a migration that has not finished, so prune deletes no volume. */
+  blocksVolumes?: boolean
 }
 
 export interface Rollout {
@@ -34,8 +39,26 @@ export interface Rollout {
   services: readonly ServiceRollout[]
 }
 
+/** What earlier checks saw of a service's successive specs. */
+export interface Lineage extends RoleSigns {
+  name: string
+  version: number | null
+  /** A digest of its live task template. */
+  template: string
+  /** It was added or changed after its application's first deploy. */
+  isChanged: boolean
+  /** Its role was unknown while a prune was pending, and it has not completed since. */
+  wasInDoubt: boolean
+  /** The names of the fields that commits have changed. */
+  changedFields: readonly string[]
+}
+
 /** What earlier checks saw of one service. */
 export interface ServiceHistory {
+  /** This and the next field are missing in data from earlier versions. */
+  lineage?: Lineage
+  /** The listed tasks of a server that exited with status 0, and when the last one appeared. */
+  exits?: { tasks: readonly string[]; at: number | null }
   /** Since when every check found it healthy; null if the last one did not. */
   since: number | null
   /** The ids of some tasks that ran at `since`. */
@@ -52,9 +75,13 @@ export interface ServiceHistory {
 
 /** What earlier checks saw of an application. It is stored with the application's status. */
 export interface RolloutHistory {
-  /** By service id. */
+  /** By service id, or by name once the service is deleted. */
   services: Readonly<Record<string, ServiceHistory>>
   worked: { revisions: string; at: number } | null
+  /** All its releases have been deployed at some time. */
+  isInstalled?: boolean
+  /** The applications that it took over from, as in a rename. */
+  formerNames?: readonly string[]
 }
 
 export const noHistory: RolloutHistory = { services: {}, worked: null }
@@ -71,6 +98,8 @@ export interface RolloutRelease {
   /** Identifies the revision that deployed this declaration; null if it is not deployed. */
   revision: string | null
   services: readonly ServiceSpec[]
+  /** The apply in progress wrote it, so an earlier success does not count. */
+  isWritten?: boolean
   /** By id, the versions at which a plan found services equal to their declaration. They need no second comparison. */
   unchanged?: ReadonlyMap<string | null, number | null>
 }
@@ -82,6 +111,8 @@ export interface RolloutInput {
   networkName: (id: string) => string
   /** A wave needs each service's `monitor` period. A prune needs the grace period too. */
   before: { step: 'wave' } | { step: 'prune'; graceMs: number }
+  /** The names and aliases of the deployed objects that the application no longer declares. */
+  dropped?: readonly string[]
   history: RolloutHistory
   now: number
 }

@@ -19,6 +19,7 @@ import {
   type Versionable,
   type VolumeUse,
 } from './types.ts'
+import { roleLabel } from '../role.ts'
 
 export interface ConvertInput {
   release: string
@@ -163,6 +164,9 @@ const checkLabels = (compose: Compose, blame: Blame): void => {
     for (const label of Object.keys(labels ?? {})) {
       if (isReserved(label)) blame([...path, label], `the label ${label} is reserved for ownership tracking`, 'Remove the label')
     }
+    const role = labels?.[roleLabel]
+    if (role !== undefined && role !== 'server' && role !== 'task')
+      blame([...path, roleLabel], `the label ${roleLabel} has the unknown value "${role}"`, 'Use server or task')
   }
   for (const [name, service] of Object.entries(compose.services)) {
     checkReserved(service.labels, ['services', name, 'labels'])

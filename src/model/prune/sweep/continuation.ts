@@ -3,7 +3,7 @@
  * sweep.
  */
 import type { Read } from './facts.ts'
-import { isReversible, type PruneRemoval, type Unit } from './unit.ts'
+import { isReversible, type Outage, type PruneRemoval, type Unit } from './unit.ts'
 
 export interface ContinuationInput {
   removal: PruneRemoval
@@ -13,11 +13,16 @@ export interface ContinuationInput {
   isHeld: boolean
   /** This sweep's classification of the release. */
   now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'settling' | 'stoppedBy' | 'objects'>>
+  /** Set if its application had worked, and is failing now. */
+  outage?: Outage | null
   /** All open removals on its Swarm. */
   others: readonly PruneRemoval[]
 }
 
-export type Continuation = { kind: 'withdraw' | 'wait'; why: string } | { kind: 'go'; volumes: 'keep' | 'delete' }
+export type Continuation =
+  | { kind: 'withdraw' | 'wait'; why: string }
+  | { kind: 'outage'; outage: Outage }
+  | { kind: 'go'; volumes: 'keep' | 'delete' }
 
 /** A release is scaled down after those of later waves, and deleted after they are gone. */
 const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
@@ -26,11 +31,14 @@ const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
   other.body.wave > removal.body.wave &&
   (removal.state === 'begun' ? other.state === 'begun' : other.endedAt === null && other.state !== 'residual')
 
-export const decideContinuation = ({ removal, declaredBy, blockedBy, isHeld, now, others }: ContinuationInput): Continuation => {
+export const decideContinuation = ({ removal, declaredBy, blockedBy, isHeld, now, outage, others }: ContinuationInput): Continuation => {
   const { body, state } = removal
   const stop = (why: string): Continuation => ({ kind: isReversible(state) ? 'withdraw' : 'wait', why })
   if (declaredBy !== null) return { kind: 'withdraw', why: `${declaredBy} declares it again` }
   if (isHeld) return stop(`blocked by ${blockedBy}`)
+  // A restore that was interrupted must finish, even if the application has recovered meanwhile.
+  const caused = body.outage ?? (state === 'scaled' && body.members.some((one) => one.kind === 'service') ? outage : null)
+  if (caused) return { kind: 'outage', outage: caused }
   if (!now.read) return { kind: 'wait', why: now.why }
   const unit = now.value
   const whole = body.rule !== 'undeclared'

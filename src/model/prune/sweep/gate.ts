@@ -5,7 +5,7 @@
  * Every reconciliation evaluates the gate again and stores nothing. After a restart, every application without a valid plan blocks it. The
  * caller reports the blockers, and sweeps only with the result of the gate.
  */
-import { planChange, startingText, type DeclaredFrom } from '../holds.ts'
+import { planChange, startingText, unreadText, type DeclaredFrom } from '../holds.ts'
 import { placeKey, type DeclaredRelease, type Desired } from '../places.ts'
 import type { Read } from './facts.ts'
 
@@ -25,6 +25,8 @@ export interface GateApplication {
   commit: string | null
   /** This process has not reconciled it yet. */
   starting?: boolean
+  /** This process has not rendered its current declarations. A stored plan names releases, but not the objects that they use. */
+  unread?: boolean
   plan: LastPlan | null
 }
 
@@ -85,9 +87,9 @@ export type Gate =
   | { kind: 'needs-approval'; reason: 'empty set'; ground: SweepBasis }
   | { kind: 'held'; by: readonly GateHold[] }
 
-/** A stored plan is valid only while the spec, the commit and the Swarm are unchanged. */
+/** A stored plan is valid only while the spec, the commit and the Swarm are unchanged, and its declarations can be read. */
 export const countsAsPlan = ({ plan, ...now }: Omit<GateApplication, 'application'>): boolean =>
-  plan !== null && planChange(plan, now) === null
+  plan !== null && now.unread !== true && planChange(plan, now) === null
 
 const planHold = (one: GateApplication): GateHold | null => {
   if (countsAsPlan(one)) return null
@@ -105,8 +107,9 @@ const whyUnplanned = ({ plan, ...now }: GateApplication): string => {
       return 'it has not been planned since its app set entry changed'
     case 'unresolved':
       return now.starting ? startingText : 'its revision could not be resolved to a commit'
-    case 'new-commit':
     case null:
+      return unreadText
+    case 'new-commit':
       return `it has not been planned at its commit ${now.commit?.slice(0, 12)}`
   }
 }

@@ -1,8 +1,9 @@
 /** Decides whether the apply or the prune runs first, and when a prune needs approval regardless of the limits. */
 import type { SyncPolicy } from '../app-set.ts'
-import type { Rollout } from '../rollout/types.ts'
+import { roleLabel } from '../role.ts'
+import type { Rollout, ServiceRollout } from '../rollout/types.ts'
 import { emptySetText } from './gate.ts'
-import { objectText, type PruneRule, type Unit } from './unit.ts'
+import { objectText, type Outage, type PruneRule, type Unit } from './unit.ts'
 
 /**
  * An application's progress at its current commit.
@@ -23,6 +24,8 @@ export interface OrderingInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
   emptiedOf?: readonly string[]
   /** Its volumes that others used while an earlier removal was waiting to delete them. */
   takenOver?: readonly string[]
+  /** Describes the outage that stopping it caused at the current commit. */
+  outage?: string | null
 }
 
 const whyApproval = ({ rule, application, emptySet, appSetChanged, volumeNames }: OrderingInput): string | null => {
@@ -45,11 +48,26 @@ const whyVolumes = ({ application, emptiedOf = [], takenOver = [] }: OrderingInp
 ]
 
 /**
- * Until its commit has worked, an application may still need what it dropped or left on another Swarm. With `pruneFirst`, dropped objects
- * are deleted whatever becomes of the new ones.
+ * Until its commit has worked, an application may still need what it dropped, also under a former name, or left on another Swarm. With
+ * `pruneFirst`, dropped objects are deleted whatever becomes of the new ones.
  */
-export const needsRollout = (rule: PruneRule, { pruneFirst }: Pick<SyncPolicy, 'pruneFirst'>): boolean =>
-  rule === 'moved' || (rule !== 'departed' && !pruneFirst)
+export const needsRollout = (
+  { application: owner, rule }: Pick<Unit, 'application' | 'rule'>,
+  { application, formerNames, policy }: { application: string; formerNames: readonly string[]; policy: Pick<SyncPolicy, 'pruneFirst'> },
+): boolean => (rule === 'departed' ? formerNames.includes(owner) : application === owner) && (rule === 'moved' || !policy.pruneFirst)
+
+const overrideText = (application: string): string => `to prune anyway, run "leasehold swarm override ${application} --reason TEXT"`
+
+/** Why the application's dropped volumes must stay although its commit has worked; null if they need not. */
+export const volumeWait = (application: string, services: readonly Pick<ServiceRollout, 'service' | 'blocksVolumes'>[]): string | null => {
+  const names = services.flatMap((one) => (one.blocksVolumes ? [one.service] : []))
+  return names.length === 0
+    ? null
+    : `service ${names.join(', ')} may be an unfinished migration; if it is a server, add ${roleLabel}: server to its deploy.labels; ${overrideText(application)}`
+}
+
+export const outageText = (release: string, { application, why }: Outage): string =>
+  `${application} failed after prune stopped services of ${release} (${why}); they were restored, and stay until a new commit or an approval`
 
 export type RolloutWait = Pick<Unit, 'stoppedBy' | 'waitsFor' | 'settling'>
 export const noWait: RolloutWait = { stoppedBy: null, waitsFor: null, settling: null }
@@ -59,10 +77,7 @@ export const rolloutWait = (application: string, progress: Progress, { state, wh
   if (state === 'worked') return noWait
   const cause = `the commit of ${application} has not worked yet (${why})`
   if (state === 'settling' && steadyAt !== null) return { ...noWait, settling: { until: steadyAt, why: cause } }
-  const waitsFor =
-    progress === 'pending'
-      ? `${notAppliedText(application)} (${why})`
-      : `${cause}; to prune anyway, run "leasehold swarm override ${application} --reason TEXT"`
+  const waitsFor = progress === 'pending' ? `${notAppliedText(application)} (${why})` : `${cause}; ${overrideText(application)}`
   return { ...noWait, waitsFor, stoppedBy: state === 'failed' ? waitsFor : null }
 }
 
@@ -72,7 +87,8 @@ export const orderingOf = (input: OrderingInput): Pick<Unit, 'waitsFor' | 'needs
   const declaring = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
   return {
     waitsFor: declaring?.progress === 'pending' ? notAppliedText(declaring.name) : null,
-    needsPerson: [whyApproval(input), whyAdopted(input), ...whyVolumes(input)].filter((why) => why !== null).join('; ') || null,
+    needsPerson:
+      [input.outage ?? null, whyApproval(input), whyAdopted(input), ...whyVolumes(input)].filter((why) => why !== null).join('; ') || null,
     first: declaring?.progress === 'prune-first',
   }
 }

@@ -79,6 +79,13 @@ export interface BoundObject extends UnitObject {
   gone: boolean
 }
 
+/** An application whose commit had worked, and which failed while a removal had stopped services. */
+export interface Outage {
+  application: string
+  commit: string | null
+  why: string | null
+}
+
 /** Times in ms. */
 export interface PruneRemovalBody extends Pick<
   Unit,
@@ -88,6 +95,7 @@ export interface PruneRemovalBody extends Pick<
   members: BoundObject[]
   /** Everything that was seen in use by others since it opened. Only a new removal may delete these. Missing in data from earlier versions. */
   wanted?: readonly Wanted[]
+  outage?: Outage
   finding: string
   firstSeenAt: number
   timesSeen: number

@@ -1,0 +1,55 @@
+/** What an application has dropped, also under its former names. A rename must not end prune's wait for its commit. */
+import type { Application } from '../../model/prune/app-set.ts'
+import { applicationOf } from '../../model/prune/owner.ts'
+import type { DeclaredRelease } from '../../model/prune/places.ts'
+import { noHistory, type RolloutHistory } from '../../model/prune/rollout/types.ts'
+import type { ApplicationRow } from '../../store/prune/applications.ts'
+import { claimsOf, type ReleaseRecords } from '../records/read.ts'
+import { rolloutHistoryIn, type Entry } from './entry.ts'
+import { applicationBehind } from './ownership.ts'
+import type { PlannedApplication } from './plan.ts'
+
+const sourceOf = ({ source, swarm }: Application): string => JSON.stringify([swarm, source])
+
+/**
+ * The history that a new application starts with. Its first check discards that of the services that it does not declare.
+ * @param leaving the applications that left the app set in the same change
+ */
+export const inheritedHistory = (application: Application, leaving: readonly ApplicationRow[]): RolloutHistory => {
+  const renamed = leaving.filter((row) => sourceOf(JSON.parse(row.spec) as Application) === sourceOf(application))
+  return {
+    ...noHistory,
+    services: Object.fromEntries(leaving.flatMap((row) => Object.entries(rolloutHistoryIn(row).services))),
+    isInstalled: renamed.length > 0,
+    formerNames: renamed.flatMap((row) => [row.application, ...(rolloutHistoryIn(row).formerNames ?? [])]),
+  }
+}
+
+/** Services reach each other by their names without the release's prefix too. */
+const namesOf = (release: string, { kind, name }: { kind: string; name: string }): string[] =>
+  kind === 'service' ? [name, name.slice(release.length + 1)] : [name]
+
+/** Updates the entry's former names from the owners of its releases' revisions, and then its dropped objects. */
+export const noteDropped = (
+  entry: Entry,
+  { parts, orphaned, clusterId }: PlannedApplication,
+  records: readonly ReleaseRecords[],
+  { controllerId, others }: { controllerId: string; others: readonly DeclaredRelease[] },
+): void => {
+  const { name } = entry.application
+  const own = new Set(parts.map((one) => one.planned.uid))
+  const revisions = records.filter((one) => own.has(one.uid)).flatMap((one) => one.revisions)
+  const owners = revisions.flatMap(({ body }) => applicationOf(body.owner, controllerId) ?? [])
+  const formerNames = [...new Set([...(entry.rolloutHistory.formerNames ?? []), ...owners])].filter((one) => one !== name)
+  const isInherited = (one: ReleaseRecords): boolean => formerNames.some((former) => former === applicationBehind(one, controllerId))
+  const releases = records
+    .filter((one) => !own.has(one.uid) && (orphaned.includes(one.release) || isInherited(one)))
+    .filter(({ release }) => !others.some((one) => one.release === release && one.clusterId === clusterId && one.application !== name))
+  entry.rolloutHistory = { ...entry.rolloutHistory, formerNames }
+  entry.dropped = [
+    ...releases.flatMap((one) => claimsOf(one).flatMap((claim) => namesOf(one.release, claim))),
+    ...parts.flatMap(({ planned }) =>
+      planned.plan.entries.flatMap((one) => (one.kind === 'service' && one.action === 'delete' ? namesOf(planned.release, one) : [])),
+    ),
+  ]
+}
