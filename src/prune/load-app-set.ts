@@ -9,7 +9,7 @@ import { textOf, type FileTree } from './file-tree.ts'
 import { folderTree } from './folder-tree.ts'
 import type { Repository } from './git/repository.ts'
 import type { Loaded } from './last-good.ts'
-import { parseYaml } from './yaml.ts'
+import { loadYaml } from './yaml.ts'
 
 /** This comes from the installation's settings, so no repository can change it. */
 export type AppSetPlace =
@@ -48,7 +48,7 @@ const readDocument = async (tree: FileTree, path: string, called: string): Promi
   if (!file.ok) return { ok: false, faults: [faultOf(called, file.message)] }
   const text = textOf(file.bytes)
   if (text === null) return { ok: false, faults: [faultOf(called, 'the file is not valid UTF-8 or UTF-16')] }
-  const parsed = parseYaml(called, text)
+  const parsed = await loadYaml(called, text)
   return parsed.ok ? { ok: true, document: parsed.document, digest: createHash('sha256').update(file.bytes).digest('hex') } : parsed
 }
 

@@ -8,8 +8,8 @@ import { folderOf, joinPath } from '../model/prune/repository-path.ts'
 import { addPlaceholder, type Placeholders } from '../model/prune/swarm/encrypted.ts'
 import { textOf, type FileResult, type FileTree } from './file-tree.ts'
 import type { Decrypt } from './sops.ts'
-import { parseYaml } from './yaml.ts'
-import { isSpent, type YamlBudget } from './yaml-limits.ts'
+import { loadYaml } from './yaml.ts'
+import { isSpent, spend, type YamlBudget } from './yaml-limits.ts'
 
 export interface Reading {
   tree: FileTree
@@ -20,7 +20,7 @@ export interface Reading {
   decrypt?: Decrypt | undefined
   /** Replaces `tree` for the files that a rendered chart references. */
   chartFiles?: ChartFiles
-  budget?: YamlBudget
+  budget: YamlBudget
   faults: Fault[]
   warnings: Fault[]
   placeholders: Placeholders
@@ -51,6 +51,8 @@ const readFile = async (
   const file = await (from.chartFiles?.(role, path) ?? from.tree.read(path))
   if (!file.ok) return fail(file.message)
   const text = textOf(file.bytes) ?? ''
+  // Any number of services can reference one file. YAML is counted when it is parsed.
+  if (role !== 'compose' && role !== 'values') spend(from.budget, role === 'env' ? text.split(/\r\n?|\n/).length : 0, file.bytes.length)
   if (text.startsWith('version https://git-lfs.github.com/spec/'))
     return fail('the file is a Git LFS pointer, and LFS content is not fetched', 'Store the file in git itself')
   if (!isSopsFile(text)) return { path, bytes: file.bytes, encrypted: null }
@@ -84,8 +86,8 @@ const conceal = <T extends Json>(from: Reading, name: string, value: T, stored: 
 }
 
 /** A parser's message could quote plain text, so it is not passed on. */
-const encryptedValues = (from: Reading, { path, encrypted }: File, text: string): Document | null => {
-  const [plain, stored] = [text, encrypted ?? ''].map((one) => parseYaml(path, one, 'verbatim', from.budget))
+const encryptedValues = async (from: Reading, { path, encrypted }: File, text: string): Promise<Document | null> => {
+  const [plain, stored] = await Promise.all([text, encrypted ?? ''].map((one) => loadYaml(path, one, 'verbatim', from.budget)))
   if (!plain?.ok || !isMap(plain.document.value)) {
     from.faults.push(faultOf(path, 'the decrypted file is not a YAML mapping', 'Write one NAME: value per line'))
     return null
@@ -103,11 +105,11 @@ export const readDocuments = async (from: Reading, role: 'compose' | 'values'): 
     const text = file && decode(from, file)
     if (file === null || text === null) continue
     if (file.encrypted !== null) {
-      const document = encryptedValues(from, file, text)
+      const document = await encryptedValues(from, file, text)
       if (document) documents.push(document)
       continue
     }
-    const parsed = parseYaml(path, text, role === 'values' ? 'verbatim' : 'compose', from.budget)
+    const parsed = await loadYaml(path, text, role === 'values' ? 'verbatim' : 'compose', from.budget)
     if (parsed.ok) {
       documents.push(parsed.document)
       from.warnings.push(...parsed.warnings)

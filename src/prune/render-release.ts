@@ -8,9 +8,10 @@ import type { EnvLine } from '../model/prune/compose/env-file.ts'
 import { mergeCompose } from '../model/prune/compose/merge.ts'
 import { envFilesOf, normalizeCompose } from '../model/prune/compose/normalize.ts'
 import { spotIn } from '../model/prune/compose/place.ts'
+import { parsePorts } from '../model/prune/compose/ports.ts'
 import { composeSchema } from '../model/prune/compose/schema.ts'
 import type { Compose, Problem } from '../model/prune/compose/types.ts'
-import { isMap, kindOf, pathText, type Document, type JsonMap } from '../model/prune/document.ts'
+import { isMap, kindOf, pathText, valueAt, type Document, type JsonMap } from '../model/prune/document.ts'
 import { faultAt, inOrder, type Fault, type Spot } from '../model/prune/fault.ts'
 import { interpolate, type Values } from '../model/prune/interpolate.ts'
 import { reachProblems } from '../model/prune/swarm/allow.ts'
@@ -21,8 +22,10 @@ import type { ReleaseObjects } from '../model/prune/swarm/types.ts'
 import { mergeValues } from '../model/prune/values.ts'
 import { renderChart, type Charts } from './chart/index.ts'
 import { readDocuments, readEnvFile, readReferenced, type Reading } from './release-files.ts'
+import { spend, yamlBudget, YamlLimitError, type YamlBudget } from './yaml-limits.ts'
 
-export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'releaseFile' | 'decrypt' | 'budget'> {
+export interface RenderInput extends Pick<Reading, 'tree' | 'release' | 'releaseFile' | 'decrypt'> {
+  budget?: YamlBudget
   /** Null: objects carry the release's name only. */
   stamp: Stamp | null
   /** Null if the application's `allow` lists are unknown here, in which case they are not checked. */
@@ -38,10 +41,19 @@ const report = (to: Rendering, spot: Spot, { message, fix, warning }: Problem): 
   void (warning ? to.warnings : to.faults).push(faultAt(spot, message, fix))
 
 export const renderRelease = async (input: RenderInput): Promise<RenderResult> => {
-  const rendering: Rendering = { ...input, faults: [], warnings: [], placeholders: new Map() }
+  try {
+    return await render({ ...input, budget: input.budget ?? yamlBudget(), faults: [], warnings: [], placeholders: new Map() })
+  } catch (error) {
+    if (!(error instanceof YamlLimitError)) throw error
+    const spot = input.releaseFile.spotOf(['releases', input.release.index])
+    return { ok: false, faults: [faultAt(spot, error.message, 'Use fewer services, ports or variables, or split the application')] }
+  }
+}
+
+const render = async (rendering: Rendering): Promise<RenderResult> => {
   const { faults } = rendering
-  if (input.release.chart !== undefined) {
-    const chart = await renderChart(rendering, input.release.chart, input.charts)
+  if (rendering.release.chart !== undefined) {
+    const chart = await renderChart(rendering, rendering.release.chart, rendering.charts)
     if (chart === null) return { ok: false, faults: inOrder(faults) }
     return await renderCompose({ ...rendering, chartFiles: chart.files }, [chart.document], new Map())
   }
@@ -66,6 +78,21 @@ const renderCompose = async (rendering: Rendering, files: readonly Document[], v
 
 const sections = ['services', 'networks', 'volumes', 'configs', 'secrets']
 
+/** About the size of a service and of a port once they are planned, in values. */
+const [serviceValues, portValues] = [100, 5]
+
+/** One line can declare a service, or a range of thousands of ports. */
+const spendOnServices = (budget: YamlBudget, { services }: JsonMap): void => {
+  for (const service of Object.values(isMap(services) ? services : {})) {
+    spend(budget, serviceValues, 0)
+    const ports = valueAt(service, ['ports'])
+    for (const one of Array.isArray(ports) ? ports : []) {
+      const parsed = typeof one === 'string' ? parsePorts(one) : null
+      if (parsed?.ok) spend(budget, portValues * parsed.ports.length, 0)
+    }
+  }
+}
+
 const readCompose = async (from: Rendering, document: Document, values: Values): Promise<Compose | null> => {
   const { faults } = from
   const before = faults.length
@@ -76,8 +103,10 @@ const readCompose = async (from: Rendering, document: Document, values: Values):
   }
   // Top-level extensions (`x-…`) may contain any text, so they are not interpolated.
   const used = Object.fromEntries(Object.entries(document.value).filter(([key]) => sections.includes(key)))
-  const { value, problems } = interpolate(used, values)
+  const { value, problems, added } = interpolate(used, values)
   const whole: JsonMap = { ...document.value, ...(value as JsonMap) }
+  spend(from.budget, 0, added)
+  spendOnServices(from.budget, whole)
   const reported = new Set(problems.map((one) => pathText(one.path)))
   for (const one of [...problems, ...checkShape(composeSchema, whole).filter(({ path }) => !reported.has(pathText(path)))]) blame(one)
   if (faults.length > before) return null

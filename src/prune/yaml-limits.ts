@@ -1,4 +1,5 @@
 /** Bounds the memory and time that YAML can take. Each limit applies before the work that it bounds. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Composer, CST, Lexer, Parser, YAMLParseError, type Document, type LineCounter } from 'yaml'
 
 const mostTokens = 500_000
@@ -18,7 +19,7 @@ export interface YamlBudget {
 
 export const yamlBudget = (): YamlBudget => ({ values: mostValues, characters: mostCharacters })
 
-export const isSpent = (budget: YamlBudget | undefined): boolean => budget !== undefined && (budget.values < 0 || budget.characters < 0)
+export const isSpent = (budget: YamlBudget): boolean => budget.values < 0 || budget.characters < 0
 
 /** @throws YamlLimitError */
 export const spend = (budget: YamlBudget, values: number, characters: number): void => {
@@ -26,7 +27,32 @@ export const spend = (budget: YamlBudget, values: number, characters: number): v
   budget.characters -= characters
   if (!isSpent(budget)) return
   const limit = budget.values < 0 ? `${mostValues} values` : `${mostCharacters / 1e6} million characters`
-  throw new YamlLimitError(`with aliases (*name) expanded, this file and those read with it exceed the limit of ${limit}`)
+  throw new YamlLimitError(`with aliases (*name) and references expanded, this file and those read with it exceed the limit of ${limit}`)
+}
+
+/** Work that can pause between its steps. */
+export type Steps<T> = Generator<void, T>
+
+export const atOnce = <T>(steps: Steps<T>): T => {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
+}
+
+const pauseMs = 20
+let lastTurn: Promise<unknown> = Promise.resolve()
+
+/** Lets the process answer requests between the steps. Only one such work runs at a time, so that their memory does not add up. */
+export const withPauses = <T>(steps: Steps<T>): Promise<T> => {
+  const turn = lastTurn.then(async () => {
+    for (let step = steps.next(); ; step = steps.next()) {
+      await sleep(pauseMs)
+      if (step.done) return step.value
+    }
+  })
+  lastTurn = turn.then(
+    () => null,
+    () => null,
+  )
+  return turn
 }
 
 /** The lexer keeps nothing, unlike the parser. Lines count too, because the parser splits a block of text into them. */
@@ -57,8 +83,15 @@ function* untilHopeless(tokens: Iterable<CST.Token>): Generator<CST.Token> {
  * The library's `parseDocument`, within the limits.
  * @throws YamlLimitError
  */
-export const parseBounded = (source: string, options: ConstructorParameters<typeof Composer>[0], lines?: LineCounter): Document.Parsed => {
+export function* parseBounded(
+  source: string,
+  options: ConstructorParameters<typeof Composer>[0],
+  lines?: LineCounter,
+): Steps<Document.Parsed> {
   countTokens(source)
+  yield
+  const tokens = [...untilHopeless(new Parser(lines?.addNewLine).parse(source))]
+  yield
   const composer = new Composer(options)
   // One quoted string can have millions of bad escapes, and the library has no option that limits its errors.
   const report = composer['onError'] as (...given: unknown[]) => void
@@ -68,7 +101,7 @@ export const parseBounded = (source: string, options: ConstructorParameters<type
     counts[kind]++
     if (counts[kind] <= mostFaults) report(at, code, message, isWarning)
   }
-  const [first, second] = composer.compose(untilHopeless(new Parser(lines?.addNewLine).parse(source)), true, source.length)
+  const [first, second] = composer.compose(tokens, true, source.length)
   const document = first as Document.Parsed
   if (second)
     document.errors.push(new YAMLParseError([second.range[0], second.range[1]], 'MULTIPLE_DOCS', 'The file contains multiple documents'))

@@ -6,7 +6,17 @@ import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, type Pair, typ
 import { oddSpace, oddSpaceIn } from '../lib/text.ts'
 import type { Document, Json, JsonMap, Path } from '../model/prune/document.ts'
 import { faultAt, faultOf, type Fault, type Spot } from '../model/prune/fault.ts'
-import { mostFaults, parseBounded, spend, yamlBudget, YamlLimitError, type YamlBudget } from './yaml-limits.ts'
+import {
+  atOnce,
+  withPauses,
+  mostFaults,
+  parseBounded,
+  spend,
+  yamlBudget,
+  YamlLimitError,
+  type Steps,
+  type YamlBudget,
+} from './yaml-limits.ts'
 
 export type ParseResult = { ok: true; document: Document; warnings: Fault[] } | { ok: false; faults: Fault[] }
 
@@ -25,7 +35,17 @@ const deepest = 100
 const tooDeep = `nested too deeply (the limit is ${deepest} levels)`
 
 /** `file` is the name used in errors. An empty file is null. */
-export const parseYaml = (file: string, source: string, scalars: Scalars = 'strict', budget: YamlBudget = yamlBudget()): ParseResult => {
+export const parseYaml = (...given: Parameters<typeof parseSteps>): ParseResult => atOnce(parseSteps(...given))
+
+const longestAtOnce = 64 * 1024
+
+/** `parseYaml` for the controller, which must keep answering requests while it reads a large file. */
+export const loadYaml = async (file: string, source: string, scalars?: Scalars, budget?: YamlBudget): Promise<ParseResult> => {
+  const steps = parseSteps(file, source, scalars, budget)
+  return source.length > longestAtOnce ? withPauses(steps) : atOnce(steps)
+}
+
+function* parseSteps(file: string, source: string, scalars: Scalars = 'strict', budget: YamlBudget = yamlBudget()): Steps<ParseResult> {
   if (Buffer.byteLength(source) > longestFileBytes) {
     return {
       ok: false,
@@ -37,7 +57,7 @@ export const parseYaml = (file: string, source: string, scalars: Scalars = 'stri
   if (opensTooMuch(source)) return { ok: false, faults: [faultOf(file, `the file is ${tooDeep}`)] }
   try {
     spend(budget, 0, source.length)
-    return parse(file, source.replaceAll(/\r\n?/g, '\n'), scalars, budget)
+    return yield* parse(file, source.replaceAll(/\r\n?/g, '\n'), scalars, budget)
   } catch (error) {
     if (error instanceof YamlLimitError) return { ok: false, faults: [faultOf(file, error.message, 'Make the file smaller')] }
     // The parser is recursive, so extreme nesting overflows the stack.
@@ -53,7 +73,7 @@ export const parseYaml = (file: string, source: string, scalars: Scalars = 'stri
 export const findMapping = (source: string, key: string): { value: JsonMap; start: number; end: number } | null => {
   if (Buffer.byteLength(source) > longestFileBytes || opensTooMuch(source)) return null
   try {
-    const parsed = parseBounded(source, { uniqueKeys: false })
+    const parsed = atOnce(parseBounded(source, { uniqueKeys: false }))
     if (parsed.errors.length > 0 || !isMap(parsed.contents)) return null
     const [pair, second] = parsed.contents.items.filter((one) => isScalar(one.key) && one.key.value === key)
     const node = pair?.value
@@ -96,9 +116,9 @@ const spaceFault = (spot: Spot, text: string): Fault =>
     'Replace it with an ordinary space, or quote the text',
   )
 
-const parse = (file: string, source: string, scalars: Scalars, budget: YamlBudget): ParseResult => {
+function* parse(file: string, source: string, scalars: Scalars, budget: YamlBudget): Steps<ParseResult> {
   const lines = new LineCounter()
-  const parsed = parseBounded(
+  const parsed = yield* parseBounded(
     source,
     {
       version: '1.1',
@@ -126,10 +146,12 @@ const parse = (file: string, source: string, scalars: Scalars, budget: YamlBudge
   })
   if (space) faults.unshift(spaceFault(spot(space.index), space[0]))
   if (faults.length > 0) return { ok: false, faults }
+  yield
   const spots: Walk['spots'] = new Map()
   const warnings: Fault[] = []
   walk(parsed.contents, [], { source, spots, spot, faults, warnings, scalars, anchors: new Map(), budget })
   if (faults.length > 0) return { ok: false, faults: faults.slice(0, mostFaults) }
+  yield
   // The walk has bounded the expansion. The library's own check of it takes quadratic time.
   const value = parsed.toJS({ maxAliasCount: -1 }) as Json
   const spotOf: Document['spotOf'] = (path, of = 'value') => {

@@ -71,6 +71,16 @@ describe('malformed files', () => {
     )
   }, 120_000)
 
+  it.each([
+    ['port ranges', { ports: ['1-65535'] }],
+    ['an env file', { env_file: 'e.env' }],
+  ])('a short file that repeats %s is refused', async (_, service) => {
+    const result = await render([JSON.stringify({ services: { a: { image: 'x', ...service }, b: { image: 'x', ...service } } })], {
+      files: { 'e.env': '\n'.repeat(300_000) },
+    })
+    expect(result.faults[0].message).toContain('limit of 500000 values')
+  })
+
   it('any text is parsed or refused, and so is the content read from it', () => {
     const words = fc.constantFrom(
       'applications',

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { parseBounded } from '../../src/prune/yaml-limits.ts'
-import { parseYaml } from '../../src/prune/yaml.ts'
+import { atOnce, parseBounded } from '../../src/prune/yaml-limits.ts'
+import { loadYaml, parseYaml } from '../../src/prune/yaml.ts'
 import { mentions } from '../support/mentions.ts'
 import { faultsOf, parsed } from '../support/releases.ts'
 
@@ -58,6 +58,12 @@ describe('YAML of applications', () => {
     expect(faultsOf(text())).toEqual([mentions(limit)])
   })
 
+  it('lets other work run while it reads a large file', async () => {
+    const other = new Promise((resolve) => setImmediate(resolve, 'other'))
+    const large = loadYaml('f', 'x'.repeat(100_000))
+    expect([await Promise.race([large, other]), (await large).ok]).toEqual(['other', true])
+  })
+
   it('counts the files that share a budget together', () => {
     const budget = { values: 5, characters: 1000 }
     expect(['a', 'b'].map((file) => parseYaml(file, '[1, 2]', 'strict', budget).ok)).toEqual([true, false])
@@ -65,7 +71,7 @@ describe('YAML of applications', () => {
 
   it('keeps few of a flood of syntax errors', () => {
     for (const text of [`"${'\\q'.repeat(1000)}"`, `a: 1\n${']'.repeat(1000)}`])
-      expect(parseBounded(text, {}).errors.length).toBeLessThan(110)
+      expect(atOnce(parseBounded(text, {})).errors.length).toBeLessThan(110)
   })
 
   it('parses a mapping with very many keys in less than quadratic time', () => {

@@ -89,7 +89,7 @@ export interface InterpolationProblem {
 const mostAddedCharacters = 4_000_000
 
 /** Substitutes variables in every string, and converts the result where Compose expects a number or a boolean. */
-export const interpolate = (value: Json, values: Values): { value: Json; problems: InterpolationProblem[] } => {
+export const interpolate = (value: Json, values: Values): { value: Json; problems: InterpolationProblem[]; added: number } => {
   const problems: InterpolationProblem[] = []
   let added = 0
   const go = (one: Json, path: Path): Json => {
@@ -119,7 +119,7 @@ export const interpolate = (value: Json, values: Values): { value: Json; problem
     problems.push({ path, message, fix: 'Correct the value in the values file, or the default' })
     return done.text
   }
-  return { value: go(value, []), problems }
+  return { value: go(value, []), problems, added }
 }
 
 /** Names only: a value or a default may be a secret. */

@@ -74,10 +74,11 @@ const render = async (from: Reading, tree: FileTree, helm: Helm): Promise<Render
   }
   const parts = partsIn(result.text)
   if (parts.length !== loaded.templates.length) throw new ChartError('helm did not print the output of every template', 'Install Helm 4')
-  const outputs = loaded.templates.flatMap((one, index) => {
+  const outputs: Document[] = []
+  for (const [index, one] of loaded.templates.entries()) {
     const output = { file: `${one.file} (rendered)`, text: Buffer.from(parts[index] ?? '', 'base64').toString() }
-    return baseName(one).startsWith('_') ? [] : parseMapping(loading, output, 'compose')
-  })
+    if (!baseName(one).startsWith('_')) outputs.push(...(await parseMapping(loading, output, 'compose')))
+  }
   const merged = mergeOutputs(file, outputs)
   faults.push(...merged.faults)
   return faults.length > 0 ? null : { document: merged.document, files: filesOf(tree, values) }

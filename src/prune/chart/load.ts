@@ -7,7 +7,7 @@ import { isMap, kindOf, valueAt, type Document, type Json } from '../../model/pr
 import { faultAt, faultOf, type Fault } from '../../model/prune/fault.ts'
 import { blame, text as textAt } from '../../model/prune/reader.ts'
 import { textOf, type FileTree } from '../file-tree.ts'
-import { parseYaml, type Scalars } from '../yaml.ts'
+import { loadYaml, type Scalars } from '../yaml.ts'
 import type { YamlBudget } from '../yaml-limits.ts'
 import { mostChartBytes, mostChartFiles } from './archive.ts'
 import { ChartError } from './error.ts'
@@ -15,7 +15,7 @@ import { ChartError } from './error.ts'
 /** The tree's name is the folder that faults show. */
 export interface Loading {
   tree: FileTree
-  budget?: YamlBudget
+  budget: YamlBudget
   faults: Fault[]
   warnings: Fault[]
 }
@@ -33,8 +33,12 @@ const readText = async (from: Loading, path: string): Promise<Template> => {
 }
 
 /** No document if the text is empty or invalid. */
-export const parseMapping = ({ faults, warnings, budget }: Loading, { file, text }: Template, scalars: Scalars): Document[] => {
-  const parsed = parseYaml(file, text, scalars, budget)
+export const parseMapping = async (
+  { faults, warnings, budget }: Loading,
+  { file, text }: Template,
+  scalars: Scalars,
+): Promise<Document[]> => {
+  const parsed = await loadYaml(file, text, scalars, budget)
   if (!parsed.ok) faults.push(...parsed.faults)
   if (!parsed.ok || parsed.document.value === null) return []
   warnings.push(...parsed.warnings)
@@ -56,7 +60,7 @@ const ignoredKeys = {
 } as const
 
 const readMetadata = async (from: Loading): Promise<WrapperInput['chart']> => {
-  const [document] = parseMapping(from, await readText(from, 'Chart.yaml'), 'verbatim')
+  const [document] = await parseMapping(from, await readText(from, 'Chart.yaml'), 'verbatim')
   if (document === undefined) throw new ChartError('its Chart.yaml is empty or invalid', 'Give it a name and a version')
   const reader = { document, faults: from.faults }
   const apiVersion = textAt(reader, ['apiVersion']) || 'v1'

@@ -4,7 +4,7 @@ import { plainVersion, type RepositoryChart } from '../../model/prune/chart/refe
 import { valueAt, type Json } from '../../model/prune/document.ts'
 import { faultLine } from '../../model/prune/fault.ts'
 import type { FileTree } from '../file-tree.ts'
-import { parseYaml } from '../yaml.ts'
+import { loadYaml } from '../yaml.ts'
 import { unpackChart } from './archive.ts'
 import { createCache } from './cache.ts'
 import { download, type DownloadOptions } from './download.ts'
@@ -54,7 +54,7 @@ export const createChartRepositories = (options: ChartRepositoriesOptions): Char
   const readIndex = async (repository: string, signal: AbortSignal): Promise<Json> => {
     const url = new URL(`${repository}/index.yaml`)
     const bytes = await download(url, mostIndexMebibytes, options, signal)
-    const parsed = parseYaml(url.href, bytes.toString(), 'settings')
+    const parsed = await loadYaml(url.href, bytes.toString(), 'settings')
     if (parsed.ok) return parsed.document.value
     throw new ChartError(parsed.faults.slice(0, 1).map(faultLine).join(), "Check the repository's URL")
   }
