@@ -260,6 +260,13 @@ describe.each(['none', 'on-failure', 'any', 'periodic'] as const)('status 0 unde
 
   if (restart === 'any') return
 
+  it('is awaited from a service of the first deploy that was not steady at the drop', () => {
+    const check = watch(restart)
+    check(running)
+    check({ ...running, input: dropping }, 1)
+    expect(check({ ...running, input: dropping })).toBe('keeps volumes')
+  })
+
   it('opens a wave despite the signs of a server', () => {
     expect(servers.ports()({ tasks: 'a:complete', input: wave })).toBe('worked')
   })

@@ -37,7 +37,7 @@ const earlierFailure = (last: ServiceHistory | undefined, { tasks, summary, diff
   return isReplaced ? null : (last?.failure ?? null)
 }
 
-/** A server may restart itself now and then. After its commit has worked, a second exit within the period is a failure. */
+/** Replicas may restart themselves now and then. After the commit has worked, it is a failure if all do so twice within the period. */
 const nextExits = (last: ServiceHistory | undefined, facts: Facts, now: number): Partial<Pick<ServiceHistory, 'exits' | 'failure'>> => {
   const { role, summary, tasks, lineage, commitWorked, periodMs } = facts
   if (role !== 'server') return {}
@@ -48,7 +48,8 @@ const nextExits = (last: ServiceHistory | undefined, facts: Facts, now: number):
   // A Swarm that keeps no task history shows an exit only as a missing task.
   const hasVanished = last.lineage.version === lineage.version && !tasks.some(({ id }) => last.running.includes(id))
   const task = fresh.at(-1)?.id ?? (hasVanished ? last.running[0] : undefined)
-  if (task === undefined) return { exits: { tasks: listed, at } }
+  const hasSurvivor = summary.running.some(({ id }) => last.running.includes(id))
+  if (task === undefined || hasSurvivor) return { exits: { tasks: listed, at } }
   const replicas = new Set(fresh.map((one) => one.slot || one.nodeId))
   const repeats = fresh.length > replicas.size || (at !== null && now < at + periodMs)
   const message = fresh.length > 0 ? cleanExitText : 'its tasks keep ending'

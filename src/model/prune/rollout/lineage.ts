@@ -61,9 +61,9 @@ export const nextLineage = (last: ServiceHistory | undefined, observed: Observed
   const lineage = followSpec(last, observed, input)
   if (stated.completed || last?.completedVersion === (lineage.version ?? -1)) return { ...lineage, hasCompleted: true, wasInDoubt: false }
   if (dropped.length === 0 || differs || stated.running.length === 0 || roleOf(live.Spec, lineage) !== 'unknown') return lineage
-  if (lineage.isChanged) return { ...lineage, wasInDoubt: true }
+  if (lineage.isChanged || now < (last?.since ?? now) + periodMs) return { ...lineage, isChanged: true, wasInDoubt: true }
   // It outlived the commit that deployed it. If it ends now, the cause may be the prune.
-  return { ...lineage, ranUntilReplaced: now >= (last?.since ?? now) + periodMs }
+  return { ...lineage, ranUntilReplaced: true }
 }
 
 /** Fields that cannot make a service depend on anything. */

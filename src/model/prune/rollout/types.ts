@@ -45,7 +45,7 @@ export interface Lineage extends RoleSigns {
   version: number | null
   /** A digest of its live task template. */
   template: string
-  /** It was added or changed after its application's first deploy. */
+  /** It was added or changed after its application's first deploy, or was not steady yet when something was dropped. */
   isChanged: boolean
   /** Its role was unknown while a prune was pending, and it has not completed since. */
   wasInDoubt: boolean
