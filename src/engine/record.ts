@@ -65,6 +65,8 @@ export interface FindingAbout {
   /** Additional targets for the finding's events, such as the owner. */
   alsoTargets?: Target[]
   sweep?: SweepColumns
+  /** An earlier finding reported the same condition, so opening this one emits no event. */
+  wasReported?: boolean
 }
 
 /** Opens or updates a finding. Emits an event only when it appears or changes. */
@@ -87,6 +89,7 @@ export const reportFinding = async (tx: Tx, finding: FindingAbout): Promise<void
   )
   if (sighting.kind === 'again') return
   await markReported(tx, sighting.row.id)
+  if (sighting.kind === 'appeared' && finding.wasReported === true) return
   const targets = [{ type: 'finding', id: sighting.row.id, name: finding.code }, finding.target, ...(finding.alsoTargets ?? [])]
   const code = sighting.kind === 'appeared' ? 'finding.opened' : 'finding.changed'
   await appendEvents(tx, [event(tx, code, { code: finding.code, message: finding.message }, { project: finding.project, targets })])

@@ -64,13 +64,14 @@ export const savePlan = async (tx: Tx, row: Omit<PlanRow, 'made_at' | 'seen_at'>
     .execute()
 }
 
-/** Deletes waiting plans that are too old to be approved. */
+/** Deletes old plans that were never approved. */
 export const dropOldPlans = async (tx: Tx, project: string, backend: string, before: number): Promise<void> => {
   await tx.db
     .deleteFrom('plans')
     .where('project', '=', project)
     .where('backend', '=', backend)
-    .where('state', '=', 'waiting')
+    .where('state', 'in', ['waiting', 'dropped'])
+    .where('approved_by', 'is', null)
     .where('seen_at', '<', before)
     .execute()
 }

@@ -249,7 +249,7 @@ eachStore('a plan', (open) => {
     expect(findings[0]?.complete_sightings).toBeGreaterThan(2)
   })
 
-  it('that a freeze delayed spares a machine that was started meanwhile, until a new quarantine has passed', async () => {
+  it('that a freeze delayed spares a machine that was started meanwhile, until a new plan is approved', async () => {
     const w = await world()
     const [started, unchanged] = [await w.orphan(), await w.orphan()]
     const setState = ({ box }, providerState) => w.provider.boxes.set(box.resource.nativeId, { ...box, providerState })
@@ -269,7 +269,11 @@ eachStore('a plan', (open) => {
     expect(standing(w)).toBe(1)
     await w.sweep(700)
     await drain(w.engine)
-    expect(standing(w), 'one orphan is within the limits').toBe(0)
+    expect(standing(w)).toBe(1)
+    const [next] = await listPlans(w.engine.context, bea, { state: 'waiting', limit: 1 })
+    await approvePlan(w.engine.context, bea, next.id, 'it is unused')
+    await drain(w.engine)
+    expect(standing(w)).toBe(0)
   })
 
   it('that was approved can be cancelled before any call: its removals are closed, and each quarantine restarts (I8)', async () => {

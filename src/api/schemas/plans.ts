@@ -60,7 +60,11 @@ export const Plan = component(
     held: Type.Array(Type.Object({ target: text(), by: text() }), {
       description: 'The dropped targets that a hold blocked, each with its hold.',
     }),
-    warning: may(text({ description: 'For a newly approved plan, what currently blocks its removals.' })),
+    warning: may(
+      text({
+        description: 'For a newly approved plan, what currently blocks its removals. For an outdated one, the plan that replaces it.',
+      }),
+    ),
     oursInScope: whole({ description: 'The number of managed resource groups in the account at planning time.' }),
     madeBy: text(),
     madeByName: may(text({ description: 'Set if a person with single sign-on created it.' })),

@@ -6,8 +6,10 @@ import type { Cli } from '../support/cli.ts'
 import { printable, relative } from './text.ts'
 import { noProject } from '../../model/sweep/plans.ts'
 
+const isOutdated = ({ state, warning }: PlanView): boolean => state === 'dropped' && warning !== undefined
+
 const became = (plan: PlanView, target: string): string => {
-  if (plan.state === 'waiting') return ''
+  if (plan.state === 'waiting' || isOutdated(plan)) return ''
   const hold = plan.held.find((one) => one.target === target)
   if (hold !== undefined) return `dropped: blocked by ${hold.by}`
   if (plan.dropped.includes(target)) return 'dropped: changed since planning'
@@ -47,5 +49,6 @@ export const describePlan = (cli: Cli, plan: PlanView): string => {
       .join('')
     return `  ${printable(one.target)}  ${printable(one.name)}  ${seen}${what === '' ? '' : `  [${what}]`}\n${proof}`
   })
-  return `${head}${made}${approval}${each.join('')}${nextStep(plan)}\n`
+  const outdated = isOutdated(plan) ? `${printable(plan.warning ?? '')}\n` : ''
+  return `${head}${outdated}${made}${approval}${each.join('')}${nextStep(plan)}\n`
 }

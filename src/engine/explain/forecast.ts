@@ -12,6 +12,7 @@ import type { Session } from '../../store/store.ts'
 import { listSweeps } from '../../store/sweeps.ts'
 import { membersOf } from '../reports/member-snapshot.ts'
 import { manualSteps } from '../remove/remaining.ts'
+import { orphanWait } from '../sweep/approval-wait.ts'
 import { loadApproved } from '../sweep/approved.ts'
 import { openFindingsOf, quarantineOf } from '../sweep/findings.ts'
 import { sweepWork, type SweepWork } from '../sweep/load.ts'
@@ -43,7 +44,7 @@ const planAt = async (
   session: Session,
   work: SweepWork,
   row: FindingRow,
-  at: number,
+  { now, at }: { now: number; at: number },
   oursInScope: number,
 ): Promise<PlanDecision | null> => {
   const scope = row.scope ?? ''
@@ -53,11 +54,23 @@ const planAt = async (
     orphans.flatMap((one) => one.attempt_id ?? []),
   )
   const stateOf = new Map(removals.map((one) => [one.attempt_id as string | null, one.state]))
+  const waiting = new Set((await orphanWait(session, work, scope, oursInScope)).keys)
   const eligible = orphans.flatMap((one): PlanEntry[] => {
     const [quarantine, rule, removal] = [quarantineOf(one), storedVerdictOf(one)?.verdict.reason, stateOf.get(one.attempt_id)]
-    if (!quarantine || !rule || (removal && removal !== 'gave-up') || eligibleAt(quarantine, work.settings.graceMs.value) > at) return []
+    const graceMs = work.settings.graceMs.value
+    // A cancelled plan's quarantine has not restarted yet, but its orphans still need approval.
+    const restartsAt = waiting.has(one.ref ?? '') ? now : Infinity
+    const dueAt = quarantine ? eligibleAt(quarantine, graceMs) : restartsAt + graceMs
+    if (!rule || (removal && removal !== 'gave-up') || dueAt > at) return []
     return [
-      { target: one.target_id, provider: work.backend.provider, kind: membersOf(one)[0]?.kind ?? '', rule, fingerprint: one.fingerprint },
+      {
+        target: one.target_id,
+        provider: work.backend.provider,
+        kind: membersOf(one)[0]?.kind ?? '',
+        rule,
+        fingerprint: one.fingerprint,
+        awaitsApproval: waiting.has(one.ref ?? ''),
+      },
     ]
   })
   // The answer assumes that nothing changes, so the machines' states are as approved.
@@ -94,9 +107,9 @@ export const forecast = async (session: Session, scene: Scene, row: FindingRow, 
     sweeps: { nextAt, intervalMs: work.settings.intervalMs.value, problems },
     manual: members.every((one) => one.immutableId) ? manualSteps(members, work.provider, work.config) : '',
   }
-  if (status.quarantine === null || row.code !== 'orphan' || scene.mode !== 'delete' || problems.length > 0) return base
-  const at = Math.max(nextAt ?? now, eligibleAt(status.quarantine, work.settings.graceMs.value))
-  const plan = await planAt(session, work, row, at, report?.counts.oursInScope ?? 0)
+  if (row.code !== 'orphan' || scene.mode !== 'delete' || problems.length > 0) return base
+  const at = Math.max(nextAt ?? now, (status.quarantine?.firstSeenAt ?? now) + work.settings.graceMs.value)
+  const plan = await planAt(session, work, row, { now, at }, report?.counts.oursInScope ?? 0)
   // Only a plan that a sweep has saved can be approved.
   return { ...base, plan: plan?.kind !== 'wait' ? plan : status.plan?.kind === 'wait' ? status.plan : { ...plan, id: '' } }
 }

@@ -10,6 +10,7 @@ import { loadApproved } from './approved.ts'
 import { beginsNow, countsIn, eligibleOrphans, planSweep, type Planned } from './plan.ts'
 import type { OrphanEntry } from './removal-evidence.ts'
 import { inspect } from './run.ts'
+import { orphanWait } from './approval-wait.ts'
 
 export interface DryRun {
   report: SweepReport
@@ -49,7 +50,8 @@ export const dryRun = async (context: EngineContext, work: SweepWork, signal: Ab
     const { scope, inventory, oursInScope } = inspection
     const approved = await loadApproved(session, work)
     const { ownerKind } = work.provider
-    const input = { scope, ownerKind, eligible, approved, counts: countsIn(work, inventory), oursInScope, limits: work.limits }
+    const wait = await orphanWait(session, work, scope, oursInScope)
+    const input = { wait, scope, ownerKind, eligible, approved, counts: countsIn(work, inventory), oursInScope, limits: work.limits }
     const plan = await planSweep(session, input, now)
     const newlyDenied = await countNewlyDenied(session, work, inspection)
     const planned = mode === 'delete' ? plan : null

@@ -4,6 +4,7 @@
  */
 import { errorText } from '../../lib/redact.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
+import type { ApprovalWait } from '../../model/sweep/approval-wait.ts'
 import { mostApprovable } from '../../model/sweep/limits.ts'
 import { afterSweep, nextDue, sweepOutcome, type Ended, type SweepFacts } from '../../model/sweep/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
@@ -19,7 +20,7 @@ import { resolveStranded, recordAccount } from '../backends/account.ts'
 import type { EngineContext } from '../context.ts'
 import { checkMachines } from '../leases/check-machine.ts'
 import type { RowLock, PipelineSpec } from '../pipeline/index.ts'
-import { reportFinding, resolveAbout, systemActor } from '../record.ts'
+import { systemActor } from '../record.ts'
 import { reportOf, type Trigger } from './report.ts'
 import { recordDenied } from './denied.ts'
 import { recordFindings, remindOpen, type RecordedFinding } from './findings.ts'
@@ -41,6 +42,8 @@ import { recordStaleLedger, stoppedSince } from './stale-ledger.ts'
 import { recordUntracked } from './untracked.ts'
 import { recordVanished } from './vanished.ts'
 import { recordCells, type Watermarks } from './watermarks.ts'
+import { orphanWait } from './approval-wait.ts'
+import { recordWaiting } from './waiting-plan.ts'
 
 const nothingFound = {
   verdicts: {},
@@ -128,6 +131,7 @@ const planOrphans = async (
   inspected: Inspected,
   orphans: readonly OrphanEntry[],
   sweepId: string,
+  wait: ApprovalWait,
 ): Promise<Planned | null> => {
   const { scope, inventory, oursInScope } = inspected
   const since = await stoppedSince(tx, scope)
@@ -135,8 +139,6 @@ const planOrphans = async (
     ({ recorded }) => since === undefined || isIssuedAfter({ since }, recorded.classified.evidence?.ledger?.issuedAt),
   )
   if (since !== undefined && eligible.length === 0) return null
-  // Backends of one account share its limits, so they plan one at a time.
-  await lockScope(tx, scope)
   // During a stop, an approved plan that names other orphans waits instead of dropping them.
   const waiting = new Set(orphans.filter((one) => !eligible.includes(one)).map(({ target }) => target))
   const approved = (await loadApproved(tx, work)).filter(({ pending }) => !pending.some(({ target }) => waiting.has(target)))
@@ -145,7 +147,7 @@ const planOrphans = async (
   const basis = { project: work.backend.project, scope, sweepId, inventory, topology, ownerKind: work.provider.ownerKind }
   const plan = await planSweep(
     tx,
-    { scope, ownerKind: work.provider.ownerKind, eligible, approved, counts, oursInScope, limits: work.limits },
+    { scope, ownerKind: work.provider.ownerKind, eligible, approved, counts, oursInScope, limits: work.limits, wait },
     tx.now,
   )
   for (const one of plan.granted) {
@@ -174,19 +176,11 @@ const recordInspected = async (tx: Tx, work: SweepWork, inspected: Inspected, sw
   const newlyDenied = await recordDenied(tx, work, inspected)
   await resolveStranded(tx, work.cleanup, inspected.scope)
   const eligible = eligibleOrphans(work, inspected.inventory, recorded, tx.now)
-  const plan = work.settings.mode.value === 'delete' ? await planOrphans(tx, work, inspected, eligible, sweepId) : null
-  const waiting = plan?.decision.kind === 'wait' ? plan.decision : null
-  const planTarget = { type: 'backend', id: `${work.backend.project}/${work.backend.name}`, name: work.backend.name }
-  if (waiting)
-    await reportFinding(tx, {
-      code: 'plan-waiting',
-      project: work.backend.project,
-      scope: inspected.scope,
-      target: planTarget,
-      message: `${waiting.why}, so nothing was deleted; ${waiting.whatToDo}`,
-      evidence: { plan: waiting.id, targets: waiting.entries.map((entry) => entry.target) },
-    })
-  else await resolveAbout(tx, 'backend', [planTarget.id], 'plan-waiting')
+  // Backends of one account share its limits, so they plan one at a time.
+  await lockScope(tx, inspected.scope)
+  const wait = await orphanWait(tx, work, inspected.scope, inspected.oursInScope)
+  const plan = work.settings.mode.value === 'delete' ? await planOrphans(tx, work, inspected, eligible, sweepId, wait) : null
+  await recordWaiting(tx, work, inspected, plan, wait)
   await remindOpen(tx, work)
   return {
     plan,

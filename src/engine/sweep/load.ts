@@ -32,7 +32,7 @@ export const sweepWork = (context: EngineContext, cleanup: CleanupRow, backend: 
     provider,
     config: JSON.parse(backend.config) as Record<string, unknown>,
     settings: context.sweepSettings(backend.provider),
-    limits: { ...context.limits, shareExempt: context.orphanShareExempt },
+    limits: orphanLimits(context),
     marginMs: marginMs(provider),
   }
 }
@@ -92,3 +92,5 @@ export const policyOf = async (context: EngineContext, work: SweepWork, scope: s
     own,
   }
 }
+
+export const orphanLimits = (context: EngineContext): LimitPolicy => ({ ...context.limits, shareExempt: context.orphanShareExempt })

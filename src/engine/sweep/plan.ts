@@ -3,6 +3,7 @@ import { sql } from 'kysely'
 import { redact } from '../../lib/redact.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import { isEligible } from '../../model/sweep/quarantine.ts'
+import type { ApprovalWait } from '../../model/sweep/approval-wait.ts'
 import { compare } from '../../model/sweep/group.ts'
 import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
 import { countsFor, type Inventory } from '../../model/sweep/inventory.ts'
@@ -129,6 +130,8 @@ export const removalHistory = async (
   return { begunInLastDay: begun, canaries, ...open }
 }
 
+export const refOf = ({ recorded }: OrphanEntry): string => recorded.classified.group.ref ?? ''
+
 const attemptOf = ({ recorded: { classified } }: OrphanEntry): AttemptId[] =>
   classified.verdict.kind === 'orphan' ? classified.verdict.proofs.slice(0, 1).map((proof) => proof.attemptId as AttemptId) : []
 
@@ -160,12 +163,17 @@ export interface PlanInput {
   counts: (entry: PlanEntry) => boolean
   oursInScope: number
   limits: LimitPolicy
+  wait: ApprovalWait
 }
 
 export const planSweep = async (session: Session, input: PlanInput, now: number): Promise<Planned> => {
   const { failing, inProgress, ...past } = await removalHistory(session, input.scope, input.ownerKind, now)
   const { oursInScope, limits } = input
-  const eligible = await withDropped(session, input.eligible)
+  const waiting = new Set(input.wait.keys)
+  const eligible = await withDropped(
+    session,
+    input.eligible.map((entry) => ({ ...entry, awaitsApproval: waiting.has(refOf(entry)) })),
+  )
   const plan = planWith(eligible, input.approved, input.counts, now, { ...past, oursInScope, hash: sha256 }, limits)
   return { ...plan, failing, inProgress }
 }

@@ -154,8 +154,7 @@ const orphanOutlook = (input: ExplainInput): Outlook => {
       result: `Will be deleted only after the problem below is fixed, by a complete sweep.${nextSweep(input)}`,
       next: fixListing(sweeps.problems),
     }
-  if (quarantine === null) return afterQuarantine(input)
-  const end = eligibleAt(quarantine, graceMs)
+  const end = quarantine === null ? now + graceMs : eligibleAt(quarantine, graceMs)
   const sweep = end > now ? `the first complete sweep after ${stamp(end)}` : 'the next complete sweep'
   if (plan?.kind === 'wait' && plan.id !== '') return approvalOutlook(plan.id)
   if (plan?.kind === 'wait')
@@ -163,6 +162,7 @@ const orphanOutlook = (input: ExplainInput): Outlook => {
       result: `Will be deleted only with approval: ${sweep} will ${plan.limit === 'restarted' ? 'find it restarted' : 'exceed the deletion limits'}, and save a plan.${nextSweep(input)}`,
       next: [step('plans', 'find the plan after that sweep, and approve it'), keep(target)],
     }
+  if (quarantine === null) return afterQuarantine(input)
   const next = end > now ? [keep(target)] : [step('sweep', 'sweep now'), keep(target)]
   if (plan?.kind === 'begin' && plan.later.length > 0)
     return {

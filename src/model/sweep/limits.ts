@@ -19,6 +19,8 @@ export interface PlanEntry {
   dropped?: true
   /** Its machine was started after it was seen stopped, so it is deleted only with approval. */
   restarted?: true
+  /** It was in a plan that exceeded the limit per sweep or the share, so any plan with it needs approval. */
+  awaitsApproval?: boolean
 }
 
 export interface LimitPolicy {
@@ -101,7 +103,7 @@ export type PlanDecision<E extends PlanEntry = PlanEntry> =
       kind: 'wait'
       id: string
       entries: readonly E[]
-      limit: 'sweep' | 'share' | 'day' | 'restarted'
+      limit: 'sweep' | 'share' | 'earlier' | 'day' | 'restarted'
       allowed: number
       why: string
       whatToDo: string
@@ -138,10 +140,11 @@ export const allowedPerSweep = (oursInScope: number, policy: LimitPolicy): numbe
   Math.max(1, Math.min(policy.perSweep, Math.max(policy.shareExempt ?? 1, Math.floor((oursInScope * policy.sharePercent) / 100))))
 
 const beyond = (
-  count: number,
+  entries: readonly PlanEntry[],
   context: PlanContext,
   policy: LimitPolicy,
-): { limit: 'sweep' | 'share' | 'day'; allowed: number; why: string } | null => {
+): { limit: 'sweep' | 'share' | 'earlier' | 'day'; allowed: number; why: string } | null => {
+  const count = entries.length
   const allowed = allowedPerSweep(context.oursInScope, policy)
   if (count > allowed) {
     if (count > Math.max(1, policy.perSweep))
@@ -152,6 +155,8 @@ const beyond = (
       why: `the plan deletes ${count} of ${context.oursInScope} groups, and the limit per sweep is ${allowed} (based on ${policy.sharePercent}% of all groups)`,
     }
   }
+  if (entries.some((entry) => entry.awaitsApproval))
+    return { limit: 'earlier', allowed: 0, why: 'the plan includes resources of an earlier plan that exceeded the limit per sweep' }
   const remaining = Math.max(0, policy.perDay - context.begunInLastDay)
   if (count > remaining)
     return {
@@ -198,8 +203,7 @@ export const planRemovals = <E extends PlanEntry>(
   const automatic = entries.filter((entry) => !entry.restarted)
   const restartText = `someone started ${restarted.map(({ target }) => target).join(', ')} after a sweep had seen it stopped`
   // A restarted orphan delays no other. It gets its plan once they are gone.
-  const limit =
-    automatic.length > 0 ? beyond(automatic.length, context, policy) : ({ limit: 'restarted', allowed: 0, why: restartText } as const)
+  const limit = automatic.length > 0 ? beyond(automatic, context, policy) : ({ limit: 'restarted', allowed: 0, why: restartText } as const)
   if (limit) {
     const wait = limit.limit === 'day' ? ', or wait until the daily limit has room' : ''
     return {

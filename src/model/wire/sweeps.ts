@@ -67,7 +67,7 @@ export interface PlanView {
   dropped: string[]
   /** The dropped targets that a hold blocked, with that hold. */
   held: { target: string; by: string }[]
-  /** For a plan that was just approved: what currently blocks its removals. */
+  /** For a plan that was just approved: what currently blocks its removals. For an outdated one: the plan that replaces it. */
   warning?: string
   /** The managed groups in the account when the plan was made. */
   oursInScope: number

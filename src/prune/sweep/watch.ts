@@ -1,6 +1,7 @@
 /** Turns a survey into quarantined findings, a plan and removals, in one transaction and without a call to the Swarm. */
 import { event, reportFinding, resolveAbout, systemActor } from '../../engine/record.ts'
-import { approvalOf, entriesOf, loadApproved, settleGranted, writeShownPlan } from '../../engine/sweep/approved.ts'
+import { dropOutdatedPlans, loadWait, planPlace, saveWait } from '../../engine/sweep/approval-wait.ts'
+import { approvalOf, loadApproved, settleGranted, writeShownPlan } from '../../engine/sweep/approved.ts'
 import { quarantineOf } from '../../engine/sweep/findings.ts'
 import { uuidv7Hex } from '../../lib/ids.ts'
 import { iso } from '../../lib/iso-time.ts'
@@ -13,7 +14,6 @@ import { advance } from '../../model/sweep/quarantine.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept, type FindingRow } from '../../store/findings.ts'
 import { readObstacles } from '../../store/obstacles.ts'
-import { listPlans } from '../../store/plans.ts'
 import { pruneRemovalsBegun, recentPruneRemovals, savePruneRemoval, type PrunePlace } from '../../store/prune/removals.ts'
 import { lockScope } from '../../store/scopes.ts'
 import type { Session, Tx } from '../../store/store.ts'
@@ -141,17 +141,6 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
   })
 }
 
-/** Drops waiting plans whose findings are all resolved. */
-const dropObsoletePlans = async (tx: Tx, sweep: Sweep, findings: Iterable<FindingRow>): Promise<void> => {
-  const { project, name } = backendOf(sweep)
-  const standing = new Set<string | null>([...findings].map((row) => row.id))
-  for (const plan of await listPlans(tx, { project, backend: name, state: 'waiting', limit: 100 })) {
-    if (entriesOf(plan).some((one) => standing.has(one.findingID))) continue
-    const dropped = { state: 'dropped', pending: '[]', dropped: plan.pending, settled_at: tx.now } as const
-    await tx.db.updateTable('plans').set(dropped).where('id', '=', plan.id).where('state', '=', 'waiting').execute()
-  }
-}
-
 export interface Watch extends Admitted {
   watched: Watched[]
 }
@@ -174,7 +163,6 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
     )
 
   const findings = await openFindings(tx, sweep)
-  await dropObsoletePlans(tx, sweep, findings.values())
   const obstacles = await readObstacles(tx, tx.now)
   const watched = units.flatMap((unit): Watched[] => {
     const row = findings.get(releaseKey(unit))
@@ -185,8 +173,11 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
       : [{ ...entryOf(unit, row.id), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, ...block }]
   })
   const owner = { backend: backendOf(sweep) }
+  const place = planPlace(owner.backend, swarmScope(sweep.clusterId))
   const admitted = admit({
     ...sweep.pruning,
+    wait: await loadWait(tx, place, sweep.pruning.limits),
+    undecided: survey.spared.flatMap(({ code, uid }) => (code === 'declared' ? [] : [uid])),
     watched,
     complete,
     approved: await loadApproved(tx, owner),
@@ -196,6 +187,8 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
     hash: sha256,
     now: tx.now,
   })
+  await saveWait(tx, place, admitted.wait)
+  if (complete) await dropOutdatedPlans(tx, place, ({ id }) => id !== admitted.waiting?.id)
   for (const one of admitted.begin) await open(tx, sweep, one)
   await settleGranted(
     tx,

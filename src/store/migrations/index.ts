@@ -41,6 +41,7 @@ import { signs } from './0036-signs.ts'
 import { ownerNames } from './0037-owner-names.ts'
 import { charts } from './0038-charts.ts'
 import { reuse } from './0039-reuse.ts'
+import { approvalWaits } from './0040-approval-waits.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -83,4 +84,5 @@ export const migrations: readonly Migration[] = [
   ownerNames,
   charts,
   reuse,
+  approvalWaits,
 ]

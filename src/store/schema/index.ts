@@ -12,6 +12,7 @@ import type {
   CleanupsTable,
   FindingsTable,
   PlansTable,
+  ApprovalWaitsTable,
   RemovalTallyTable,
   SweepsTable,
 } from './sweeps.ts'
@@ -359,6 +360,7 @@ export interface Schema extends PruneTables {
   budgets: BudgetsTable
   sweeps: SweepsTable
   plans: PlansTable
+  approval_waits: ApprovalWaitsTable
   findings: FindingsTable
   removals: RemovalsTable
   removal_tally: RemovalTallyTable

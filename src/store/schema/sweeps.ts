@@ -100,6 +100,13 @@ export interface PlansTable {
   approval_reason: string | null
   settled_at: number | null
 }
+export interface ApprovalWaitsTable {
+  /** A project, or for prune the backend name of a controller. */
+  planner: string
+  scope: string
+  /** JSON. */
+  body: string
+}
 /** One sweep. `certificate` is its report. */
 export interface SweepsTable {
   id: string

@@ -1,6 +1,8 @@
 /** A plan beyond the limits must not get through one removal at a time (I8). */
 import { describe, expect, it } from 'vitest'
+import { addHold, dropPlan, getPlan } from '../../../src/engine/admin/index.ts'
 import { defaultLimits } from '../../../src/model/sweep/limits.ts'
+import { root } from '../../support/engine.ts'
 import { pruneWorld } from '../../support/prune-sweeps.ts'
 import { compose, filesOf, releaseFile } from '../../support/prune-world.ts'
 
@@ -76,5 +78,41 @@ describe('a departed application with three releases', { timeout: 120_000 }, () 
     await w.pass(3)
     expect((await w.sweep()).plan).not.toBeNull()
     expect(['big1_app', 'big2_app', 'big3_app'].map((name) => w.replicas(name))).toEqual([1, 1, 1])
+  })
+})
+
+describe('two releases that wait for approval', { timeout: 120_000 }, () => {
+  const apps = [{ name: 'shop' }, { name: 'a' }]
+  const waiting = async () => {
+    const w = await pruneWorld({ apps, files: filesOf('a') })
+    w.declare()
+    await w.pass()
+    return { ...w, plan: (await w.sweep()).plan.id }
+  }
+  const hold = (w) => addHold(w.context, root, { targetType: 'resource', targetID: `swarm/${w.fake.clusterId}/a`, reason: 'mine' })
+
+  it.each([
+    ['one is declared again', [(w) => w.declare({ name: 'a' })]],
+    ['the plan is cancelled and one is held', [(w) => dropPlan(w.context, root, w.plan, 'no'), hold]],
+    ['one is held across an upgrade', [(w) => w.store.write((tx) => tx.db.deleteFrom('approval_waits').execute()), hold]],
+  ])('leave the other waiting if %s', async (_, steps) => {
+    const w = await waiting()
+    for (const step of steps) await step(w)
+    await w.restart()
+    await w.pass(3)
+    expect([w.replicas('shop_app'), (await getPlan(w.context, root, w.plan)).state]).toEqual([2, 'dropped'])
+    await w.approve()
+    await w.pass(2)
+    expect([w.names(), w.replicas('a_app')]).toEqual([[], 1])
+  })
+
+  it.each([
+    ['the limits are raised', [(w) => w.restart({ limits: { ...defaultLimits, sharePercent: 100 } })]],
+    ['both were declared again', [(w) => w.declare(...apps), (w) => w.pass(), (w) => w.declare({ name: 'a' })]],
+  ])('stop waiting if %s', async (_, steps) => {
+    const w = await waiting()
+    for (const step of steps) await step(w)
+    await w.pass(4)
+    expect(w.names()).toEqual([])
   })
 })

@@ -43,8 +43,10 @@ describe('a sweep', { timeout: 120_000 }, () => {
     await w.pass(3)
     expect([writesOn(w.fake, from), (await w.sweep()).plan]).toEqual([[], plan])
 
+    w.declare(...apps)
+    await w.pass()
     w.declare(...apps.slice(1))
-    await w.pass(2)
+    await w.pass(3)
     expect(await w.sweep()).toMatchObject({ plan: null, pruned: ['app0'], items: [] })
 
     w.declare()
@@ -83,9 +85,9 @@ describe('a sweep', { timeout: 120_000 }, () => {
     const first = await planOfEmptySet()
     w.declare()
     await w.pass(2)
-    await expect(approvePlan(w.context, root, first, 'late')).rejects.toThrow('it is dropped')
+    await expect(approvePlan(w.context, root, first, 'late')).rejects.toThrow('outdated')
     expect(await planOfEmptySet()).not.toBe(first)
-    await expect(approvePlan(w.context, root, first, 'later')).rejects.toThrow('it is dropped')
+    await expect(approvePlan(w.context, root, first, 'later')).rejects.toThrow('outdated')
     expect(w.replicas('keep_app')).toBe(1)
   })
 

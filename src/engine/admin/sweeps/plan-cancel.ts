@@ -12,6 +12,8 @@ import type { Session, Tx } from '../../../store/store.ts'
 import { requireApprover, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { event, resolveAbout } from '../../record.ts'
+import { loadWait, saveWait } from '../../sweep/approval-wait.ts'
+import { orphanLimits } from '../../sweep/load.ts'
 import { droppedOf, entriesOf, planTargets } from '../../sweep/approved.ts'
 import { eachBounded } from '../../../lib/bounded.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -80,6 +82,8 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
       )
     if (isOver && untouched.length === 0)
       throw new LeaseholdError('plan_not_waiting', `plan ${id} is ${row.state}, and none of its removals can be cancelled any more`)
+    // A plan of an earlier version is the only record that its resources need approval.
+    await saveWait(tx, row, await loadWait(tx, row, row.project === noProject ? context.limits : orphanLimits(context)))
     await settle(tx, actor, row, untouched.length, why)
     return untouched.map((one) => one.id)
   })

@@ -3,7 +3,7 @@ import { counted } from '../../../lib/counted.ts'
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { mostApprovable, planId, type PlanEntry } from '../../../model/sweep/limits.ts'
+import { allowedPerSweep, mostApprovable, planId, shortPlanId, type PlanEntry } from '../../../model/sweep/limits.ts'
 import { blockedBy, blockingHold } from '../../../model/removal/blocks.ts'
 import type { PlanView } from '../../../model/wire/index.ts'
 import { appendEvents } from '../../../store/events.ts'
@@ -21,6 +21,10 @@ import { ownerNameOf } from '../../../store/owner-names.ts'
 import { auditOperator } from '../../operator-audit.ts'
 import { requestSweepOf, backendsFor, workFor, type SweepInput } from './sweeps.ts'
 import { noProject, projectOf } from '../../../model/sweep/plans.ts'
+import { joinWait } from '../../../model/sweep/approval-wait.ts'
+import { lockScope } from '../../../store/scopes.ts'
+import { loadWait, planPlace, saveWait } from '../../sweep/approval-wait.ts'
+import { refOf } from '../../sweep/plan.ts'
 
 const atOnce = 4
 /** Hex digits after `pl_`. A shorter prefix could match a plan that was not reviewed. */
@@ -48,9 +52,18 @@ const view = (row: PlanRow): PlanView => ({
   settledAt: isoOrNull(row.settled_at),
 })
 
+/** Null unless a sweep dropped the plan before anyone approved or cancelled it. */
+const outdatedText = async (session: Session, row: PlanRow): Promise<string | null> => {
+  if (row.state !== 'dropped' || row.approved_by !== null || droppedOf(row).some(({ by }) => by !== null)) return null
+  const [current] = await list(session, { project: row.project, backend: row.backend, state: 'waiting', limit: 1 })
+  const next = current ? `review the current one with "leasehold plans ${shortPlanId(current.id)}"` : 'no plan waits for approval now'
+  return `this plan is outdated, and shows its resources as they were; ${next}`
+}
+
 const namedView = async (session: Session, row: PlanRow): Promise<PlanView> => {
   const madeByName = await ownerNameOf(session, row.made_by)
-  return { ...view(row), ...(madeByName === null ? {} : { madeByName }) }
+  const warning = await outdatedText(session, row)
+  return { ...view(row), ...(warning === null ? {} : { warning }), ...(madeByName === null ? {} : { madeByName }) }
 }
 
 const namedViews = async (session: Session, rows: readonly PlanRow[]): Promise<PlanView[]> => {
@@ -96,9 +109,14 @@ export const makePlans = async (context: EngineContext, actor: Actor, input: Swe
       )
     const id = planId(eligible.entries satisfies readonly PlanEntry[], sha256)
     return context.store.write(async (tx) => {
+      await lockScope(tx, eligible.scope)
       // The plan started during the listing. Saving it again would make it wait, and lose its approver.
       const before = await lockPlan(tx, id)
       if (before?.state === 'begun' && (before.settled_at ?? 0) >= askedAt) return before
+      if (eligible.entries.length > allowedPerSweep(eligible.oursInScope, work.limits)) {
+        const place = planPlace(backend, eligible.scope)
+        await saveWait(tx, place, joinWait(await loadWait(tx, place, work.limits), eligible.entries.map(refOf), work.limits))
+      }
       await writePlan(tx, work, { ...eligible, id, why: null, madeBy: ownerOf(actor) })
       return planById(tx, id)
     })
@@ -180,7 +198,7 @@ export const approvePlan = async (context: EngineContext, actor: Actor, key: str
   const approved = await context.store.write(async (tx) => {
     const row = await lockPlan(tx, id)
     if (!row) throw planNotFound(key)
-    const why = obstacle(context, actor, row)
+    const why = (await outdatedText(tx, row)) ?? obstacle(context, actor, row)
     if (why !== null) throw new LeaseholdError('plan_not_waiting', `plan ${id}: ${why}`)
     await tx.db
       .updateTable('plans')

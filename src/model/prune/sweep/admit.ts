@@ -1,6 +1,7 @@
 /**
  * Decides which units start now and which need approval, using the quarantine, limits, canaries and approvals that all sweeps share (I8).
  */
+import { joinWait, keepsWaiting, remainingWait, unitKey, type ApprovalWait } from '../../sweep/approval-wait.ts'
 import {
   allowedPerSweep,
   canariesOf,
@@ -45,6 +46,9 @@ export interface AdmitInput extends Omit<PlanContext, 'canaries'> {
   past: readonly PruneRemoval[]
   /** Whether every kind could be listed. */
   complete: boolean
+  wait: ApprovalWait
+  /** The uids of releases that this sweep could not evaluate. */
+  undecided: readonly string[]
   limits: LimitPolicy
   graceMs: number
   now: number
@@ -52,6 +56,7 @@ export interface AdmitInput extends Omit<PlanContext, 'canaries'> {
 
 export interface Admitted {
   granted: Granted<Watched>[]
+  wait: ApprovalWait
   begin: { one: Watched; plan: string; by: 'person' | 'limits' }[]
   /** The units that start only after approval. */
   waiting: { id: string; entries: readonly Watched[]; why: string } | null
@@ -87,6 +92,26 @@ const shareCount = (plan: readonly Watched[], { watched, limits }: AdmitInput): 
 const limitsFor = (plan: readonly Watched[], input: AdmitInput): LimitPolicy =>
   shareCount(plan, input) <= allowedPerSweep(input.oursInScope, input.limits) ? { ...input.limits, sharePercent: 100 } : input.limits
 
+const allowedFor = (plan: readonly Watched[], input: AdmitInput): number => allowedPerSweep(input.oursInScope, limitsFor(plan, input))
+const keyOf = ({ rule, uid }: Pick<Unit, 'rule' | 'uid'>): string => unitKey(kindOf(rule).kind, uid)
+
+/** A unit waits until it is declared again or gone. An approved removal may still be withdrawn. */
+const waitNow = (wanted: readonly Watched[], input: AdmitInput): ApprovalWait => {
+  const { wait, watched, past, undecided } = input
+  if (!input.complete) return wait
+  const plan = wanted.filter(({ unit }) => wait.keys.includes(keyOf(unit)))
+  return remainingWait(wait, {
+    unresolved: new Set([
+      ...watched.map(({ unit }) => keyOf(unit)),
+      ...past.flatMap(({ endedAt, body }) => (endedAt === null ? [keyOf(body)] : [])),
+      ...undecided.flatMap((uid) => [keyOf({ uid, rule: 'orphaned' }), keyOf({ uid, rule: 'undeclared' })]),
+    ]),
+    wanted: plan.map(({ unit }) => keyOf(unit)),
+    limits: input.limits,
+    allowedUnder: (limits) => allowedFor(plan, { ...input, limits }),
+  })
+}
+
 /** A plan that needs approval is shown at once and can be approved during the quarantine. No removal starts before the quarantine ends. */
 export const admit = (input: AdmitInput): Admitted => {
   const { watched, approved, limits, graceMs, now } = input
@@ -106,8 +131,15 @@ export const admit = (input: AdmitInput): Admitted => {
   const first = due.length > 0 ? due : free.filter((one) => one.quarantine.firstSeenAt === earliest)
   // Units found together count together, due or not. Otherwise a bad merge could pass the limits one application at a time.
   const found = new Set(first.map((one) => one.foundAt))
-  const next = limited.filter((one) => found.has(one.foundAt))
-  const decision = planRemovals(next, { ...context, begunInLastDay: input.begunInLastDay + begin.length }, limitsFor(next, input))
+  const wait = waitNow(wanted, input)
+  const awaitsApproval = limited.some(({ unit }) => wait.keys.includes(keyOf(unit)))
+  // New units join a plan that already waits.
+  const next = awaitsApproval ? limited : limited.filter((one) => found.has(one.foundAt))
+  const decision = planRemovals(
+    next.map((one) => ({ ...one, awaitsApproval })),
+    { ...context, begunInLastDay: input.begunInLastDay + begin.length },
+    limitsFor(next, input),
+  )
   if (decision.kind === 'begin') {
     // The canary sets how many units of each rule start, and wave order picks them.
     const room = Map.groupBy(decision.entries, canaryKey)
@@ -116,5 +148,13 @@ export const admit = (input: AdmitInput): Admitted => {
 
   const entries = rest.filter((one) => (one.unit.needsPerson !== null && isReady(one)) || (decision.kind === 'wait' && next.includes(one)))
   const whys = new Set([...entries.flatMap((one) => one.unit.needsPerson ?? []), ...(decision.kind === 'wait' ? [decision.why] : [])])
-  return { granted, begin, waiting: entries.length === 0 ? null : { id: planId(entries, input.hash), entries, why: [...whys].join('; ') } }
+  // Units that need approval for another reason keep waiting too if there are too many, because that reason can end.
+  const reviewed = entries.filter(({ unit }) => unit.needsPerson !== null)
+  const joining = keepsWaiting(decision) || reviewed.length > allowedFor(reviewed, input) ? entries.map(({ unit }) => keyOf(unit)) : []
+  return {
+    granted,
+    begin,
+    wait: joining.length === 0 ? wait : joinWait(wait, joining, limits),
+    waiting: entries.length === 0 ? null : { id: planId(entries, input.hash), entries, why: [...whys].join('; ') },
+  }
 }

@@ -1,0 +1,71 @@
+/** Stores which resources wait for approval, and retires the plans that no longer show them. Writers need the scope's lock. */
+import type { ScopeId } from '../../model/ids.ts'
+import { remainingWait, unitKey, type ApprovalWait } from '../../model/sweep/approval-wait.ts'
+import { allowedPerSweep, type LimitPolicy } from '../../model/sweep/limits.ts'
+import { noProject } from '../../model/sweep/plans.ts'
+import type { PlanRow } from '../../store/plans.ts'
+import type { Session, Tx } from '../../store/store.ts'
+import { entriesOf } from './approved.ts'
+import { openFindingsOf } from './findings.ts'
+import type { SweepWork } from './load.ts'
+
+export interface PlanPlace {
+  project: string
+  backend: string
+  scope: string
+}
+
+export const planPlace = ({ project, name }: { project: string; name: string }, scope: string): PlanPlace => ({
+  project,
+  backend: name,
+  scope,
+})
+
+/** A project's backends in one account see the same orphans. The controllers of one Swarm share nothing. */
+const plannerOf = ({ project, backend }: Omit<PlanPlace, 'scope'>): string => (project === noProject ? backend : project)
+
+const waitingPlans = async (session: Session, place: PlanPlace): Promise<PlanRow[]> => {
+  const query = session.db.selectFrom('plans').selectAll().where('project', '=', place.project).where('state', '=', 'waiting')
+  const rows = await query.where('scope', '=', place.scope as ScopeId).execute()
+  return rows.filter((row) => plannerOf(row) === plannerOf(place))
+}
+
+/** Until a wait is first stored, it comes from the plans that an earlier version left waiting. */
+export const loadWait = async (session: Session, place: PlanPlace, limits: LimitPolicy): Promise<ApprovalWait> => {
+  const query = session.db.selectFrom('approval_waits').select('body').where('planner', '=', plannerOf(place))
+  const row = await query.where('scope', '=', place.scope).executeTakeFirst()
+  if (row !== undefined) return JSON.parse(row.body) as ApprovalWait
+  const exceeding = (await waitingPlans(session, place)).filter((plan) => entriesOf(plan).length > allowedPerSweep(plan.ours, limits))
+  return { keys: exceeding.flatMap(entriesOf).map(({ kind, ref }) => (place.project === noProject ? unitKey(kind, ref) : ref)), limits }
+}
+
+export const saveWait = async (tx: Tx, place: PlanPlace, wait: ApprovalWait): Promise<void> => {
+  const body = JSON.stringify(wait)
+  await tx.db
+    .insertInto('approval_waits')
+    .values({ planner: plannerOf(place), scope: place.scope, body })
+    .onConflict((conflict) => conflict.columns(['planner', 'scope']).doUpdateSet({ body }).where('approval_waits.body', '<>', body))
+    .execute()
+}
+
+/** An orphan has an open finding until it is gone or in use again, also while it is protected or cannot be listed. */
+export const orphanWait = async (session: Session, work: SweepWork, scope: string, oursInScope: number): Promise<ApprovalWait> => {
+  const wait = await loadWait(session, planPlace(work.backend, scope), work.limits)
+  if (wait.keys.length === 0 && wait.notified === undefined) return wait
+  const findings = await openFindingsOf(session, work, scope)
+  const remaining = remainingWait(wait, {
+    unresolved: new Set(findings.flatMap((row) => row.ref ?? [])),
+    wanted: findings.flatMap((row) => (row.code === 'orphan' ? (row.ref ?? []) : [])),
+    limits: work.limits,
+    allowedUnder: (limits) => allowedPerSweep(oursInScope, limits),
+  })
+  return findings.length === 0 ? remaining : { ...wait, ...remaining }
+}
+
+export const dropOutdatedPlans = async (tx: Tx, place: PlanPlace, isOutdated: (plan: PlanRow) => boolean): Promise<void> => {
+  for (const plan of await waitingPlans(tx, place)) {
+    if (plan.backend !== place.backend || !isOutdated(plan)) continue
+    const dropped = { state: 'dropped', pending: '[]', dropped: plan.pending, settled_at: tx.now } as const
+    await tx.db.updateTable('plans').set(dropped).where('id', '=', plan.id).where('state', '=', 'waiting').execute()
+  }
+}

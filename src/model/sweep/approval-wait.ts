@@ -1,0 +1,44 @@
+/**
+ * Once a plan has exceeded the limit per sweep or the share, its resources need approval however few of them remain (I8). Otherwise a hold
+ * on one resource would release all the others.
+ */
+import type { LimitPolicy, PlanDecision } from './limits.ts'
+
+export interface ApprovalWait {
+  /** The refs of orphans, or the keys of prune's units. */
+  keys: readonly string[]
+  /** The limits in force when the plan last waited. */
+  limits: LimitPolicy
+  /** A digest of the targets that the last notification was about. */
+  notified?: string
+}
+
+export interface WaitFacts {
+  /** The keys whose resources may still exist, and are neither in use nor declared again. */
+  unresolved: ReadonlySet<string>
+  /** One key for each deletion that is wanted, now or after its quarantine. */
+  wanted: readonly string[]
+  limits: LimitPolicy
+  allowedUnder(limits: LimitPolicy): number
+}
+
+/** Only a change of the limits ends the whole wait. A smaller plan or a larger account does not. */
+export const remainingWait = (wait: ApprovalWait, facts: WaitFacts): ApprovalWait => {
+  const keys = new Set(wait.keys.filter((key) => facts.unresolved.has(key)))
+  const allowed = facts.allowedUnder(facts.limits)
+  const isLifted = allowed > facts.allowedUnder(wait.limits) && facts.wanted.filter((key) => keys.has(key)).length <= allowed
+  return keys.size === 0 || isLifted ? { keys: [], limits: facts.limits } : { ...wait, keys: [...keys] }
+}
+
+export const joinWait = (wait: ApprovalWait, keys: readonly string[], limits: LimitPolicy): ApprovalWait => ({
+  ...wait,
+  keys: [...new Set([...wait.keys, ...keys])],
+  limits,
+})
+
+/** The daily limit frees itself, and a restarted orphan needs approval on its own account. */
+export const keepsWaiting = (decision: PlanDecision): boolean =>
+  decision.kind === 'wait' && decision.limit !== 'day' && decision.limit !== 'restarted'
+
+/** A release and the objects that it dropped have the same uid, but wait separately. */
+export const unitKey = (kind: string, uid: string): string => `${kind}/${uid}`
