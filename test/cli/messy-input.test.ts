@@ -52,7 +52,7 @@ describe('leasehold.yml', () => {
 
   it.each([
     ['60,000 keys', Array.from({ length: 60_000 }, (_, at) => `k${at}: v\n`).join(''), 'larger than 256 KiB'],
-    ['nested aliases', bomb('1', 5), 'limit of 100 copies'],
+    ['nested aliases', bomb('1', 12), 'limit of 500000 values'],
     ['nested aliases of an empty list', bomb('', 12), 'limit of 500000 values'],
     ['an alias inside its anchor', 'swarms: &a {west: *a}', 'inside its own anchor'],
     ['deep nesting', `swarms: ${'['.repeat(20_000)}`, 'the limit is 100 levels'],
