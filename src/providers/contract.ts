@@ -12,6 +12,7 @@
  * Return outcomes as values: an exception counts as `uncertain` or `unknown`. Turn off the client library's retries: retry only reads.
  */
 import type { Ref } from '../model/ids.ts'
+import type { Drift } from '../model/lease/drift.ts'
 import type { MachineChoices, MachineSpec, Placement } from '../model/provision/machine.ts'
 import type { MissingMemberPolicy } from '../model/removal/missing-member.ts'
 import type { Topology } from '../model/removal/topology.ts'
@@ -182,6 +183,10 @@ export interface Provider extends Timing {
   ): Promise<Change.UpdateOutcome>
   /** Without it, a fleet's box is replaced after each lease. */
   readonly wipe?: Change.Wipe
+  /** With it, `cp` reads a stopped box, and direct mode deletes expired boxes automatically. */
+  readonly stopped?: Change.StoppedBoxes
+  /** Reads how a box differs from one that would be created now. Default: the backend's settings then and now are compared. */
+  drift?(resource: ResourceIdentity, machine: MachineSpec, config: Config, context: CallContext): Promise<Drift[]>
 }
 
 /** Keys of a backend's configuration that the engine reads and validates. `parseConfig` must ignore them. */

@@ -65,7 +65,7 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Box
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
   const until = await consistencyWindowEnd(runtime.context.store, from)
   const read = await callProvider(provider, `reading ${identity.nativeId}`, (call) =>
-    provider.read(identity, config, { ...call, skipsDependents: true }),
+    provider.read(identity, config, { ...call, skipsDependents: true, readsRemains: true }),
   )
   if (read.kind === 'present') return present(runtime, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
@@ -74,7 +74,7 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Box
   return until !== null ? { kind: 'absence_unproved', why: notVisibleYetText(until) } : { kind: 'absent', proof: read.proof }
 }
 
-/** Writes nothing. Checks the account first, because a not-found in another account proves nothing. */
+/** Checks the account first, because a not-found in another account proves nothing. */
 export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<BoxRead> =>
   observe(runtime, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
 

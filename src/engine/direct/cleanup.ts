@@ -16,6 +16,7 @@ import {
   type CleanupRow,
   type CleanupVerdict,
 } from '../../model/direct/cleanup.ts'
+import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { clockProblems, surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
@@ -25,6 +26,7 @@ import type { LockedClaim } from '../../store/claims.ts'
 import { isAdoptedRemains } from '../../model/removal/parse.ts'
 import { progressOf, refusalOf } from '../../model/removal/record.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
+import { leaseFacts } from '../facts.ts'
 import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
@@ -85,6 +87,7 @@ const classify = async (
     ...known,
     sight: isRemains ? { kind: 'remains' } : observed,
     removal: removalOf(record),
+    isKept: isKeptOnRecord(leaseFacts(record.lease)),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
     blockedBy: await deletionBlock(run.runtime, record, members),
   })

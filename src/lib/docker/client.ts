@@ -25,6 +25,7 @@ export interface EngineCall {
   /** Instead of the negotiated API version. An Engine that lacks it answers 400. */
   version?: string
   query?: Record<string, string | number | boolean | undefined>
+  /** JSON, or the bytes of a tar archive. */
   body?: unknown
   /** Sent as `X-Registry-Auth`. */
   registryAuth?: string | undefined
@@ -118,14 +119,16 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
   ): Promise<{ answer: IncomingMessage; socket: Duplex | null }> =>
     new Promise((resolve, reject) => {
       const { method, body, registryAuth } = call
-      const text = body === undefined ? null : JSON.stringify(body)
+      const isArchive = body instanceof Uint8Array
+      const text = isArchive ? body : (JSON.stringify(body) ?? null)
+      const type = isArchive ? 'application/x-tar' : 'application/json'
       const options: RequestOptions = {
         method,
         path,
         signal,
         headers: {
           Host: 'docker',
-          ...(text === null ? {} : { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(text) }),
+          ...(text === null ? {} : { 'Content-Type': type, 'Content-Length': Buffer.byteLength(text) }),
           ...(registryAuth === undefined ? {} : { 'X-Registry-Auth': registryAuth }),
           ...(upgrade ? { Connection: 'Upgrade', Upgrade: 'tcp' } : {}),
         },

@@ -5,6 +5,7 @@ import { findSigns } from '../keeping/rule.ts'
 import { signsWith, signText, type SignCode } from '../keeping/signs.ts'
 import { isReady, type Claim } from './claim-file.ts'
 import { whyNotLabelled } from './claim.ts'
+import { decideExpiry } from './expiry.ts'
 import { decideDirect, directReasons } from './table.ts'
 import type { GuardState } from './guard-files.ts'
 
@@ -82,7 +83,7 @@ const decideRemains = (labels: Readonly<Record<string, string>> | null, creating
 export const decideUnclaimed = ({ head, others, ownerKind, cascadeKinds, creatingMs }: UnclaimedGroup, nowMs: number): CleanupVerdict => {
   const labels = head.labels ?? null
   const hasMachine = head.resource.kind === ownerKind
-  const decision = hasMachine ? decideDirect(labels, nowMs) : decideRemains(labels, creatingMs, nowMs)
+  const decision = hasMachine ? decideExpiry(head, nowMs) : decideRemains(labels, creatingMs, nowMs)
   if (decision.action === 'skip') return decision
   const members = [head, ...others]
   const signs = findSigns({
@@ -127,11 +128,13 @@ export interface CleanupFacts {
   blockedBy: string | null
   /** A `run` on this machine is executing a command in the box. */
   liveRun: boolean
+  /** By the ledger. */
+  isKept: boolean
   nowMs: number
 }
 
-const byLabels = (labels: Record<string, string> | null, { claim, liveRun, nowMs }: CleanupFacts): CleanupVerdict => {
-  const decision = decideDirect(labels, nowMs)
+const byLabels = ({ labels, guard }: BoxRead & { kind: 'present' }, { claim, liveRun, isKept, nowMs }: CleanupFacts): CleanupVerdict => {
+  const decision = decideExpiry({ labels, guard, isKept }, nowMs)
   // The creating command keeps the lock until the claim is ready. This process has the lock, so that command has exited without handing out
   // the box. The exception is `running`, which no create writes: then the claim is outdated, or the box was adopted elsewhere.
   if (!isReady(claim) && labels?.['state'] !== 'running')
@@ -149,7 +152,7 @@ const unblockedVerdict = (facts: CleanupFacts): CleanupVerdict => {
   if ('why' in sight && sight.kind !== 'absence_unproved') return verdictOf(sight.kind, sight.why)
   if (removal === 'ordered' || removal === 'begun') return verdictOf('removal_unfinished')
   if (sight.kind === 'remains') return verdictOf('remains')
-  if (sight.kind === 'present') return byLabels(sight.labels, facts)
+  if (sight.kind === 'present') return byLabels(sight, facts)
   if (!isReady(claim)) return verdictOf('create_interrupted')
   if (sight.kind !== 'absent') return verdictOf('absence_unproved', 'why' in sight ? sight.why : undefined)
   // A box counts as gone only with both a not-found by id and a complete listing.

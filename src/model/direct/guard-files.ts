@@ -13,10 +13,13 @@ export const guardFiles = { labels: 'labels', status: 'status', ending: 'ending'
 /** In bytes. Leasehold never writes a larger file. */
 export const largestGuardFile = 16_384
 
+/** A heartbeat replaces `armed` with `asked`, and wakes the guard. Only a guard that still works writes its own status back. */
+export const guardProbe = { asked: 'armed asked', unanswered: 'unarmed its guard does not answer', polls: 600, pollMs: 5 } as const
+
 export type GuardState =
   | { kind: 'armed' }
   /** The box exists and will not stop automatically. */
-  | { kind: 'unarmed'; why: string }
+  | { kind: 'unarmed'; why: string; neverStarted?: true }
   /** The box has stopped, by its guard or otherwise. */
   | { kind: 'ended'; why: string }
   /** This provider's boxes have no guard. */

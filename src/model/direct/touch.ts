@@ -1,13 +1,15 @@
 /** Decides whether a direct lease can be renewed, and what its labels become. */
 import { hardEnd, isExpired, normaliseSeconds, type Clocks } from '../lease/clocks.ts'
+import { decideExpiry } from './expiry.ts'
 import { movingLabels, type MovingFacts } from './labels.ts'
-import { decideDirect } from './table.ts'
 import { surelyReached, type DirectTime } from './time.ts'
 
 export interface Touch {
   /** Missing: a box that runs a command stays `running`, any other is `ready`. */
   state?: 'ready' | 'running'
   idleTimeoutSeconds?: number
+  /** Marks the box as kept. */
+  keep?: boolean
 }
 
 export type TouchDecision =
@@ -25,9 +27,14 @@ export const isNegligible = (labels: Readonly<Record<string, string>>, from: Clo
 }
 
 /** @param labels as just read from the box, so that a `keep` label that was set there is not overwritten */
-export const decideTouch = (clocks: Clocks, labels: Readonly<Record<string, string>>, touch: Touch, time: DirectTime): TouchDecision => {
+export const decideTouch = (
+  clocks: Clocks & { keep?: boolean },
+  labels: Readonly<Record<string, string>>,
+  touch: Touch,
+  time: DirectTime,
+): TouchDecision => {
   const nowMs = surelyReached(time)
-  const { action, reason, why } = decideDirect(labels, nowMs)
+  const { action, reason, why } = decideExpiry({ labels, isKept: clocks.keep === true }, nowMs)
   if (action === 'delete') return { kind: 'too-late', why }
   const keep = reason === 'keep'
   if (!keep && isExpired(hardEnd(clocks), nowMs)) return { kind: 'expire' }
@@ -35,5 +42,5 @@ export const decideTouch = (clocks: Clocks, labels: Readonly<Record<string, stri
   const idleSeconds = normaliseSeconds('idleTimeoutSeconds', touch.idleTimeoutSeconds, clocks.idleSeconds).seconds
   // The later time is safer to write, unless it is past the TTL, which would make the guard stop the box.
   const lastTouchedAt = isExpired(hardEnd(clocks), time.recorded) ? nowMs : time.recorded
-  return { kind: 'move', to: { ...clocks, state, keep, idleSeconds, lastTouchedAt } }
+  return { kind: 'move', to: { ...clocks, state, keep: keep || touch.keep === true, idleSeconds, lastTouchedAt } }
 }

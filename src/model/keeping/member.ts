@@ -1,3 +1,4 @@
+import type { GuardState } from '../direct/guard-files.ts'
 import type { Identity } from '../removal/identity.ts'
 import type { Power } from './record.ts'
 
@@ -28,4 +29,5 @@ export interface ReadMember {
   protection?: string | null
   reportOnly?: string | null
   power?: Power
+  guard?: GuardState
 }

@@ -1,6 +1,6 @@
 /** What a fresh read of one member means for its removal. */
 import { absenceCountsFrom } from '../provision/absence.ts'
-import { decideDirect } from '../direct/table.ts'
+import { decideExpiry } from '../direct/expiry.ts'
 import { changedSince } from './fresh-protection.ts'
 import { identityKey, memberNames, type Member } from './identity.ts'
 import { isUntagged, lacksOwnershipTags, preflight, type Found } from './ownership.ts'
@@ -50,7 +50,7 @@ export type MemberState =
 const protectionOf = ({ cause, evidence, attempt }: Removal, found: Found): string | null => {
   if (cause !== 'expired' || !evidence?.direct || found.existence !== 'exists' || found.resource.kind !== attempt.machine?.kind) return null
   if (isAdoptedRemains(attempt.machine)) return null
-  const { action, why } = decideDirect(found.labels ?? null, evidence.direct.at)
+  const { action, why } = decideExpiry(found, evidence.direct.at)
   return action === 'skip' ? `its labels (${why})` : null
 }
 

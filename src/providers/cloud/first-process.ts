@@ -1,3 +1,5 @@
+import { signalSafeRead } from '../../lib/shell-read.ts'
+
 /**
  * The shell script of a container's first process. Once `wait` returns, it sends TERM to every other process, waits up to `$2` seconds
  * and exits, which kills the rest. `wait` must return when TERM has set `$ending`. No process in the container can kill pid 1.
@@ -7,7 +9,7 @@ export const firstProcess = (wait: string): string => `
 ending=
 trap : HUP INT QUIT USR1 USR2 ALRM
 trap 'ending=1' TERM
-exec 2> /dev/null
+exec 2> /dev/null${signalSafeRead}
 look() {
   read -r up _ < /proc/uptime
   now=\${up%.*}

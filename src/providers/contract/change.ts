@@ -1,6 +1,7 @@
 /** Deleting or changing a box that exists. */
 import type { MovingLabels } from '../../model/direct/labels.ts'
-import type { DirectRequest } from './create.ts'
+import type { Access } from '../../model/wire/index.ts'
+import type { DirectRequest, CreateRequest } from './create.ts'
 import type { Address, CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
 
 /** Versions from the read just before a delete. Ignore them if the service has no conditional delete. */
@@ -82,4 +83,21 @@ export interface Wipe {
   clear(resource: ResourceIdentity, config: Config, context: WipeContext): Promise<WipeOutcome>
   /** Lists everything that the create did not add. Called after `clear`, as an independent check. */
   leftovers(resource: ResourceIdentity, config: Config, context: CallContext): Promise<LeftoverOutcome>
+}
+
+export interface StartRequest extends Pick<CreateRequest, 'secretEnvironment' | 'setup'> {
+  /** Of a direct box: the labels that its guard must obey from its first moment. */
+  direct?: RelabelRequest
+  /** Of another box: a new backstop. Default: it keeps its deadline. */
+  lifetimeSeconds?: number
+}
+
+/** For boxes that keep their files when they stop. Each call throws if it fails. */
+export interface StoppedBoxes {
+  /** Called before each command, so it must be cheap. */
+  isRunning(resource: ResourceIdentity, config: Config, context: CallContext): Promise<boolean>
+  /** Where the files can be read without starting the box. */
+  files(resource: ResourceIdentity, config: Config, context: CallContext): Promise<Access>
+  /** `resumed`: the box was paused, and still has its processes. */
+  start?: (resource: ResourceIdentity, request: StartRequest, config: Config, context: CallContext) => Promise<'restarted' | 'resumed'>
 }

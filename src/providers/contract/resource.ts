@@ -15,6 +15,8 @@ export interface CallContext {
   signal: AbortSignal
   /** Set on periodic reads and listings, which should not spend requests on `dependents`. */
   skipsDependents?: boolean
+  /** The caller excludes a removal, so the read may create what it needs to reach the labels in a box's remains. */
+  readsRemains?: boolean
   /**
    * For providers that set `countsRequests`: await this before each request to the service. It counts the request against the rate
    * budget of that location and delays it when the budget is used up.
@@ -41,7 +43,7 @@ export interface ResourceIdentity {
   immutableId: string
   /**
    * Other immutable attributes, kept as evidence. No secrets. Empty in an identity that a sweep planned, so `read` must work without them. The engine reads only `backstop` (see `Provider`) and `destroyedAt`: the ISO time from which the service
-   * may delete a direct box, whatever its labels say.
+   * may delete a direct box, whatever its labels say. It also shows the fact `warning` to the user who created the box.
    */
   facts: Record<string, string>
 }

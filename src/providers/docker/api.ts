@@ -24,8 +24,19 @@ export interface Container {
   Id: string
   Name: string
   State: { Status: string; Running: boolean; Pid: number; ExitCode: number; OOMKilled: boolean }
+  /** The image's id. */
+  Image: string
   Config: { Labels: Labels | null }
-  HostConfig: { NetworkMode: string; IpcMode?: string; Tmpfs?: Record<string, string> | null }
+  HostConfig: {
+    NetworkMode: string
+    IpcMode?: string
+    Tmpfs?: Record<string, string> | null
+    ReadonlyRootfs?: boolean
+    Runtime?: string
+    Memory?: number
+    NanoCpus?: number
+    ShmSize?: number
+  }
   NetworkSettings: NonNullable<ListedContainer['NetworkSettings']>
   Mounts: { Type: string; Name?: string; Destination: string }[] | null
 }
@@ -33,6 +44,7 @@ export interface Network {
   Id: string
   Name: string
   Created: string
+  Internal?: boolean
   IPAM?: { Config?: { Subnet?: string }[] | null }
   Labels: Labels | null
 }

@@ -1,5 +1,5 @@
 /** The shell scripts of a direct box. The rules in `scripts.ts` apply to these too. */
-import { guardFiles } from '../../model/direct/guard-files.ts'
+import { guardFiles, guardProbe } from '../../model/direct/guard-files.ts'
 import { firstProcess } from '../cloud/first-process.ts'
 import { guardFolder, providerName } from './words.ts'
 
@@ -17,11 +17,15 @@ put_labels() {
 /**
  * First process of a direct box. `$1`: the time in unix seconds; `$2`: the seconds between TERM and its end; `$3`: its first labels. It writes them itself, so that
  * the guard is armed even if the box's creator dies right after the start. A container that is started again keeps the labels that it had.
+ * Labels that were written while it was stopped begin with `clock start NOW`, and count from this start.
  */
 export const guardedScript = (guard: string): string =>
   firstProcess(`${guard}${putLabels}
 if [ ! -e ${labels} ] && [ ! -e ${status} ]; then
   put_labels "$1" "$3" && sleep 0 && command -v rm > /dev/null || exit 1
+elif read -r _ boot written < ${labels} && [ "$boot" = start ]; then
+  lines=$({ read -r _ && while IFS= read -r line; do printf '%s\\n' "$line"; done && echo .; } < ${labels})
+  put_labels "$written" "\${lines%.}" || exit 1
 fi
 trap 'woken=1' HUP
 while woken='' && [ -z "$ending" ] && lh_guard ${guardFolder} ${providerName}; do
@@ -50,7 +54,7 @@ done
 /** The exit status of `relabelScript` for a box that its guard is ending. */
 export const endingStatus = 9
 
-/** Moves the labels, wakes the guard and prints its status. `$1`: the time in unix seconds; `$2`: the labels. */
+/** Moves the labels, wakes the guard and prints its status. `$1`: the time in unix seconds; `$2`: the labels; `$3`: if set, the guard must answer. */
 export const relabelScript = `${putLabels}
 stays() {
   tries=0
@@ -64,6 +68,18 @@ stays() {
 stays
 put_labels "$1" "$2" || exit 1
 stays
+says() {
+  read -r line < ${status} && [ "$line" = "$1" ]
+}
+if [ -n "$3" ] && says armed; then echo '${guardProbe.asked}' 1<> ${status}; fi
 kill -HUP 1 || exit 1
+polls=0
+while says '${guardProbe.asked}'; do
+  sleep ${guardProbe.pollMs / 1000} || { sleep 1; polls=$((polls + 199)); }
+  polls=$((polls + 1))
+  [ "$polls" -lt ${guardProbe.polls} ] || echo '${guardProbe.unanswered}' 1<> ${status} || exit 1
+  # A signal that comes just before the guard waits does not wake it.
+  [ $((polls % 100)) != 0 ] || kill -HUP 1
+done
 ! read -r word _ < ${status} || echo "$word"
 `

@@ -8,20 +8,22 @@ import { segment } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { runExec } from '../../lib/docker/exec.ts'
 import { currentLabels, guardFiles, guardState, labelLines, largestGuardFile } from '../../model/direct/guard-files.ts'
+import { decideDirect } from '../../model/direct/table.ts'
 import { labelTime } from '../../model/labels/index.ts'
-import type { FoundResource, RelabelOutcome, RelabelRequest } from '../contract.ts'
+import type { FoundResource, RelabelOutcome, RelabelRequest, CallContext } from '../contract.ts'
 import type { Api } from './api.ts'
 import { endingStatus, relabelScript } from './direct-scripts.ts'
 import { type Box, labelsIn, stateOf } from './look.ts'
+import { createReader } from './reader.ts'
 import { tarEntries } from './tar.ts'
-import { guardFolder, note } from './words.ts'
+import { guardFolder, note, isUnstarted, states } from './words.ts'
 
 type Sight = Pick<FoundResource, 'labels' | 'guard'>
 
 const isGuarded = (box: Box): boolean => labelsIn(box)[note.guard] !== undefined
 
-/** The small regular files of the guard's folder, by name; none where it can't be read. */
-const filesOf = async (api: Api, container: string, signal: AbortSignal): Promise<Map<string, string | null>> => {
+/** The small regular files of the guard's folder, by name; null if it cannot be read. */
+const filesOf = async (api: Api, container: string, signal: AbortSignal): Promise<Map<string, string | null> | null> => {
   const wanted = new Set<string>([guardFiles.labels, guardFiles.status])
   const files = new Map<string, string | null>()
   try {
@@ -34,28 +36,44 @@ const filesOf = async (api: Api, container: string, signal: AbortSignal): Promis
     return files
   } catch {
     signal.throwIfAborted()
-    return new Map()
+    return null
   }
 }
 
 /** The current labels of a direct box, which replace those from its creation in a read. Nothing for a brokered box. @throws on abort */
-export const directSight = async (api: Api, box: Box, signal: AbortSignal): Promise<Sight> => {
+export const directSight = async (
+  api: Api,
+  box: Box,
+  signal: AbortSignal,
+  { readsRemains }: Pick<CallContext, 'readsRemains'> = {},
+): Promise<Sight> => {
   if (!isGuarded(box)) return {}
   const [created, state] = [labelsIn(box), stateOf(box)]
   const process = state === 'running' || state === 'paused' ? state : 'stopped'
+  const isUnclear = process === 'stopped' && states[state] === 'exists'
   const sight = (labels: Record<string, string> | null, status: string | null): Sight => ({
     labels,
-    guard: guardState({ process, labels, status }),
+    guard: isUnclear ? { kind: 'unarmed', why: `the state of its container is ${state}` } : guardState({ process, labels, status }),
   })
-  // Never started, so its labels have not changed.
-  if (state === 'created') return sight(created, null)
-  // A volume can only be read through a container. With neither, the Engine's own labels are all that the box has.
-  if (box.container === null) return sight(box.guardVolume === null ? created : null, null)
-  // An archive that is made while a file is replaced can come out torn.
-  for (let tries = 2; ; tries--) {
-    const files = await filesOf(api, box.container.Id, signal)
-    const labels = currentLabels(created, files.get(guardFiles.labels) ?? null)
-    if (labels !== null || tries === 1) return sight(labels, files.get(guardFiles.status) ?? null)
+  const readThrough = async (container: string): Promise<Sight> => {
+    // An archive that is made while a file is replaced can come out torn.
+    for (let tries = 2; ; tries--) {
+      const files = await filesOf(api, container, signal)
+      // Only the lack of both files shows that a box never ran: after a reboot, Podman calls every container `created`.
+      if (files?.size === 0 && isUnstarted(state)) return sight(created, null)
+      const labels = currentLabels(created, files?.get(guardFiles.labels) ?? null)
+      if (labels !== null || tries === 1) return sight(labels, files?.get(guardFiles.status) ?? null)
+    }
+  }
+  const existing = box.container ?? box.readers[0]
+  if (box.container === null && box.guardVolume === null) return sight(created, null)
+  if (existing) return readThrough(existing.Id)
+  const reader = readsRemains ? await createReader(api, box, signal).catch(() => null) : null
+  if (reader === null) return sight(null, null)
+  try {
+    return await readThrough(reader)
+  } finally {
+    await api.delete(`/containers/${reader}`, signal)
   }
 }
 
@@ -64,7 +82,8 @@ export const relabelBox = async (api: Api, box: Box, { labels, nowMs }: RelabelR
   if (!isGuarded(box)) return { kind: 'replaced', why: `${box.nativeId} is not a direct box` }
   const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} is no longer running` }
   if (box.container === null) return ended
-  const command = ['/bin/sh', '-c', relabelScript, 'leasehold', labelTime(nowMs), labelLines({ ...labelsIn(box), ...labels })]
+  const asks = decideDirect(labels, nowMs).action === 'skip' ? 'ask' : ''
+  const command = ['/bin/sh', '-c', relabelScript, 'leasehold', labelTime(nowMs), labelLines({ ...labelsIn(box), ...labels }), asks]
   let failure: string
   try {
     const { status, stdout, stderr } = await runExec(api.client, box.container.Id, { command, user: '0:0', folder: '/' }, signal)

@@ -23,14 +23,17 @@ import { createBox } from './create.ts'
 import { readDependents } from './dependents.ts'
 import { directSight, relabelBox } from './direct.ts'
 import { checkEngine, remedyFor } from './doctor.ts'
+import { driftOf } from './drift.ts'
 import { withFoundEngine } from './find-engine.ts'
 import { findBoxes, listBoxes } from './list.ts'
 import { type Located, locate } from './locate.ts'
-import { foundOf } from './look.ts'
+import { foundOf, type Box, stateProblem } from './look.ts'
 import { proxyVariables } from './proxies.ts'
 import { pullIfMissing } from './pull.ts'
+import { createReader } from './reader.ts'
 import { removeBox } from './remove.ts'
 import { scopeNow } from './scope.ts'
+import { startBox } from './start.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
 import { engineLocation, ownerKind, providerName } from './words.ts'
 
@@ -67,6 +70,12 @@ const manualRemoval = ({ immutableId, facts }: ResourceIdentity, config: DockerC
 /** Why the box cannot be acted on. */
 const notThere = (located: Exclude<Located, { kind: 'box' }>): string =>
   located.kind === 'unknown' ? located.error : located.kind === 'absent' ? located.proof : located.why
+
+const requireBox = async (api: Api, resource: ResourceIdentity, signal: AbortSignal): Promise<Box> => {
+  const located = await locate(api, resource, signal)
+  if (located.kind !== 'box') throw new Error(notThere(located))
+  return located.box
+}
 
 /** What the Engine knows about a container that is not running. @param state undefined: the container does not exist */
 const endText = (state: Container['State'] | undefined): string => {
@@ -154,13 +163,19 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         return { kind: 'incomplete', why: errorText(error) }
       }
     },
-    async read(resource, given, { signal, skipsDependents }) {
+    async read(resource, given, { signal, skipsDependents, readsRemains = false }) {
       try {
         const { api } = open(given)
         const located = await locate(api, resource, signal)
         if (located.kind !== 'box') return located
+        const problem = stateProblem(located.box)
+        if (problem !== null) return { kind: 'unknown', error: problem }
         const dependents = skipsDependents ? [] : await readDependents(api, located.box, signal)
-        const found = { ...foundOf(located.box, resource.scope), dependents, ...(await directSight(api, located.box, signal)) }
+        const found = {
+          ...foundOf(located.box, resource.scope),
+          dependents,
+          ...(await directSight(api, located.box, signal, { readsRemains })),
+        }
         // Returns the requested identity, because a box without its container is known only by its record.
         return {
           kind: 'present',
@@ -222,6 +237,28 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
           return { kind: 'incomplete', why: errorText(error) }
         }
       },
+    },
+    stopped: {
+      async isRunning({ facts: { container } }, given, { signal }) {
+        return container !== undefined && (await open(given).api.container(container, signal))?.State.Status === 'running'
+      },
+      async files(resource, given, { signal }) {
+        const { api, config } = open(given)
+        const box = await requireBox(api, resource, signal)
+        if (box.volume === null) throw new Error('its container and volume were removed')
+        const container = (box.container ?? box.readers[0])?.Id ?? (await createReader(api, box, signal))
+        return access({ ...resource, facts: { ...resource.facts, container } }, config)
+      },
+      async start(resource, request, given, { signal }) {
+        const { api, config } = open(given)
+        const { secret } = proxyVariables(config, request.direct ? 'direct' : 'brokered', variables())
+        const secretEnvironment = { ...secret, ...request.secretEnvironment }
+        return startBox(api, await requireBox(api, resource, signal), { ...request, secretEnvironment }, signal)
+      },
+    },
+    drift(resource, machine, given, { signal }) {
+      const { api, config } = open(given)
+      return driftOf(api, resource, machine, config, signal)
     },
     manualRemoval: (resource, given) => manualRemoval(resource, parseDockerConfig(given)),
     access: (resource, given) => access(resource, parseDockerConfig(given)),

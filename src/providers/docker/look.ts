@@ -6,7 +6,7 @@ import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FoundResource, ListedResource, OwnershipTags } from '../contract.ts'
 import type { Api, Labels, ListedContainer, Network, Volume } from './api.ts'
 import { type PartName, agree, firstVolumeOf, guardVolumeOf, identityOf, isEngineId, parsePartName } from './identity.ts'
-import { type BoxState, engineLocation, isBoxState, note, states, tag } from './words.ts'
+import { type BoxState, engineLocation, isBoxState, note, states, tag, isUnstarted } from './words.ts'
 
 export interface Box {
   nativeId: string
@@ -21,6 +21,8 @@ export interface Box {
   guardVolume: Volume | null
   volumeName: string
   container: ListedContainer | null
+  /** Containers that were made to read its volumes. */
+  readers: ListedContainer[]
 }
 
 export interface Stray {
@@ -37,9 +39,13 @@ export interface Look {
 export const volumesOf = ({ Mounts: mounts }: Pick<ListedContainer, 'Mounts'>): string[] =>
   (mounts ?? []).flatMap((mount) => (mount.Type === 'volume' && mount.Name !== undefined ? [mount.Name] : []))
 
-/** The name of the container's volume, if it was created with one box's volume and network and its labels agree. */
+/**
+ * The name of the container's volume, if it was created with one box's volume and network and its labels agree.
+ * @param known ids of containers recorded for a box. Podman shows only the current networks, which a user can change
+ */
 export const madeWith = (
-  container: Pick<ListedContainer, 'Mounts' | 'HostConfig' | 'NetworkSettings'> & { Labels: Labels | null },
+  container: Pick<ListedContainer, 'Id' | 'Mounts' | 'HostConfig' | 'NetworkSettings'> & { Labels: Labels | null },
+  known: readonly string[] = [],
 ): PartName | null => {
   const network = container.Labels?.[note.network] ?? ''
   if (!isEngineId(network)) return null
@@ -49,9 +55,16 @@ export const madeWith = (
   for (const volume of volumesOf(container)) {
     const name = parsePartName(volume)
     // An Engine may write a network's name where its id was given.
-    if (name && agree(name, container.Labels) && networks.length === 1 && [network, volume].includes(networks[0] ?? '')) return name
+    const hasNetwork = networks.includes(network) || networks.includes(volume)
+    if (name && agree(name, container.Labels) && (hasNetwork || known.includes(container.Id))) return name
   }
   return null
+}
+
+/** The box whose volumes the container was made to read. One that has run is someone else's. */
+const readerOf = (container: ListedContainer): PartName | null => {
+  const name = parsePartName(container.Labels?.[note.reader] ?? '')
+  return name && agree(name, container.Labels) && isUnstarted(container.State) ? name : null
 }
 
 const idText = (id: string): string => id.slice(0, 12)
@@ -64,6 +77,7 @@ interface Parts {
   volume: Volume | null
   guardVolume: Volume | null
   containers: ListedContainer[]
+  readers: ListedContainer[]
 }
 
 /**
@@ -89,7 +103,7 @@ export const assemble = (
   const strays: Stray[] = []
   const partsOf = (name: PartName): Parts => {
     const volumeName = `${name.nativeId}-${name.token}`
-    const own = parts.get(volumeName) ?? { name, volumeName, networks: [], volume: null, guardVolume: null, containers: [] }
+    const own = parts.get(volumeName) ?? { name, volumeName, networks: [], volume: null, guardVolume: null, containers: [], readers: [] }
     parts.set(volumeName, own)
     return own
   }
@@ -107,8 +121,9 @@ export const assemble = (
   }
   // Oldest first: a copy of a container, with the same network and volume, is always newer.
   for (const one of listed.containers.toSorted((a, b) => a.Created - b.Created || (a.Id < b.Id ? -1 : 1))) {
-    const name = madeWith(one)
-    if (name) partsOf(name).containers.push(one)
+    const [name, read] = [madeWith(one, known), readerOf(one)]
+    if (read) partsOf(read).readers.push(one)
+    else if (name) partsOf(name).containers.push(one)
     else strays.push(strayContainer(one))
   }
   const boxes = [...parts.values()].flatMap((own): Box[] => {
@@ -117,8 +132,8 @@ export const assemble = (
     const fitting = own.containers.filter((one) => one.Labels?.[note.network] === network)
     const container = fitting.find((one) => known.includes(one.Id)) ?? fitting[0] ?? null
     strays.push(...own.containers.filter((one) => one !== container).map(strayContainer))
-    const { name, volumeName, networks, volume, guardVolume } = own
-    return [{ ...name, network, networks, volume, guardVolume, volumeName, container }]
+    const { name, volumeName, networks, volume, guardVolume, readers } = own
+    return [{ ...name, network, networks, volume, guardVolume, volumeName, container, readers }]
   })
   return { boxes, strays }
 }
@@ -141,13 +156,16 @@ export const lookAt = async (api: Api, ref: string | null, signal: AbortSignal, 
 export const labelsIn = (box: Box): Labels =>
   box.container?.Labels ?? box.volume?.Labels ?? box.networks[0]?.Labels ?? box.guardVolume?.Labels ?? {}
 
-/** @throws for an unknown state, which counts as a failed read */
 export const stateOf = ({ container }: Box): BoxState => {
   if (container === null) return 'remains'
-  if (!isBoxState(container.State))
-    throw new Error(`the Docker Engine reports the unknown state '${container.State}' for container ${nameOf(container)}`)
-  return container.State
+  return isBoxState(container.State) ? container.State : 'unknown'
 }
+
+/** A box in a state that this version does not know is listed, but cannot be read or deleted. */
+export const stateProblem = ({ container }: Box): string | null =>
+  container === null || isBoxState(container.State)
+    ? null
+    : `the Docker Engine reports the unknown state '${container.State}' for container ${nameOf(container)}`
 
 const tagsOf = (labels: Labels): OwnershipTags => ({
   ref: labels[tag.ref] ?? null,
@@ -179,7 +197,7 @@ export const foundOf = (box: Box, scope: ScopeId): FoundResource => {
     existence: states[state],
     labels,
     ...(state === 'running' ? { power: 'running' } : {}),
-    ...(state === 'exited' || state === 'paused' ? { power: 'stopped' } : {}),
+    ...(['exited', 'stopped', 'paused'].includes(state) ? { power: 'stopped' } : {}),
   }
 }
 
@@ -193,7 +211,7 @@ export const listedOf = (box: Box, scope: ScopeId): ListedResource => {
     createdAt: known.length === 0 ? null : Math.min(...known),
     labels,
     attachedTo: [],
-    reportOnly: null,
+    reportOnly: stateProblem(box),
   }
 }
 

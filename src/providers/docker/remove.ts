@@ -19,7 +19,7 @@ const removeContainer = async (api: Api, box: Box, graceSeconds: number, signal:
   const id = box.container.Id
   const now = await api.container(id, signal)
   if (now === null) return null
-  const made = madeWith({ ...now, Labels: now.Config.Labels })
+  const made = madeWith({ ...now, Labels: now.Config.Labels }, [id])
   if (now.Id !== id || made?.token !== box.token || now.Config.Labels?.[note.network] !== box.network)
     return blocked(`container ${now.Name.replace(/^\//, '')}, which does not belong to ${box.nativeId}`)
   if (now.State.Running)
@@ -71,6 +71,7 @@ const removeVolume = async (api: Api, box: Box, volume: string, signal: AbortSig
 /** `box` must have just been located by its identity. */
 export const removeBox = async (api: Api, box: Box, graceSeconds: number, signal: AbortSignal): Promise<RemoveOutcome> => {
   try {
+    for (const { Id } of box.readers) await api.delete(`/containers/${Id}`, signal)
     const failed =
       (await removeContainer(api, box, graceSeconds, signal)) ??
       (box.guardVolume && (await removeVolume(api, box, box.guardVolume.Name, signal))) ??

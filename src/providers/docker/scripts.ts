@@ -17,8 +17,8 @@ export const furnishScript = `
 umask 022
 # An image that has this folder already gives it the mode that it has there.
 chmod 1777 ${privateFolder} || exit 1
-printf %s "$_lh_env" > ${privateFolder}/env.new || exit 1
-mv ${privateFolder}/env.new ${privateFolder}/env || exit 1
+printf %s "$_lh_env" > "${privateFolder}/env.$$" || exit 1
+mv "${privateFolder}/env.$$" ${privateFolder}/env || exit 1
 [ -z "$2" ] || chown -Rh "$2" "$1" || exit 1
 `
 

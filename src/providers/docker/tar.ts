@@ -1,4 +1,4 @@
-/** The entries of a tar stream, as an Engine sends a folder. */
+/** Tar streams, in which an Engine sends and receives folders. */
 
 const block = 512
 
@@ -43,4 +43,20 @@ export async function* tarEntries(chunks: AsyncIterable<Buffer>, mostBytes = 0):
     }
   }
   throw new Error('the directory listing was truncated')
+}
+
+/** An archive of small files with short names, owned by root. */
+export const tarOf = (files: Readonly<Record<string, string>>): Buffer => {
+  const entries = Object.entries(files).flatMap(([name, text]) => {
+    const [header, content] = [Buffer.alloc(block), Buffer.from(text)]
+    const octal = (value: number, at: number, digits: number): number => header.write(`${value.toString(8).padStart(digits, '0')}\0`, at)
+    header.write(name)
+    octal(0o644, 100, 7)
+    octal(content.length, 124, 11)
+    header.write('        0', 148)
+    const checksum = header.reduce((sum, byte) => sum + byte, 0)
+    octal(checksum, 148, 6)
+    return [header, content, Buffer.alloc(-content.length & (block - 1))]
+  })
+  return Buffer.concat([...entries, Buffer.alloc(2 * block)])
 }

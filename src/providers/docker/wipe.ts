@@ -96,7 +96,10 @@ const processesOf = async (api: Api, container: Container, signal: AbortSignal):
   const seen = (list.Processes ?? []).map(([pid = '', parent = '', words = '']) => ({ pid, parent, words }))
   const clock = isPodman ? '1' : String(container.State.Pid)
   if (!seen.some(({ pid }) => pid === clock)) throw new Error('the process list does not include the init process')
-  const sleeper = seen.find(({ parent, words }) => parent === clock && /^sleep \d+$/.test(words))
+  // Red Hat's sleep is a script that starts the single coreutils binary.
+  const sleeper = seen.find(
+    ({ parent, words }) => parent === clock && /^(?:\S*coreutils --coreutils-prog-shebang=sleep \S*)?sleep \d+$/.test(words),
+  )
   return seen.filter((one) => one.pid !== clock && one !== sleeper).map(({ pid, words }) => `process ${pid} (${words.slice(0, 60)})`)
 }
 

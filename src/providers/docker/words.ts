@@ -28,6 +28,8 @@ export const note = {
   guard: 'leasehold.guard',
   /** On a network: the address range of which it has a part. */
   range: 'leasehold.range',
+  /** On a container that is never started, and exists only so that the box's volumes can be read. */
+  reader: 'leasehold.reader',
 } as const
 
 /** An in-memory folder for data that a commit or export of the container must not contain. */
@@ -41,8 +43,14 @@ export const states = {
   running: 'exists',
   paused: 'exists',
   restarting: 'exists',
-  /** Created but never started. */
+  /** Never started or, on Podman, not since the last reboot. */
   created: 'going',
+  // Only Podman has the next five.
+  configured: 'going',
+  initialized: 'going',
+  stopping: 'exists',
+  stopped: 'going',
+  unknown: 'exists',
   exited: 'going',
   removing: 'going',
   dead: 'going',
@@ -51,3 +59,4 @@ export const states = {
 } as const satisfies Record<string, FoundResource['existence']>
 export type BoxState = keyof typeof states
 export const isBoxState = (text: string): text is BoxState => Object.hasOwn(states, text)
+export const isUnstarted = (state: string): boolean => ['created', 'configured', 'initialized'].includes(state)

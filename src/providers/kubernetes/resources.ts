@@ -1,5 +1,6 @@
 /** The members of a lease: their names, and what each object means to the engine. */
 import { sha256 } from '../../lib/sha256.ts'
+import type { GuardState } from '../../model/direct/guard-files.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { explicitKeepLabels } from '../../model/keeping/explicit-label.ts'
@@ -8,7 +9,7 @@ import { backstopOf } from '../cloud/guest-tags.ts'
 import { labelsOf, ownershipOf, type Tags } from '../cloud/tags.ts'
 import type { ListedResource } from '../contract.ts'
 import { location, type KubernetesConfig } from './config.ts'
-import { container, whyDown, type PodState } from './status.ts'
+import { container, whyDown, type PodState, boxState } from './status.ts'
 
 export const kinds = ['pod', 'service', 'secret'] as const
 export type Kind = (typeof kinds)[number]
@@ -69,6 +70,12 @@ export interface KubeList {
   metadata: { continue?: string }
 }
 
+const guardOf = (pod: KubeObject): GuardState => {
+  const down = whyDown(pod)
+  if (down !== null) return { kind: 'ended', why: down }
+  return boxState(pod).running ? { kind: 'armed' } : { kind: 'unarmed', why: "the pod's box container has not started", neverStarted: true }
+}
+
 export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): ListedResource & { version: string } => {
   const { name, uid, labels: tags = {}, annotations, ownerReferences = [], creationTimestamp, deletionTimestamp } = object.metadata
   const parsed = parseName(kind, name)
@@ -78,7 +85,6 @@ export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): Listed
   )
   // The others hold the pod's scripts, and controllers keep changing theirs.
   const keepAnnotations = Object.fromEntries(explicitKeepLabels(annotations ?? {}).map((key) => [key, annotations?.[key] ?? '']))
-  const down = kind === 'pod' ? whyDown(object) : null
   return {
     resource: { scope, location, kind, nativeId: name, immutableId: uid, facts: {} },
     tags: ownershipOf(tags),
@@ -97,6 +103,6 @@ export const describe = (scope: ScopeId, kind: Kind, object: KubeObject): Listed
       0,
       16,
     ),
-    ...(kind === 'pod' && isDirect(tags) ? { guard: down === null ? { kind: 'armed' } : { kind: 'ended', why: down } } : {}),
+    ...(kind === 'pod' && isDirect(tags) ? { guard: guardOf(object) } : {}),
   }
 }

@@ -1,6 +1,6 @@
 /** The labels and the guard of a direct box. Their files (`model/direct/guard-files.ts`) are in the box's folder, so they can still be read when the box has stopped. */
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -13,7 +13,9 @@ import {
   guardState,
   labelLines,
   largestGuardFile,
+  guardProbe,
 } from '../../model/direct/guard-files.ts'
+import { decideDirect } from '../../model/direct/table.ts'
 import type { FoundResource, RelabelOutcome, RelabelRequest } from '../contract.ts'
 import { type Box, readSmallFile, writeDurably } from './folder.ts'
 import { errorCode } from './words.ts'
@@ -34,6 +36,20 @@ export const directSight = (box: Box, process: GuardRead['process']): Pick<Found
   // A folder that is being deleted loses its files one by one: there is nothing left for them to protect.
   const labels = currentLabels(box.record.labels, fileOf(box, guardFiles.labels)) ?? (box.removing ? box.record.labels : null)
   return { labels, guard: guardState({ process, labels, status: fileOf(box, guardFiles.status) }) }
+}
+
+/** Wakes the guard, and records it as unarmed unless it answers. */
+const probeGuard = async (box: Box, wake: () => void, signal: AbortSignal): Promise<void> => {
+  const says = (status: string): boolean => fileOf(box, guardFiles.status) === `${status}\n`
+  const write = (status: string): void => writeFileSync(join(box.folder, guardFiles.status), `${status}\n`, { flag: 'r+' })
+  if (says('armed')) write(guardProbe.asked)
+  wake()
+  for (let polls = 1; says(guardProbe.asked); polls += 1) {
+    await pause(guardProbe.pollMs, undefined, { signal })
+    if (polls === guardProbe.polls) write(guardProbe.unanswered)
+    // A signal that comes just before the guard waits does not wake it.
+    if (polls % 100 === 0) wake()
+  }
 }
 
 /**
@@ -62,8 +78,13 @@ export const relabelBox = async (box: Box, request: RelabelRequest, runs: () => 
     throw error
   }
   if (!(await stays())) return ended
+  const { pid } = box.init
+  const wake = (): void => {
+    if (runs()) process.kill(pid, 'SIGHUP')
+  }
   try {
-    process.kill(box.init.pid, 'SIGHUP')
+    if (decideDirect(request.labels, request.nowMs).action === 'skip') await probeGuard(box, wake, signal)
+    else wake()
   } catch (error) {
     if (errorCode(error) !== 'ESRCH') throw error
     return ended

@@ -64,6 +64,10 @@ const manualRemoval = (dataFolder: string, resource: ResourceIdentity): string =
 export const createProcessProvider = ({ dataFolder, installation, environment }: ProcessProviderOptions): Provider => {
   const namespaces = createNamespaceProbe()
   const scopeHere = (): ScopeId => `machine:${ensureMachineId(dataFolder)}` as ScopeId
+  const isRunning = async (resource: ResourceIdentity): Promise<boolean> => {
+    const located = await locate(dataFolder, { scope: scopeHere() }, resource)
+    return located.kind === 'box' && located.box.init !== null && initStateOf(located.box) === 'alive'
+  }
   return {
     name: providerName,
     ownerKind,
@@ -181,9 +185,9 @@ export const createProcessProvider = ({ dataFolder, installation, environment }:
     },
     manualRemoval: (resource) => manualRemoval(dataFolder, resource),
     access: (resource) => access(dataFolder, resource),
+    stopped: { isRunning, files: (resource) => Promise.resolve(access(dataFolder, resource)) },
     async refreshAccess(resource) {
-      const located = await locate(dataFolder, { scope: scopeHere() }, resource)
-      const runs = located.kind === 'box' && located.box.init !== null && initStateOf(located.box) === 'alive'
+      const runs = await isRunning(resource)
       return {
         warning: runs ? null : `cannot enter box ${resource.nativeId}: it is no longer running, and its processes have exited`,
       }

@@ -3,6 +3,7 @@
  * shell and not Node, because each box has one for as long as it lives: under 1 MB instead of 40.
  */
 import { lookUpCommand } from '../../lib/shell-lookup.ts'
+import { signalSafeRead } from '../../lib/shell-read.ts'
 import { providerName } from './words.ts'
 
 /**
@@ -42,6 +43,7 @@ if [ "$mode" = namespace ]; then
   inode=\${inode#'pid:['}
   inode=\${inode%']'}
 fi
+${signalSafeRead}
 ${prepare}
 # Who can't report must not run: nobody would ever know of it. In a namespace its end is the end of all.
 printf '%s %s %s %s\\n' "$boot" "$inode" "$pid" "$start" > init.new || exit 1

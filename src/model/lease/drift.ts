@@ -1,0 +1,49 @@
+/** How an existing box differs from one that its backend would create now. */
+import { sha256 } from '../../lib/sha256.ts'
+import type { MachineSpec } from '../provision/machine.ts'
+
+export interface Drift {
+  /** A clause such as "its network is own, not internal". */
+  text: string
+  /** A new box would be, or may be, more isolated. */
+  isLessIsolated: boolean
+}
+
+type Settings = Readonly<Record<string, unknown>>
+
+const isSet = (value: unknown): boolean => value !== undefined && value !== null
+const anyChange = (): boolean => true
+
+/** Whether a change to the given value may isolate a box more. Networks and firewalls cannot be ranked, so any change of them may. */
+const isolates: Record<string, (wanted: unknown, wasSet: boolean) => boolean> = {
+  mode: (wanted) => wanted === 'namespace',
+  runtimeClass: isSet,
+  runAsUser: isSet,
+  shieldedVm: Boolean,
+  publicIp: (wanted) => wanted === false,
+  serviceAccount: (_wanted, wasSet) => wasSet,
+  instanceProfile: (_wanted, wasSet) => wasSet,
+  network: anyChange,
+  networkTags: anyChange,
+  subnet: anyChange,
+  subnets: anyChange,
+  securityGroups: anyChange,
+  sshCidrs: anyChange,
+  podOverlay: anyChange,
+}
+
+const shaping = [...Object.keys(isolates), 'image', 'types', 'diskGB', 'diskType', 'spot', 'folder', 'ports', 'nodeSelector', 'kmsKey']
+
+const digestOf = (value: unknown): string | undefined => (isSet(value) ? sha256(JSON.stringify(value)).slice(0, 12) : undefined)
+
+/** A digest of each backend setting that shapes a box. */
+export const settingDigests = (config: Settings): Settings => Object.fromEntries(shaping.map((key) => [key, digestOf(config[key])]))
+
+/** A setting that the request's own machine overrides makes no difference. @param made `settingDigests` at the box's creation */
+export const settingsDrift = (made: Settings, config: Settings, machine: MachineSpec): Drift[] =>
+  shaping
+    .filter((key) => made[key] !== digestOf(config[key]) && !Object.hasOwn(machine, key === 'types' ? 'type' : key))
+    .map((key) => ({
+      text: `the backend's ${key} setting has changed`,
+      isLessIsolated: isolates[key]?.(config[key], isSet(made[key])) ?? false,
+    }))

@@ -1,0 +1,44 @@
+/** Compares a box, as the Engine shows it, with what its backend would create now. */
+import type { Drift } from '../../model/lease/drift.ts'
+import type { MachineSpec } from '../../model/provision/machine.ts'
+import type { ResourceIdentity } from '../contract.ts'
+import type { Api } from './api.ts'
+import type { DockerConfig } from './config.ts'
+
+const mebibyte = 2 ** 20
+
+const shortId = (id: string): string => id.replace('sha256:', '').slice(0, 12)
+
+const compare = (setting: string, has: string | number, wanted: string | number, isLessIsolated = false): Drift[] =>
+  has === wanted ? [] : [{ text: `its ${setting} is ${has}, not ${wanted}`, isLessIsolated }]
+
+/** A box that lacks its container or network has none. */
+export const driftOf = async (
+  api: Api,
+  { immutableId, facts }: ResourceIdentity,
+  machine: MachineSpec,
+  config: DockerConfig,
+  signal: AbortSignal,
+): Promise<Drift[]> => {
+  const imageName = machine.image ?? config.image
+  const [container, network, image] = await Promise.all([
+    facts['container'] === undefined ? null : api.container(facts['container'], signal),
+    api.network(immutableId, signal),
+    api.image(imageName, signal),
+  ])
+  if (container === null || network === null) return []
+  const { ReadonlyRootfs, Runtime = '', Memory = 0, NanoCpus = 0, ShmSize = 0 } = container.HostConfig
+  const isInternal = network.Internal === true && Object.keys(container.NetworkSettings.Networks ?? {}).length <= 1
+  const imageId = shortId(container.Image)
+  return [
+    ...(image && shortId(image.Id) === imageId ? [] : compare('image', imageId, `the current ${imageName}`)),
+    ...compare('network', isInternal ? 'internal' : 'own', config.network, config.network === 'internal'),
+    ...compare('root', ReadonlyRootfs ? 'readonly' : 'writable', config.root, config.root === 'readonly'),
+    // Podman calls every runtime `oci`.
+    ...(config.runtime === undefined || Runtime === 'oci' ? [] : compare('runtime', Runtime, config.runtime, config.runtime !== 'runc')),
+    ...compare('memoryMb', Memory / mebibyte || 'unlimited', config.memoryMb ?? 'unlimited'),
+    ...compare('cpus', NanoCpus / 1e9 || 'unlimited', config.cpus ?? 'unlimited'),
+    ...(config.shmMb === undefined ? [] : compare('shmMb', ShmSize / mebibyte, config.shmMb)),
+    ...('workdir' in machine ? [] : compare('folder', facts['folder'] ?? config.folder, config.folder)),
+  ]
+}
