@@ -73,6 +73,10 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
   maxCreatesPerProject: { flag: null, text: 'Maximum concurrent creates per project.' },
   maxCreatesPerOwner: { flag: null, text: 'Maximum concurrent creates per owner in a project.' },
   leaseCheckSeconds: { flag: null, text: 'How often the machines of active leases are checked, in every sweep mode.' },
+  autoCleanup: {
+    flag: null,
+    text: 'In direct mode, how long after its expiry a stopped Docker or `process` box is [deleted automatically](../guide/direct.md#delete-expired-boxes), or `off`.',
+  },
   synchronousFailover: {
     flag: null,
     text: 'PostgreSQL replicates synchronously: a failover that kept the last commit of a running coordinator does not stop removals.',

@@ -1,5 +1,5 @@
 /** `leasehold cleanup`: deletes expired direct boxes. */
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { counted } from '../lib/counted.ts'
 import type { Settings } from '../model/settings/config.ts'
 import type { CleanupReport, CleanupRow } from '../model/direct/cleanup.ts'
@@ -7,7 +7,7 @@ import { act, type Cli } from './support/cli.ts'
 import { exitCodes, usageError } from './support/errors.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { proofMs } from '../leasing/release.ts'
-import { findCoordinator, readAdminToken } from '../leasing/session.ts'
+import { findCoordinator, readAdminToken, autoCleanupMs } from '../leasing/session.ts'
 import { printable } from './output/text.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -18,6 +18,8 @@ export const define = (command: Command, cli: Cli): void => {
     )
     .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
     .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
+    .option('--forget-reset', 'forget the boxes of a Docker Engine that was reset or replaced, without verifying their deletion')
+    .addOption(new Option('--due <ids>', 'the background process of automatic cleanup').conflicts('dryRun').hideHelp())
     .option('--dry-run', 'print the decisions without changing anything')
     .option(
       '--wait-timeout <duration>',
@@ -31,9 +33,15 @@ export const define = (command: Command, cli: Cli): void => {
     '\nExit codes:\n  1  a box could not be read or adopted, or does not match its claim\n  2  a coordinator is configured\n  5  a deletion was not verified in time\n  7  a deletion failed',
   )
   act(command, async (flags) => {
-    const settings = await cli.settings(flags)
+    const settings = await cli.settings(flags['due'] ? { ...flags, unapproved: 'skip' } : flags)
     refuseCoordinator(settings)
     const { direct } = await cli.direct(settings)
+    if (typeof flags['due'] === 'string') {
+      const rows = await direct.cleanDue(flags['due'].split(','), autoCleanupMs({ settings }) ?? Infinity)
+      // This comes last, because the reader may have exited, and a broken pipe ends this process.
+      cli.atEnd.unshift(async () => cli.io.out(JSON.stringify(rows)))
+      return
+    }
     const report = await cli.waiting(
       flags,
       'Checking direct boxes',
@@ -41,6 +49,7 @@ export const define = (command: Command, cli: Cli): void => {
         mode: flags['dryRun'] ? 'report' : 'delete',
         provider: flags['provider'] as string | undefined,
         unclaimed: flags['adoptExpired'] ? 'adopt-expired' : 'report',
+        reset: flags['forgetReset'] ? 'forget' : 'report',
         waitMs: (flags['waitTimeout'] as number | undefined) ?? proofMs,
       }),
     )
@@ -85,8 +94,9 @@ const lineOf = ({ action, leaseID, slug, provider, cloudID, reason, why }: Clean
 const summaryOf = ({ decisions, dryRun }: CleanupReport): string => {
   if (decisions.length === 0) return 'no direct boxes or claims were found'
   const count = (action: CleanupRow['action']): number => decisions.filter((row) => row.action === action).length
-  const chosen = count('delete') + count('forget')
-  const rest = `${count('skip')} skipped, ${count('report')} reported`
+  const reset = decisions.filter((row) => row.reason === 'engine_reset' && row.outcome === null).length
+  const chosen = count('delete') + count('forget') - reset
+  const rest = `${count('skip')} skipped, ${count('report')} reported${reset > 0 ? `, ${reset} ${dryRun ? 'to forget' : 'forgotten'}` : ''}`
   if (dryRun) return `dry run: ${chosen} to delete, ${rest}`
   if (chosen === 0) return `nothing to delete, ${rest}`
   return `${decisions.filter((row) => row.outcome === 'gone').length} of ${chosen} deletions verified, ${rest}`

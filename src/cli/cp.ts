@@ -2,20 +2,23 @@
 import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
+import { copyOutOfStopped } from '../box/stopped-copy.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
-import { useBox } from './leasing/use-box.ts'
+import type { LeaseHandle } from '../leasing/handle.ts'
+import type { Access } from '../model/wire/index.ts'
+import { useBox, type UsedBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
-import { copyIn, copyOut } from '../box/transfer/copy.ts'
+import { copyIn, copyOut, type Copied } from '../box/transfer/copy.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
     .description(
       "Copy files and folders into or out of a lease's box, like cp -R. A path in the box is LEASE:PATH, absolute or relative to its " +
-        'working folder. Files of the same name are overwritten, but not a .git on this machine.',
+        'working folder. Files of the same name are overwritten, but not a .git on this machine. A stopped Docker or process box is read without starting it.',
     )
     .usage('[options] <source...> <destination>')
     .argument('<path...>', 'the sources, then the destination; write a local path that contains a colon as ./PATH')
@@ -51,17 +54,12 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   const local = (path: string): string => (isAbsolute(path) ? path : `${cli.io.folder}/${path}`)
   const missing = from === undefined && sources.find(({ path }) => !existsSync(local(path)))
   if (missing) throw usageError(`${missing.path}: no such file or folder on this machine`)
-  await useBox(cli, flags, lease, 'renew', async ({ context, connection, signal }) => {
-    const how = {
-      box: connection.shell(signal),
-      sharesFiles: isProcessBox(connection.access),
-      protection: protectionOf(context, connection.lease),
-      intoFolder: sources.length > 1 || destination.path.endsWith('/'),
-    }
+  const intoFolder = sources.length > 1 || destination.path.endsWith('/')
+  const target = resolve(cli.io.folder, destination.path)
+  const copyEach = async (copyOne: (path: string) => Promise<Copied>): Promise<void> => {
     let files = 0
     for (const { path } of sources) {
-      const copying = from ? copyOut(how, path, resolve(cli.io.folder, destination.path)) : copyIn(how, local(path), destination.path)
-      const copied = await cli.waiting(flags, 'Copying', copying).catch((error: unknown) => {
+      const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {
         throw new CliError(`failed to copy ${path || '.'}: ${messageOf(error)}`)
       })
       files += copied.files
@@ -69,5 +67,12 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
       for (const warning of copied.warnings) cli.warn(warning)
     }
     cli.show(flags, { files }, () => '')
-  })
+  }
+  const inRunning = ({ context, connection, signal }: UsedBox): Promise<void> => {
+    const how = { box: connection.shell(signal), sharesFiles: isProcessBox(connection.access), protection: protectionOf(context, connection.lease), intoFolder }
+    return copyEach((path) => (from ? copyOut(how, path, target) : copyIn(how, local(path), destination.path)))
+  }
+  const fromStopped = ({ holder, lease: found }: LeaseHandle, access: Access, signal: AbortSignal): Promise<void> =>
+    copyEach((path) => copyOutOfStopped({ ...holder, access, protection: protectionOf(holder, found), intoFolder, signal }, path, target))
+  await useBox(cli, flags, lease, 'renew', inRunning, from ? fromStopped : undefined)
 }

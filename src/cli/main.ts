@@ -96,7 +96,7 @@ export const runCli = async (words: readonly string[], io: Io = processIo()): Pr
       )
       return exitCodes.failure
     }
-    io.err(`leasehold: ${printable(expected.message)}\n`)
+    cli.say(expected.message)
     return expected.exitCode
   } finally {
     for (const close of cli.atEnd.toReversed()) await close().catch((error: unknown) => cli.warn(messageOf(error)))

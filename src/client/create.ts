@@ -76,6 +76,11 @@ const untilActive = async (client: Client, first: LeaseView, signal: AbortSignal
   )
 }
 
+const endedLeaseOf = (error: unknown): LeaseView | undefined => {
+  if (error instanceof LeaseEnded) return error.lease
+  return error instanceof ApiError ? (error.answer['lease'] as LeaseView | undefined) : undefined
+}
+
 export const prepareCreate = (client: Client, request: LeaseRequest, steps: CreateSteps): Creation => {
   const { leaseID, createAttemptID, signal } = steps
   /** `anything`: a request may have reached the coordinator. `lost`: such a request got no response. */
@@ -113,20 +118,32 @@ export const prepareCreate = (client: Client, request: LeaseRequest, steps: Crea
     }
   }
   const release = async (): Promise<LeaseView> => (await releaseLease(client, leaseID, { delete: true }, cancelling)).lease
+  const createOrJoin = async (): Promise<LeaseAnswer> => {
+    // Most boxes need no SSH key, and older coordinators reject one, so a key is made only when the backend asks for it.
+    const answer = await send(request).catch(async (error: unknown) => {
+      if (!(error instanceof ApiError && needsSshKey(error))) throw error
+      return send({ ...request, sshPublicKey: await steps.sshPublicKey() }).catch((second: unknown) => {
+        // Another caller of the same reuse name was faster, and may share this caller's keys.
+        if (second instanceof ApiError && second.answer['onlyKeyDiffers']) return send(request)
+        throw second
+      })
+    })
+    steps.onAccepted(answer)
+    return { ...answer, lease: await untilActive(client, answer.lease, signal) }
+  }
 
   return {
     async run() {
-      // Most boxes need no SSH key, and older coordinators reject one, so a key is made only when the backend asks for it.
-      const answer = await send(request).catch(async (error: unknown) => {
-        if (!(error instanceof ApiError && needsSshKey(error))) throw error
-        return send({ ...request, sshPublicKey: await steps.sshPublicKey() }).catch((second: unknown) => {
-          // Another caller of the same reuse name was faster, and may share this caller's keys.
-          if (second instanceof ApiError && second.answer['onlyKeyDiffers']) return send(request)
-          throw second
-        })
-      })
-      steps.onAccepted(answer)
-      return { ...answer, lease: await untilActive(client, answer.lease, signal) }
+      for (;;) {
+        try {
+          return await createOrJoin()
+        } catch (error) {
+          // The caller that was creating the named box gave up, so the name is free.
+          const ended = endedLeaseOf(error)
+          if (request.reuse === undefined || ended?.state !== 'released' || ended.createAttemptID === createAttemptID) throw error
+          sent.accepted = false
+        }
+      }
     },
     mayExist(error) {
       if (sent.accepted || sent.lost) return true

@@ -2,16 +2,17 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { invalidInput } from '../box/errors.ts'
 import type { LeaseRequest } from '../client/create.ts'
-import { messageOf } from '../client/errors.ts'
+import { messageOf, ApiError } from '../client/errors.ts'
 import { leasePath } from '../client/leases.ts'
 import { hex } from '../lib/ids.ts'
 import { cappedFields } from '../model/lease/clocks.ts'
 import { slugify } from '../model/lease/slug.ts'
-import type { BackendView, LeaseAnswer, LeaseView } from '../model/wire/index.ts'
+import type { BackendView, LeaseAnswer } from '../model/wire/index.ts'
 import { providerNames } from '../providers/registry.ts'
 import { createClaimedLease, type Created } from './create.ts'
 import type { Direct } from './direct/types.ts'
 import type { Holder } from './holder.ts'
+import { autoCleanupMs } from './session.ts'
 
 export interface AcquireOptions {
   /** A lease id chosen by the caller, which makes the create idempotent. */
@@ -63,14 +64,6 @@ const requireRemoteDefault = async ({ client }: Holder): Promise<void> => {
   )
 }
 
-/** Without a coordinator, nothing deletes what an expired box leaves, such as its network. */
-const reportExpired = async ({ client, claims, notify }: Holder, created: LeaseView): Promise<void> => {
-  if (claims.ids().length < 2) return
-  const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { state: 'active', limit: 500 } })
-  const count = leases.filter(({ keep, expiresAt }) => !keep && expiresAt < created.createdAt).length
-  if (count > 0) notify({ code: 'expired_boxes', count })
-}
-
 /** No answer can be lost here, and direct mode writes the claim itself. */
 const createDirectly = async (
   holder: Holder,
@@ -81,14 +74,24 @@ const createDirectly = async (
   const { fixedID, signal, id, intent } = options
   if (process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(holder)
   if (options.usersImage) direct.usersImages.add(options.usersImage)
-  const answer = await direct.create({ ...request, intent, ...(fixedID && { leaseID: fixedID }) }, signal, id).catch((error: unknown) => {
+  const graceMs = autoCleanupMs(holder)
+  // Neither a failed cleanup nor a failed reminder may lose the new lease.
+  const clean = async (): Promise<void> => {
+    if (graceMs !== null) await direct.cleanBeside(request, graceMs, (line) => holder.reporter.info(line)).catch(() => {})
+  }
+  const input = { ...request, intent, graceMs, ...(fixedID && { leaseID: fixedID }) }
+  const answer = await direct.create(input, signal, id).catch(async (error: unknown) => {
+    // Old boxes may have used up the disk or the networks.
+    if (error instanceof ApiError && error.code === 'create_failed' && !signal.aborted) await clean()
     if (!signal.aborted) throw error
     holder.reporter.notice(messageOf(error))
     throw signal.reason
   })
   reportChanges(holder, request, answer)
-  // A failed reminder must not lose the new lease.
-  await reportExpired(holder, answer.lease).catch(() => {})
+  // This follows the create, which spares the box that has lost its name.
+  await clean()
+  const count = await direct.countExpired(graceMs, answer.lease.backend).catch(() => 0)
+  if (count > 0) holder.notify({ code: 'expired_boxes', count })
   return { lease: answer.lease, leaseToken: null, reused: answer.reused }
 }
 

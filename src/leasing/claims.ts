@@ -24,6 +24,10 @@ export interface ClaimKeeper {
   ready(claim: Claim, lease: LeaseView): Promise<Claim>
   /** Claims an existing lease for this repository. Another repository's claim is refused, or moved by `reclaim`. */
   use(lease: LeaseView, intent: 'use' | 'reclaim'): Promise<Claim>
+  /** This repository may not use the lease, because another has claimed it. */
+  foreignClaim(leaseID: string): Claim | null
+  /** Runs `work` under the lock of the lease's claim, or with null if this machine has no claim on it. */
+  locked<T>(leaseID: string, work: (file: LockedClaim | null) => Promise<T>): Promise<T>
   /** Drops the claim of a create that produced nothing, unless the claim has changed meanwhile. */
   drop(claim: Claim): Promise<void>
   /** Drops the claim of an ended lease whose deletion the coordinator completes. */
@@ -101,6 +105,11 @@ export const openClaimKeeper = ({ client, data, folder, reporter, now: clock = D
     store,
     drop,
     forget,
+    foreignClaim(leaseID) {
+      const found = store.read(leaseID)
+      return found.kind === 'claim' && claimUse(found.claim, here, 'use').kind === 'refused' ? found.claim : null
+    },
+    locked: (leaseID, work) => (store.read(leaseID).kind === 'claim' ? store.locked(leaseID, work, lockWaitMs) : work(null)),
     async begin(leaseID, createAttemptID, request) {
       const existing = read(leaseID)
       if (existing) {

@@ -1,8 +1,11 @@
 /** Creates a lease at a coordinator. The claim is written first, so that an interrupted or crashed create can be found again. */
+import { existsSync } from 'node:fs'
+import { keepsFiles } from '../box/lease/get.ts'
 import { newCreateKey, prepareCreate, replayMs, type Creation, type LeaseRequest } from '../client/create.ts'
 import { LeaseEnded, messageOf, NoAnswer } from '../client/errors.ts'
 import type { Client } from '../client/index.ts'
-import type { Claim } from '../model/direct/claim-file.ts'
+import { cancelCreate, hasEnded } from '../client/leases.ts'
+import { type Claim, claimRefusal, isReady } from '../model/direct/claim-file.ts'
 import type { LeaseAnswer, LeaseView } from '../model/wire/index.ts'
 import type { Reporter } from '../box/context.ts'
 import { BoxError } from '../box/errors.ts'
@@ -31,16 +34,34 @@ export interface CreateOptions {
   onAccepted?: (answer: LeaseAnswer) => void
 }
 
+/**
+ * A request renews the box that has its name, so one that could not enter that box must be stopped before.
+ * @returns whether this machine lacks a key that the box may need. @throws BoxError claim_refused
+ */
+const checkNamed = async ({ client, keeper, request: { reuse, project }, intent, signal }: CreateOptions): Promise<boolean> => {
+  if (reuse === undefined) return false
+  // The create itself reports a coordinator that refuses or does not answer.
+  const answer = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { reuse, project }, signal }).catch(() => null)
+  const [named] = answer?.leases ?? []
+  if (named?.reuse !== reuse || hasEnded(named) || named.cleanup.state !== 'none') return false
+  const foreign = intent === 'reclaim' ? null : keeper.foreignClaim(named.id)
+  if (foreign) throw new BoxError('claim_refused', claimRefusal(named.id, foreign.repoRoot))
+  return !keepsFiles(named) && !existsSync(keeper.store.privateFiles(named.id).sshKey)
+}
+
 /** @returns an active lease. @throws BoxError create_failed, which says what is left; ClientError; the reason of `signal` */
 export const createClaimedLease = async (options: CreateOptions): Promise<Created> => {
   const { client, keeper, reporter, request, id, signal } = options
   const createAttemptID = options.isFixedID ? null : newCreateKey().createAttemptID
+  const lacksKey = await checkNamed(options)
   const { claim, created } = await keeper.begin(id, createAttemptID, request)
-  const creation = prepareCreate(client, request, {
+  const sshPublicKey = (): Promise<string> => keeper.store.locked(id, (file) => file.sshPublicKey())
+  // With a key of its own, the request is refused unless the box is dead or needs none.
+  const creation = prepareCreate(client, lacksKey ? { sshPublicKey: await sshPublicKey(), ...request } : request, {
     leaseID: id,
     createAttemptID,
     signal,
-    sshPublicKey: () => keeper.store.locked(id, (file) => file.sshPublicKey()),
+    sshPublicKey,
     onReplay: (error) => reporter.notice(`${error.message}; retrying with the same idempotency key for up to ${replayMs / 1000} s`),
     onAccepted: options.onAccepted ?? (({ warnings = [] }) => warnings.forEach((warning) => reporter.warn(warning))),
   })
@@ -77,4 +98,17 @@ const cancel = async ({ reporter, keeper }: CreateOptions, creation: Creation, c
   } catch (error) {
     reporter.warn(`failed to cancel the creation of ${id}: ${messageOf(error)}. Release it with "leasehold stop ${id}"`)
   }
+}
+
+/** Cancels a claimed create that never arrived, so that it cannot arrive later, and drops the claim. @returns whether there was one */
+export const cancelUnsent = async (
+  { client, keeper, reporter }: Pick<CreateOptions, 'client' | 'keeper' | 'reporter'>,
+  identifier: string,
+): Promise<boolean> => {
+  const claim = keeper.store.list().claims.find(({ leaseID, slug }) => leaseID === identifier || slug === identifier)
+  if (!claim || claim.createAttemptID === null || isReady(claim) || claim.coordinator !== client.url) return false
+  if (await cancelCreate(client, { leaseID: claim.leaseID, createAttemptID: claim.createAttemptID })) return false
+  await keeper.drop(claim)
+  reporter.notice(`lease ${claim.leaseID} was never created; cancelled the request and dropped its claim`)
+  return true
 }

@@ -1,17 +1,18 @@
 /** The lease handle, which works alike with a coordinator and in direct mode. */
 import { hasCode } from '../box/errors.ts'
-import { getLease } from '../box/lease/get.ts'
+import { getLease, getLeaseToStop } from '../box/lease/get.ts'
 import type { LeaseRequest } from '../client/create.ts'
-import { messageOf } from '../client/errors.ts'
+import { messageOf, ApiError } from '../client/errors.ts'
 import { beat } from '../client/heartbeat.ts'
 import { patiently } from '../client/index.ts'
 import { hasEnded, leasePath } from '../client/leases.ts'
 import { capSeconds, hardEnd } from '../model/lease/clocks.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { type AcquireOptions, createLease } from './acquire.ts'
-import type { Created } from './create.ts'
+import { type Created, cancelUnsent } from './create.ts'
 import type { Holder } from './holder.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
+import { autoCleanupMs } from './session.ts'
 import { type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
 
 export interface Extension {
@@ -40,6 +41,8 @@ export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'r
   mark(state: 'running' | 'ready'): Promise<void>
   /** Lifts the idle timeout, for a command that runs without a client. */
   keepUntilTtl(): Promise<void>
+  /** The box has results that could not be saved. @returns until when automatic cleanup spares it, in ms, if that applies to it */
+  spareResults(): Promise<number | null>
   release(options: ReleaseOptions): Promise<ReleaseOutcome>
 }
 
@@ -92,6 +95,7 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
       const [{ id }, body] = [handle.lease, { idleTimeoutSeconds: capSeconds }]
       handle.lease = await (direct?.touch(id, { ...body, state: 'ready' }) ?? beat(client, id, body, patiently))
     },
+    spareResults: () => direct?.spareResults(handle.lease.id, autoCleanupMs(holder)) ?? Promise.resolve(null),
     async release(options) {
       const outcome = await release(holder, handle.lease, options)
       handle.lease = outcome.lease
@@ -110,6 +114,17 @@ export const acquireLease = async (holder: Holder, request: LeaseRequest, option
 /** Finds a lease by its id or slug, whatever its state, and changes nothing. */
 export const attachLease = async (holder: Holder, identifier: string, signal?: AbortSignal): Promise<LeaseHandle> =>
   handleOf(holder, { lease: await getLease(holder.client, identifier, holder.claims, signal), leaseToken: null }, null)
+
+/** Finds the lease that a release of this name ends. Null if only an unsent create had the name, which is now cancelled. */
+export const attachToStop = async (holder: Holder, identifier: string): Promise<LeaseHandle | null> => {
+  try {
+    const lease = await getLeaseToStop(holder.client, identifier, holder.claims, (text) => holder.reporter.warn(text))
+    return handleOf(holder, { lease, leaseToken: null }, null)
+  } catch (error) {
+    if (!holder.direct && error instanceof ApiError && error.status === 404 && (await cancelUnsent(holder, identifier))) return null
+    throw error
+  }
+}
 
 /** `retained`: the lease has ended, but its box can be inspected. */
 export const usability = ({ lease }: LeaseHandle): 'active' | 'not_ready' | 'retained' | 'ended' => {

@@ -2,12 +2,14 @@
 import { heartbeatWarning } from '../client/heartbeat.ts'
 import { counted } from '../lib/counted.ts'
 import { formatDuration } from '../lib/duration.ts'
+import { restartText } from '../model/lease/stopped.ts'
 import type { Capped, LeaseView } from '../model/wire/index.ts'
 
 export type Notice =
   | ({ code: 'capped' } & Omit<Capped, 'warning'>)
   | { code: 'slug_changed' | 'slug_taken'; wanted: string; given: string }
   | { code: 'expired_boxes'; count: number }
+  | { code: 'box_restarted'; lease: LeaseView; outcome: 'restarted' | 'resumed' }
   | { code: 'box_replaced'; lease: LeaseView; why: string }
   | { code: 'heartbeat_failed'; lease: LeaseView; error: unknown }
   | { code: 'timeout_exceeds_ttl'; lease: LeaseView; leftMs: number }
@@ -24,7 +26,9 @@ export const noticeText = (notice: Notice): string => {
     case 'slug_taken':
       return `the slug ${JSON.stringify(notice.wanted)} is in use; using ${JSON.stringify(notice.given)}`
     case 'expired_boxes':
-      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "leasehold cleanup --direct"`
+      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "leasehold cleanup --url none"`
+    case 'box_restarted':
+      return restartText(notice.lease.id, notice.outcome)
     case 'box_replaced':
       return `the box of lease ${notice.lease.id} from fleet ${notice.lease.fleet} cannot be used, so another is taken: ${notice.why}`
     case 'heartbeat_failed':

@@ -1,9 +1,11 @@
 /** Releases a lease, and follows the deletion of its box. */
+import { isGone } from '../box/lease/get.ts'
 import { ApiError } from '../client/errors.ts'
 import { type CallOptions, patiently } from '../client/index.ts'
-import { releaseLease } from '../client/leases.ts'
-import { waitForRemoval } from '../client/removal.ts'
+import { releaseLease, type Released } from '../client/leases.ts'
+import { waitForRemoval, hasFailed } from '../client/removal.ts'
 import { closeShared } from '../lib/remote/shared-ssh.ts'
+import { releaseRefusals } from '../model/direct/claim-file.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isCloud } from '../providers/registry.ts'
 import type { Holder } from './holder.ts'
@@ -14,16 +16,20 @@ export const proofMs = (provider: string): number => (isCloud(provider) ? 600_00
 const acceptMs = 30_000
 
 /** A local box is deleted within milliseconds, so the coordinator answers the release when that is done. Older ones ignore the header. */
-export const releaseOptions = ({ provider }: LeaseView, wait: boolean): CallOptions =>
+const callOptions = ({ provider }: LeaseView, wait: boolean): CallOptions =>
   wait && !isCloud(provider) ? { ...patiently, headers: { prefer: 'wait=1' } } : patiently
 
 export interface ReleaseOptions {
   /** `as-leased` retains a box that is marked keep, and returns a fleet's box to its pool. */
-  box: 'as-leased' | 'delete'
-  /** What happens if another caller with this data folder is using a direct box. */
+  box: 'as-leased' | 'delete' | 'retain'
+  /** `leave` spares a box that another caller with this data folder is using, or that another repository has claimed. */
   ifInUse: 'leave' | 'release'
-  /** `if-needed` waits only if nothing else would finish the deletion. */
-  wait: 'always' | 'if-needed' | 'never'
+  /** Overrides another repository's claim. Direct mode always needs this, because there the claim authorizes the deletion. */
+  reclaim?: boolean
+  /** `if-needed` waits only if nothing else would finish the deletion. `verified` also waits for what a coordinator would verify later. */
+  wait: 'verified' | 'always' | 'if-needed' | 'never'
+  /** Default: `proofMs`. */
+  waitMs?: number | undefined
   /** Ends the wait. */
   signal?: AbortSignal | undefined
   /** Called with each new error after which the deletion is retried. */
@@ -35,13 +41,14 @@ export type ReleaseOutcome =
   | { code: 'deleted' | 'retained' | 'not_awaited' | 'blocked' | 'needs_review' | 'closed'; lease: LeaseView }
   /** The cloud has accepted the delete, and the coordinator verifies it. */
   | { code: 'handed_over'; lease: LeaseView }
-  | { code: 'in_use' | 'unverified'; lease: LeaseView; why: string }
+  /** `failed`: the last try failed, and another may follow. */
+  | { code: 'in_use' | 'unverified' | 'failed'; lease: LeaseView; why: string }
 
 const awaitDeletion = async (holder: Holder, before: LeaseView, released: LeaseView, options: ReleaseOptions): Promise<ReleaseOutcome> => {
   const { signal, onRetry: onError = () => {} } = options
-  const handsOver = !holder.direct && isCloud(released.provider)
+  const handsOver = options.wait !== 'verified' && !holder.direct && isCloud(released.provider)
   const isAccepted = ({ cleanup }: LeaseView): boolean => handsOver && cleanup.state === 'verifying'
-  const limitMs = handsOver ? acceptMs : proofMs(released.provider)
+  const limitMs = handsOver ? acceptMs : (options.waitMs ?? proofMs(released.provider))
   const { lease, final, held, over } = await waitForRemoval(holder.client, released, limitMs, signal, isAccepted, { before, onError })
   if (final) {
     await holder.keeper.settle(lease)
@@ -52,29 +59,50 @@ const awaitDeletion = async (holder: Holder, before: LeaseView, released: LeaseV
     return { code: 'handed_over', lease }
   }
   if (held) return { code: 'blocked', lease }
-  if (over) return { code: lease.cleanup.needsPerson || lease.cleanup.state === 'gave-up' ? 'needs_review' : 'closed', lease }
+  if (over) return { code: lease.cleanup.state === 'closed' ? 'closed' : 'needs_review', lease }
   const why = lease.cleanup.error ?? (signal?.aborted ? 'the wait was interrupted' : `timed out after ${limitMs / 1000} s`)
-  return { code: 'unverified', lease, why }
+  const isFailure = holder.direct ? hasFailed(lease) : lease.cleanup.state === 'failed'
+  return { code: isFailure ? 'failed' : 'unverified', lease, why }
 }
+
+/** A coordinator cannot see this machine's claims and runs, so they are checked here. Direct mode checks them under the same lock. */
+const unlessProtected = ({ keeper }: Holder, lease: LeaseView, options: ReleaseOptions, send: () => Promise<Released>): Promise<Released> =>
+  keeper.locked(lease.id, async (file) => {
+    const foreign = options.reclaim ? null : keeper.foreignClaim(lease.id)
+    if (foreign) throw new ApiError(409, { error: 'claim_refused', message: releaseRefusals.claimed(foreign) })
+    const deletes = options.box === 'delete' || (options.box === 'as-leased' && !lease.keep)
+    if (deletes && (await file?.isInUse()))
+      throw new ApiError(409, { error: 'claim_refused', message: releaseRefusals.inUse(lease.id), inUse: true })
+    return send()
+  })
 
 /** It is safe to repeat. @throws if the lease may still be active */
 export const release = async (holder: Holder, before: LeaseView, options: ReleaseOptions): Promise<ReleaseOutcome> => {
   const { client, direct, claims, keeper, reporter } = holder
-  const waits = options.wait === 'always' || (options.wait === 'if-needed' && direct !== undefined && isCloud(before.provider))
-  const body = { ...(options.box === 'delete' && { delete: true }), ...(direct && { ifInUse: options.ifInUse }) }
-  const mayStay = direct !== undefined && options.ifInUse === 'leave'
-  // Another caller's command may be running on the shared connection.
-  closeShared(claims.privateFiles(before.id).folder, mayStay ? 'stop' : 'exit')
+  const { box, ifInUse, reclaim, wait } = options
+  const waits = box !== 'retain' && (wait === 'if-needed' ? direct !== undefined && isCloud(before.provider) : wait !== 'never')
+  const body = { ...(box !== 'as-leased' && { delete: box === 'delete' }), ...(direct && { ifInUse, reclaim: reclaim === true }) }
+  const { folder } = claims.privateFiles(before.id)
+  const send = (): Promise<Released> => {
+    // Another caller's command may be running on the shared connection.
+    if (wait !== 'verified') closeShared(folder, direct && ifInUse === 'leave' ? 'stop' : 'exit')
+    return releaseLease(client, before.id, body, callOptions(before, waits && options.waitMs === undefined))
+  }
   try {
-    const { lease, warnings = [] } = await releaseLease(client, before.id, body, releaseOptions(before, waits))
+    const { lease, warnings = [] } = await (direct || ifInUse === 'release' || isGone(before)
+      ? send()
+      : unlessProtected(holder, before, options, send))
     for (const warning of warnings) reporter.warn(warning)
-    if (direct && lease.releaseDeletesServer === false) return { code: 'retained', lease }
+    if (box === 'as-leased' && lease.releaseDeletesServer === false) return { code: 'retained', lease }
     if (waits) return await awaitDeletion(holder, before, lease, options)
     return { code: (await keeper.settle(lease)) ? 'deleted' : 'not_awaited', lease }
   } catch (error) {
     // The box stays, and this may have been its last command.
-    await direct?.touch(before.id, { state: 'ready' }).catch(() => {})
+    if (wait !== 'verified') await direct?.touch(before.id, { state: 'ready' }).catch(() => {})
     if (error instanceof ApiError && error.answer['inUse']) return { code: 'in_use', lease: before, why: error.answer.message }
     throw error
+  } finally {
+    // Dropping the claim has ended the connection. If the claim stays, a command that still runs in the box may finish.
+    if (wait === 'verified') closeShared(folder, 'stop')
   }
 }

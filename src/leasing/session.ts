@@ -4,6 +4,7 @@ import { hostname, networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { withLeaseTokens } from '../client/lease-token.ts'
 import type { Settings } from '../model/settings/config.ts'
+import { readSeconds } from '../model/settings/readers.ts'
 import type { Direct } from './direct/types.ts'
 import { ClientError, messageOf } from '../client/errors.ts'
 import { createClient, type Client, type TokenSource } from '../client/index.ts'
@@ -21,6 +22,12 @@ export interface Session {
   client: Client
   /** Missing: the client speaks to a coordinator. */
   direct?: Direct
+}
+
+/** How long automatic cleanup leaves an expired direct box; null if it is off. */
+export const autoCleanupMs = ({ settings: { autoCleanup } }: Pick<Session, 'settings'>): number | null => {
+  const read = readSeconds(autoCleanup.value)
+  return read.ok ? read.value * 1000 : null
 }
 
 export type AdminToken =

@@ -9,7 +9,8 @@ import { patiently } from '../client/index.ts'
 import { hasEnded } from '../client/leases.ts'
 import { unlessAborted } from '../lib/deadline.ts'
 import type { RenewedLease } from './direct/types.ts'
-import type { Holder } from './holder.ts'
+import { type Holder, markInUse } from './holder.ts'
+import { startIfStopped } from './stopped.ts'
 
 export interface UseOptions extends Omit<ConnectOptions, 'isNew'> {
   /**
@@ -55,10 +56,9 @@ const staleMs = 100_000
 const spareMs = 5000
 
 /** In direct mode, one write of the box's labels also claims it and marks it as busy, because clouds limit such writes. */
-const renew = async ({ client, direct, keeper }: Holder, lease: RenewedLease, options: UseOptions): Promise<RenewedLease> => {
+const renew = async ({ client, direct }: Holder, lease: RenewedLease, options: UseOptions): Promise<RenewedLease> => {
   const { claim, renewal = {}, signal } = options
   if (claim && direct) return direct.touch(lease.id, { ...renewal, intent: claim, state: 'running' })
-  if (claim) await keeper.use(lease, claim)
   return beat(client, lease.id, renewal, { ...patiently, signal })
 }
 
@@ -125,8 +125,11 @@ export const startUse = async (holder: Holder, state: LeaseState, options: UseOp
   }
   try {
     // A retained box has no lease left to renew.
-    if (options.as !== 'reader' && !hasEnded(state.lease)) {
-      if (holder.direct) cleanups.push(await holder.direct.lockRun(id, options.as === 'command' ? 'run' : 'session'))
+    const renews = options.as !== 'reader' && !hasEnded(state.lease)
+    if (renews && options.claim && !state.isNew && !holder.direct) await holder.keeper.use(state.lease, options.claim)
+    if (options.as !== 'reader') cleanups.push(await markInUse(holder, id, options.as === 'command' ? 'run' : 'session'))
+    if (options.as !== 'reader' && !state.isNew) await startIfStopped(holder, state.lease, options)
+    if (renews) {
       if (!state.isNew) state.lease = await renew(holder, state.lease, options)
       const isBusy = (): boolean => options.as === 'command' || calls.size > 0
       cleanups.push(keepBeating(holder.client, state.lease, onEnd, onFailure, onRenewal, isBusy).stop)

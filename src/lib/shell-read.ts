@@ -8,7 +8,7 @@ case $(/bin/sh --help 2>&1 < /dev/null) in
   BusyBox*)
     lh_newline='
 '
-    # shellcheck disable=SC2016
+    # shellcheck disable=SC2016,SC2317
     read() {
       shift
       lh_values=$(/bin/sh -c 'IFS=$0 read -r "$@"; s=$?; for n; do eval "v=\\$$n"; printf "%s\\\\n" "$v"; done; echo $s' "$IFS" "$@") || return

@@ -15,3 +15,5 @@ export const restoreCredentialsText = (scope: string): string =>
  */
 export const acceptsNewScope = (update: { isEngine: boolean; namesHost: boolean; hostBefore: unknown; hostAfter: unknown }): boolean =>
   update.isEngine && update.namesHost && update.hostAfter === update.hostBefore
+
+export const forgetAdvice = 'If the Engine was reset, "leasehold cleanup --forget-reset" forgets its earlier boxes'

@@ -59,6 +59,8 @@ export interface LockedClaim {
   /** Counts this process as running a command in the box, until it calls the result or dies. */
   lockRun(kind?: RunKind): Promise<() => void>
   hasLiveRun(kind?: RunKind): Promise<boolean>
+  /** By a command, or by a program that has the box open. */
+  isInUse(): Promise<boolean>
 }
 
 export interface ClaimStore {
@@ -134,6 +136,7 @@ export const openClaims = (data: string): ClaimStore => {
             sshPublicKey: () => ensureKeyPair(privateFiles(leaseID).sshKey),
             lockRun: (kind) => lockRun(locks, leaseID, kind),
             hasLiveRun: (kind) => hasLiveRun(locks, leaseID, kind),
+            isInUse: async () => [await hasLiveRun(locks, leaseID, 'run'), await hasLiveRun(locks, leaseID, 'session')].includes(true),
           })
         } finally {
           if (read(leaseID).kind === 'none') {

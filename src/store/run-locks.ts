@@ -1,5 +1,5 @@
 /**
- * Tracks which direct leases have a running command. Each `run` locks its own file, so the kernel shows whether it is alive, regardless of
+ * Tracks which leases have a running command. Each `run` locks its own file, so the kernel shows whether it is alive, regardless of
  * clocks. Call both functions under the claim's lock: a file that is not locked yet looks like that of a dead run.
  */
 import { existsSync, readdirSync, rmSync } from 'node:fs'

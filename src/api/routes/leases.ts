@@ -2,6 +2,7 @@
 import { postponeForRetention } from '../../engine/backstop/warnings.ts'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { Type } from 'typebox'
+import { engineWarnings } from '../../engine/leases/access.ts'
 import {
   accessTo,
   addLabels,
@@ -18,6 +19,7 @@ import {
   resolveForStop,
   type Created,
 } from '../../engine/leases/index.ts'
+import { accessIfStopped } from '../../engine/leases/stopped.ts'
 import { inHaste } from '../../lib/turns.ts'
 import { cappedFields } from '../../model/lease/clocks.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -131,11 +133,12 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
     if (lease.state !== 'active' && lease.state !== 'provisioning') refuseEnded(lease, made.replayed)
     reply.code(lease.state === 'provisioning' ? 202 : made.replayed || made.reused ? 200 : 201)
     const capped = cappedFields(request.body ?? {})
+    const warnings = [...made.warnings, ...(made.reused ? [] : await engineWarnings(context, lease))]
     return {
       lease,
       leaseToken: made.leaseToken,
       ...(made.reused && { reused: true }),
-      ...(made.warnings.length > 0 && { warnings: made.warnings }),
+      ...(warnings.length > 0 && { warnings }),
       ...(capped.length > 0 && { capped }),
     }
   }
@@ -346,12 +349,24 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
             }),
           ),
           renew: may(flag({ description: "Also replaces the box's access token, if it has one. Use it after a refused login." })),
+          ifStopped: may(
+            Type.Enum(['start', 'read'], {
+              description:
+                'For a stopped Docker or process box. `start` starts a container again; `read` gives access to its files until its deletion begins.',
+            }),
+          ),
         }),
         response: answers({
           200: answer('The connection details.', {
             access: ref(Access),
             holder: may(Holder),
             refresh: may(Type.Enum(['answered', 'unanswered'], { description: 'With `refresh`: whether the provider could be asked.' })),
+            stopped: may(
+              Type.Object(
+                { outcome: Type.Enum(['restarted', 'resumed', 'readable', 'dead']), why: may(text()) },
+                { description: 'With `ifStopped`, if the box had stopped.' },
+              ),
+            ),
             setupFolder: may(
               text({
                 description: 'If the box has a setup script: the folder with its `log`. Wait until the file `status` in it contains 0.',
@@ -361,6 +376,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
         }),
       },
     },
-    async (request) => accessTo(context, request.actor, request.params.id, request.query.refresh, request.query.renew),
+    async ({ actor, params: { id }, query }) =>
+      query.ifStopped ? accessIfStopped(context, actor, id, query.ifStopped) : accessTo(context, actor, id, query.refresh, query.renew),
   )
 }

@@ -8,7 +8,7 @@ import { isLeaseId } from '../../model/ids.ts'
 import type { ClaimStore } from '../../store/claims.ts'
 
 export { leasePath, pollLease } from '../../client/leases.ts'
-export { hasFailed, removalIsFinal, waitForRemoval } from '../../client/removal.ts'
+export { removalIsFinal } from '../../client/removal.ts'
 
 const slugAdvice = '("leasehold list --all" shows the ids)'
 
@@ -96,3 +96,6 @@ export const askProvider = async (client: Client, given: LeaseView): Promise<{ l
 }
 
 export const checkAccess = async (client: Client, lease: LeaseView): Promise<LeaseView> => (await askProvider(client, lease)).lease
+
+/** Whether the box's files can be read after it has stopped. */
+export const keepsFiles = ({ provider }: LeaseView): boolean => provider === 'docker' || provider === 'process'

@@ -1,13 +1,15 @@
 /** What `run` does with its lease after the command, and what it tells the user about a box that stays. */
 import { posix, relative } from 'node:path'
 import { hasCode } from '../../box/errors.ts'
-import { isGone } from '../../box/lease/get.ts'
+import { isGone, keepsFiles } from '../../box/lease/get.ts'
 import { stateFolder } from '../../box/tree/box-list.ts'
 import { retryAdvice } from '../../box/tree/index.ts'
 import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import type { RunResult } from '../../leasing/run.ts'
 import { formatDuration } from '../../lib/duration.ts'
+import { iso } from '../../lib/iso-time.ts'
 import { quote } from '../../lib/shell-variables.ts'
+import { copyAdvice } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
 import { named } from '../output/lease-text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -68,10 +70,11 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   const release = (): Promise<void> =>
     releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
   const hasLeaseEnded = hasCode(result.failure, 'lease_ended')
-  if (isGone(result.lease) || (hasLeaseEnded && !isOwn)) return isOwn ? release() : undefined
-  if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
   const wasInterrupted = result.endedBy === 'interrupt'
   const unfinished = isUnsaved(result) || (result.state === 'unknown' && !wasInterrupted)
+  if (unfinished && !isGone(result.lease)) await spareResults(context)
+  if (isGone(result.lease) || (hasLeaseEnded && !isOwn)) return isOwn ? release() : undefined
+  if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
   const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
   if (isOwn && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
@@ -80,6 +83,12 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
   else if (options.keep && !unfinished) info(keptText(handle, name))
   else cli.say(notReleasedText(context, result))
+}
+
+/** Never throws, so that the command's status is kept. */
+const spareResults = async ({ cli, handle }: Run): Promise<void> => {
+  const until = await handle.spareResults().catch((error: unknown) => cli.warn(messageOf(error)))
+  if (typeof until === 'number') cli.say(`automatic cleanup spares the files of ${handle.lease.id} until ${iso(until)}`)
 }
 
 const keptText = (handle: LeaseHandle, name: string): string =>
@@ -106,8 +115,9 @@ const notReleasedText = (context: Run, result: RunResult): string => {
   const canIdleOut = lease.idleTimeoutSeconds < lease.ttlSeconds
   const idle = canIdleOut ? `after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or ` : ''
   const end = handle.endsByItself() ? `It expires ${idle}at its TTL` : endlessText(handle, name)
+  const next = keepsFiles(lease) ? `${copyAdvice(lease.id)}, or delete` : 'Delete'
   if (hasCode(result.failure, 'box_dead', 'lease_ended'))
-    return `lease ${lease.id} was not released. ${end}. Delete it with "leasehold stop ${name}"`
+    return `lease ${lease.id} was not released. ${end}. ${next} it with "leasehold stop ${name}"`
   const missing = result.downloaded.state === 'failed' ? result.downloaded.missing : []
   const present = options.downloads.filter((path) => !missing.includes(path))
   const again =

@@ -15,7 +15,7 @@ import { acquireWithProgress } from './create-lease.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 import { segment } from '../support/http.ts'
 import { catchInterrupts } from '../support/interrupts.ts'
-import { leasePath, waitForRemoval } from '../../box/lease/get.ts'
+import { leasePath } from '../../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from '../support/options.ts'
 import { proofMs } from '../../leasing/release.ts'
 import { machineRequest, withMachineOptions } from './request.ts'
@@ -135,12 +135,11 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
     if (interrupts.total() === 0)
       await run('list', () => listedUntil(session, lease, interrupts.abortOnNext(), (ids) => ids.includes(lease.cloudID ?? '')))
     const deleted = await run('delete', async () => {
-      const { body } = await client.call<{ lease: LeaseView }>('POST', `${leasePath(lease.id)}/release`, { body: { delete: true } })
-      const removal = waitForRemoval(client, body.lease, proofMs(lease.provider), interrupts.abortOnNext())
-      const { lease: latest, final } = await cli.waiting(flags, 'Deleting the box', removal)
+      const removal = handle.release({ box: 'delete', ifInUse: 'release', wait: 'verified', signal: interrupts.abortOnNext() })
+      const { lease: latest, code } = await cli.waiting(flags, 'Deleting the box', removal)
       const why = latest.cleanup.error ?? latest.cleanup.heldBy ?? `its state is ${latest.cleanup.state}`
-      if (!final) throw new Error(`the deletion is not verified: ${why}. See ${whyCommand(lease.id, session.direct !== undefined)}`)
-      await holder.keeper.settle(latest)
+      if (code !== 'deleted')
+        throw new Error(`the deletion is not verified: ${why}. See ${whyCommand(lease.id, handle.collector === 'cleanup')}`)
       return 'the deletion is verified'
     })
     if (deleted) await run('verify', () => listedUntil(session, lease, interrupts.abortOnNext(), (ids) => ids.length === 0))

@@ -1,6 +1,7 @@
 /** What `lease …` and the short commands do alike. */
 import type { Command } from 'commander'
 import { beat } from '../../client/heartbeat.ts'
+import { autoCleanupMs } from '../../leasing/session.ts'
 import { isDirectClaim } from '../../model/direct/claim-file.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
@@ -119,7 +120,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     const keeper = keepClaims(cli, session)
     if (!flags.json && !session.direct && keeper.store.list().claims.some(isDirectClaim))
       cli.say('this machine also has direct leases: "leasehold list --direct"')
-    if (!flags.json && session.direct && shown.some((lease) => !lease.keep && Date.parse(lease.expiresAt) < cli.io.now()))
+    if (!flags.json && (await session.direct?.countExpired(autoCleanupMs(session))))
       cli.say('some leases have expired; delete them with "leasehold cleanup"')
     await settleAll(keeper, leases)
   })

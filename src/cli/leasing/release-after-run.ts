@@ -1,4 +1,5 @@
 /** Releases the lease of a `run`, and says what became of its box. */
+import { ApiError } from '../../client/errors.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
 import type { ReleaseOptions, ReleaseOutcome } from '../../leasing/release.ts'
 import { blockedText, directRetry, personText, remainingText, retryText } from '../output/lease-text.ts'
@@ -40,6 +41,7 @@ const warningOf = (outcome: ReleaseOutcome, { collector }: LeaseHandle): string 
       return `released lease ${id}, but its deletion failed: ${cleanup.error}.${remainingText(lease)} ${personText(lease)}`
     case 'closed':
       return `released lease ${id}, but its deletion will not be retried${cleanup.error === null ? '' : `: ${cleanup.error}`}. See "leasehold admin removals show ${cleanup.removalID ?? ''}"`
+    case 'failed':
     case 'unverified': {
       const next = needsCleanup ? directRetry(lease) : `Deletion continues in the background; check with "leasehold status ${id}"`
       return `released lease ${id}, but its deletion is not verified: ${outcome.why}.${remainingText(lease)} ${next}`
@@ -69,7 +71,8 @@ export const releaseAfterRun = async (
       info(`released lease ${id}; its machine is shutting down, and the coordinator will verify the deletion`)
   } catch (error) {
     const next = `. It expires at ${expiresAt} at the latest; release it sooner with "leasehold stop ${id}"`
-    cli.warn(`failed to release lease ${id}: ${messageOf(error)}${handle.collector === 'coordinator' ? next : ''}`)
+    const isRefused = error instanceof ApiError && error.code === 'claim_refused'
+    cli.warn(`failed to release lease ${id}: ${messageOf(error)}${handle.collector === 'coordinator' && !isRefused ? next : ''}`)
   } finally {
     isOver = true
   }

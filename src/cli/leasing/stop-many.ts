@@ -17,7 +17,7 @@ const atOnce = 16
 export const withSeveralLeases = (command: Command): Command =>
   command
     .argument('[id|slug...]', 'with several leases or --mine, --json prints an array, and the first failure sets the exit code')
-    .option('--reuse <name>', 'stop your lease with this reuse name')
+    .option('--reuse <name>', 'stop your lease with this reuse name, unless its box is in use')
     .option('--mine', 'stop all your live leases, after listing them and asking')
     .option('-y, --yes', 'with --mine, do not ask')
 

@@ -4,8 +4,9 @@ import type { BoxContext } from '../../box/context.ts'
 import { hasCode } from '../../box/errors.ts'
 import { attachLease, type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import type { Holder } from '../../leasing/holder.ts'
+import { readIfStopped } from '../../leasing/stopped.ts'
 import type { BoxUse } from '../../leasing/use.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
+import type { LeaseView, Access } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, exitCodes } from '../support/errors.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
@@ -13,12 +14,15 @@ import { holderOf } from './box-context.ts'
 
 /** `inspect` also accepts a retained box. @throws CliError unless the lease's box can be entered */
 export const findLease = async (holder: Holder, identifier: string, purpose: 'run' | 'inspect'): Promise<LeaseHandle> => {
-  const handle = await attachLease(holder, identifier)
+  return requireUsable(await attachLease(holder, identifier), purpose)
+}
+
+const requireUsable = async (handle: LeaseHandle, purpose: 'run' | 'inspect'): Promise<LeaseHandle> => {
   const { id, slug, state, failureError } = handle.lease
   const found = usability(handle)
   if (found === 'active' || (found === 'retained' && purpose === 'inspect')) return handle
   if (found === 'not_ready') throw new CliError(`lease ${id} is not ready yet; wait with "leasehold status ${id} --wait"`)
-  await holder.keeper.settle(handle.lease)
+  await handle.holder.keeper.settle(handle.lease)
   const reopen = handle.lease.cleanup.state === 'held' ? `; "leasehold stop ${id} --retain" opens its held box` : ''
   const next = found === 'retained' ? `; "leasehold ssh ${id}" enters its retained box` : reopen
   throw new CliError(`lease ${id} (${slug}) has ended (state ${state})${failureError === null ? '' : `: ${failureError}`}${next}`)
@@ -36,21 +40,27 @@ export interface UsedBox {
   signal: AbortSignal
 }
 
-/** Also enters a retained box. It takes no claim, so it works from any folder. An interrupt sets the exit code. */
+/**
+ * Also enters a retained box. It takes no claim, so it works from any folder. An interrupt sets the exit code.
+ * @param ifStopped reads a stopped box, which is then not started
+ */
 export const useBox = async (
   cli: Cli,
   flags: Flags,
   id: string,
   mode: 'renew' | 'read',
   work: (box: UsedBox) => Promise<void>,
+  ifStopped?: (handle: LeaseHandle, access: Access, signal: AbortSignal) => Promise<void>,
 ): Promise<void> => {
   const holder = holderOf(cli, await cli.session(flags), flags)
-  const handle = await findLease(holder, id, 'inspect')
+  const handle = await attachLease(holder, id)
   const interrupts = catchInterrupts()
   const interrupted = interrupts.abortOnNext()
   const connectTimeoutMs = flags['connectTimeout'] as number | undefined
   let use: BoxUse | undefined
   try {
+    if (ifStopped && (await readIfStopped(holder, handle.lease, (access) => ifStopped(handle, access, interrupted)))) return
+    await requireUsable(handle, 'inspect')
     use = await handle.use({ as: mode === 'renew' ? 'command' : 'reader', signal: interrupted, connectTimeoutMs, failedSetup: 'warn' })
     const { connection } = use
     await use.call(interrupted, (signal) => connection.check(signal))

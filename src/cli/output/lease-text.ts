@@ -1,5 +1,6 @@
 import { hasEnded } from '../../client/leases.ts'
 import { formatDuration } from '../../lib/duration.ts'
+import { forgetAdvice } from '../../model/account.ts'
 import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
@@ -181,4 +182,5 @@ const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see ${whyCommand(id, direct)}`
 
 /** Without a coordinator, nothing retries once the command has ended. */
-export const directRetry = (lease: LeaseView): string => `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"`
+export const directRetry = (lease: LeaseView): string =>
+  `Its claim is kept; retry with "leasehold stop ${lease.id}" or "leasehold cleanup"${lease.provider === 'docker' && lease.cleanup.stuck ? `. ${forgetAdvice}` : ''}`

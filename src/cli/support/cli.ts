@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import type { Caller } from '../../leasing/caller.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { DirectSession } from '../../leasing/direct/types.ts'
+import { adviseDirect } from './advice.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
 import { createProgress, type Progress } from '../output/progress.ts'
@@ -84,9 +85,10 @@ const settingFlags = (flags: Flags): SettingFlags => {
 
 export const createCli = (io: Io): Cli => {
   const progress = createProgress(io)
+  let advise = (text: string): string => text
   const say = (text: string): void => {
     progress.clear()
-    io.err(`leasehold: ${printable(text)}\n`)
+    io.err(`leasehold: ${printable(advise(text))}\n`)
   }
   const warned = new Set<string>()
   const cli: Cli = {
@@ -108,8 +110,15 @@ export const createCli = (io: Io): Cli => {
       return connect(settings, io.environment, `Start one with "leasehold serve", ${others}`)
     },
     connect: async (settings) => (await import('../../leasing/session.ts')).connect(settings, io.environment),
-    direct: async (settings) => (await import('../../leasing/direct/open.ts')).openDirect(cli, settings),
-    show: (flags, value, forPeople) => io.out(flags.json ? jsonText(value, 2) : forPeople(value)),
+    direct: async (settings) => {
+      const [{ findCoordinator }, { openDirect }] = await Promise.all([
+        import('../../leasing/session.ts'),
+        import('../../leasing/direct/open.ts'),
+      ])
+      if (settings.url.from === 'flag' || findCoordinator(settings) !== null) advise = adviseDirect
+      return openDirect(cli, settings)
+    },
+    show: (flags, value, forPeople) => io.out(flags.json ? jsonText(value, 2) : advise(forPeople(value))),
     list: (flags, rows, columns, empty) => {
       if (flags.json) io.out(jsonText(rows, 2))
       else if (rows.length === 0) cli.say(empty)

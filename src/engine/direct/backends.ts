@@ -3,6 +3,7 @@ import { counted } from '../../lib/counted.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { isLinux } from '../../lib/host.ts'
 import { errorText } from '../../lib/redact.ts'
+import { forgetAdvice } from '../../model/account.ts'
 import { isDirect } from '../../model/direct/labels.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
@@ -59,7 +60,7 @@ export const followEngine = async ({ context, actor }: DirectRuntime, input: Cre
     throw new LeaseholdError(
       'create_failed',
       `the Engine at ${config.host} was reset or replaced, so ${counted(left.length, 'earlier box', 'earlier boxes')} cannot be checked. ` +
-        `To go on with the new Engine, run "leasehold backend update ${name} --direct --set host=${quote(config.host)}"`,
+        `To go on with the new Engine, run "leasehold backend update ${name} --direct --set host=${quote(config.host)}". ${forgetAdvice}`,
     )
   await updateBackend(context, actor, name, { config: { host: config.host } }, project)
 }
@@ -153,9 +154,9 @@ const list = async (runtime: DirectRuntime, { name, problem, ...place }: DirectP
 export const listDirect = async (
   runtime: DirectRuntime,
   only: string | undefined,
-  options: { onlyLocal?: boolean } = {},
+  { backend, ...options }: { onlyLocal?: boolean; backend?: string } = {},
 ): Promise<Listing[]> => {
-  const places = await placesOf(runtime, only, options)
+  const places = (await placesOf(runtime, only, options)).filter(({ name }) => name === (backend ?? name))
   const listings = await Promise.all(places.map((place) => list(runtime, place)))
   // Backends can share an account, and pages can repeat.
   const met = new Set<string>()

@@ -1,6 +1,7 @@
 /** The provider calls that direct mode makes on a box: reading it, and updating its labels. */
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText, redact } from '../../lib/redact.ts'
+import { copyAdvice } from '../../model/lease/stopped.ts'
 import { absenceCountsFrom, notVisibleYetText } from '../../model/provision/absence.ts'
 import { otherAccount } from '../../model/account.ts'
 import { expiresAt } from '../../model/lease/clocks.ts'
@@ -81,6 +82,10 @@ export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<Bo
 export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" deletes its remaining resources`)
 
+/** Its files can still be read after it has stopped. */
+export const keepsFiles = ({ context }: Pick<DirectRuntime, 'context'>, provider: string): boolean =>
+  context.providers.get(provider)?.stopped !== undefined
+
 export const labelsNotUpdated = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('backend_unavailable', `could not update the labels of ${leaseID}: ${redact(why)}. Run "leasehold doctor" for details`)
 
@@ -104,6 +109,11 @@ export const updateLabels = async (
   const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
     (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),
   )
+  if (outcome.kind === 'ended' && provider.stopped)
+    throw new LeaseholdError(
+      'lease_ended',
+      `${lease.id} has ended: ${outcome.why}. ${copyAdvice(lease.id)}, or delete it with "leasehold stop ${lease.id}"`,
+    )
   if (outcome.kind === 'ended') throw boxEnded(lease.id, outcome.why)
   if (outcome.kind !== 'moved') throw labelsNotUpdated(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
   const values = {

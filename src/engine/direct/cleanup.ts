@@ -4,6 +4,8 @@
  */
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
+import { forgetAdvice } from '../../model/account.ts'
+import { notesOf, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
@@ -26,20 +28,26 @@ import type { LockedClaim } from '../../store/claims.ts'
 import { isAdoptedRemains } from '../../model/removal/parse.ts'
 import { progressOf, refusalOf } from '../../model/removal/record.ts'
 import { retryGivenUp } from '../../store/removal-writes.ts'
+import { closeRemoval } from '../admin/leases/removal-review.ts'
+import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
+import { releaseLease } from '../leases/release.ts'
 import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
+import { dueAtOf } from './auto-cleanup.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
-import { findRecord, deletionBlock, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord } from './record.ts'
+import { findRecord, deletionBlock, isGone, leaseOfRef, recordedOf, unfinishedLeases, type LeaseRecord, loadRecord } from './record.ts'
 
 export interface CleanupInput {
   mode: 'report' | 'delete'
   provider?: string | undefined
   /** What happens to expired boxes that have no claim on this machine. Default: `report`. */
   unclaimed?: 'report' | 'adopt-expired'
+  /** What happens to the boxes of a Docker Engine that another has replaced. Default: `report`. */
+  reset?: 'report' | 'forget'
   /** How long to wait for each deletion to be verified. */
   waitMs: number | ((provider: string) => number)
 }
@@ -49,6 +57,8 @@ interface CleanupRun extends CleanupInput {
   /** As they were before the listing. */
   claims: Map<string, Claim>
   listings: Listing[]
+  /** Set if the run is automatic. */
+  graceMs?: number
 }
 
 /** Long enough for a heartbeat to finish, too short for a create. */
@@ -82,6 +92,11 @@ const classify = async (
   const own = run.listings.find(({ backend }) => backend === record.lease.backend)
   const observed = await readBox(run.runtime, record)
   const members = listed.flatMap((box) => box.members)
+  const blockedBy = await deletionBlock(run.runtime, record, members)
+  if (observed.kind === 'other_account' && providerOf(run.runtime.context, record.lease.provider).isEngine) {
+    if (run.reset !== 'forget') return verdictOf('other_account', `${observed.why}. ${forgetAdvice}`)
+    return blockedBy === null ? verdictOf('engine_reset') : verdictOf('held', blockedBy)
+  }
   const isRemains = observed.kind === 'present' && isAdoptedRemains(identityOf(record.attempt))
   const verdict = decideCleanup({
     ...known,
@@ -89,7 +104,7 @@ const classify = async (
     removal: removalOf(record),
     isKept: isKeptOnRecord(leaseFacts(record.lease)),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
-    blockedBy: await deletionBlock(run.runtime, record, members),
+    blockedBy,
   })
   return { ...verdict, guard: observed.kind === 'present' ? observed.guard : null }
 }
@@ -117,6 +132,17 @@ const outcomeOf = (record: LeaseRecord): Pick<CleanupRow, 'outcome' | 'error'> =
   return { outcome: 'failed', error: `${why}; see "leasehold admin removals show ${stopped.id}"` }
 }
 
+/** Closes the lease's removals as unverified, and drops its claim. */
+const forget = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim, verdict: CleanupVerdict): Promise<CleanupVerdict> => {
+  const { context, actor } = runtime
+  await releaseLease(context, actor, file.leaseID, { delete: true })
+  const { removals } = await finish(runtime, file, null, 0)
+  for (const { id } of removals) await closeRemoval(context, actor, id, { reason: verdict.why })
+  if ((await loadRecord(runtime, file.leaseID)).instance.state !== 'terminated') throw new Error('the outcome of its create is unknown')
+  file.remove(claim)
+  return verdict
+}
+
 /** Null: the lease has nothing to report. */
 const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(CleanupVerdict & Partial<CleanupRow>) | null> => {
   const { runtime } = run
@@ -130,10 +156,16 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   if (record === null) return null
   const claim = authority.kind === 'claimed' ? authority.claim : null
   const now = surelyReached(await timeOf(runtime))
-  const verdict =
+  if (run.graceMs !== undefined) {
+    const dueAt = claim && notesOf(claim).autoCleanup ? dueAtOf(claim, record.lease, record.instance.state, run.graceMs) : null
+    if (dueAt === null || dueAt > now || (await file.isInUse())) return null
+  }
+  const decided =
     claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, liveRun: await file.hasLiveRun() })
+  const verdict = run.graceMs === undefined ? decided : onlyIfStopped(decided)
   if (run.mode === 'report' || !changesSomething(verdict)) return verdict
   try {
+    if (claim && verdict.reason === 'engine_reset') return await forget(runtime, file, claim, verdict)
     await order(runtime, record, claim, verdict, now)
     const waitMs = typeof run.waitMs === 'number' ? run.waitMs : run.waitMs(record.lease.provider)
     const after = await finish(runtime, file, claim, waitMs)
@@ -255,4 +287,13 @@ export const cleanupDirect = async (runtime: DirectRuntime, input: CleanupInput)
       ...(files.problemsOmitted > 0 ? [`${files.problemsOmitted} more claim files can't be used`] : []),
     ],
   }
+}
+
+/** Automatic cleanup of some leases of one backend. Each is checked again under its lock. */
+export const cleanDue = async (runtime: DirectRuntime, leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]> => {
+  const claims = new Map(runtime.claims.list().claims.map((claim) => [claim.leaseID, claim]))
+  const { lease } = await loadRecord(runtime, leaseIDs[0] ?? '')
+  const listings = await listDirect(runtime, lease.provider, { backend: lease.backend })
+  const run: CleanupRun = { mode: 'delete', waitMs: 30_000, runtime, claims, listings, graceMs }
+  return (await eachBounded(leaseIDs, atOnce, (leaseID) => cleanOne(run, leaseID))).flat()
 }

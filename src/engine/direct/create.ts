@@ -4,6 +4,7 @@
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
+import { withNotes } from '../../model/direct/auto-cleanup.ts'
 import { defaultBootDeadlineSeconds } from '../../model/provision/boot.ts'
 import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { LeaseholdError } from '../../model/errors.ts'
@@ -13,11 +14,12 @@ import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { isRemote } from '../backends/remote-access.ts'
+import { engineWarnings } from '../leases/access.ts'
 import { createLease, putLease, type Created, type CreateInput } from '../leases/create.ts'
 import { ensureBackend, followEngine } from './backends.ts'
-import { boxEnded, guardWarning, readBox, updateLabels, outOfReach } from './box.ts'
+import { boxEnded, guardWarning, readBox, updateLabels, outOfReach, keepsFiles } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
-import { renewDirectly, withName } from './reuse.ts'
+import { namedDirectly, withName } from './reuse.ts'
 import { runSteps, resume } from './run-steps.ts'
 import { finish, orderRollback } from './end.ts'
 import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
@@ -31,6 +33,8 @@ export interface DirectCreated {
 export interface DirectInput extends CreateInput {
   /** For a reused lease that another repository has claimed. */
   intent?: 'use' | 'reclaim' | undefined
+  /** Of automatic cleanup. */
+  graceMs?: number | null
 }
 
 const rollbackWaitMs = 20_000
@@ -86,7 +90,8 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
   let claim = earlier
   try {
     const reserved = await loadRecord(runtime, file.leaseID)
-    claim ??= file.write(null, claimFor(runtime, reserved, 'provisioning', await store.now()))
+    const notes = keepsFiles(runtime, reserved.lease.provider) ? ({ autoCleanup: 'true' } as const) : {}
+    claim ??= file.write(null, withNotes(claimFor(runtime, reserved, 'provisioning', await store.now()), notes))
     // A coordinator would wait for the account to become reachable; a command fails at once.
     const wasChecked = earlier === null && providerOf(runtime.context, reserved.lease.provider).isEngine
     const unreached = wasChecked ? null : await outOfReach(runtime, reserved)
@@ -98,7 +103,7 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
     if (record.lease.state !== 'active')
       throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'the box was not ready in time')
     const isArmed = await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
-    file.write(claim, claimFor(runtime, record, 'ready', await store.now()))
+    file.write(claim, withNotes(claimFor(runtime, record, 'ready', await store.now()), notes))
     return isArmed
   } catch (error) {
     return await rollBack(runtime, file, claim, errorText(error), signal.aborted)
@@ -112,7 +117,7 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
  */
 export const createDirect = async (
   runtime: DirectRuntime,
-  { intent = 'use', ...input }: DirectInput,
+  { intent = 'use', graceMs = null, ...input }: DirectInput,
   signal: AbortSignal,
   newID = `lh_${hex(6)}`,
 ): Promise<DirectCreated> => {
@@ -126,7 +131,12 @@ export const createDirect = async (
     const earlier = await earlierClaim(runtime, file)
     const reserve = (key: Pick<CreateInput, 'sshPublicKey'>): Promise<Created> =>
       input.leaseID === undefined
-        ? createLease(context, actor, { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` }, renewDirectly(runtime, intent))
+        ? createLease(
+            context,
+            actor,
+            { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` },
+            namedDirectly(runtime, intent, graceMs),
+          )
         : putLease(context, actor, leaseID, { ...input, ...key })
     const { lease, warnings, reused } = await reserve({}).catch((error: unknown) => {
       if (!(error instanceof LeaseholdError && asksForSshKey(error.details))) throw error
@@ -135,6 +145,7 @@ export const createDirect = async (
     if (reused) return { lease, warnings, reused }
     warnings.push(...notes)
     const isArmed = (earlier === null || !isReady(earlier)) && (await provision(runtime, file, earlier, signal))
+    warnings.push(...(await engineWarnings(context, lease)))
     if (isArmed) return { lease: await viewDirect(runtime, leaseID), warnings }
     const observed = await readBox(runtime, await loadRecord(runtime, leaseID))
     // A repeated create finds the lease active in the database, whatever has become of its box.

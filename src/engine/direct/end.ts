@@ -1,11 +1,13 @@
 /** Ends a direct lease through the normal removal path. The claim is deleted under its lock, after the deletion is verified. */
-import { claimTime, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
+import { claimTime, claimUse, isReady, type Claim, releaseRefusals } from '../../model/direct/claim-file.ts'
+import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { DirectEvidence } from '../../model/removal/evidence.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { setCause } from '../../store/removal-writes.ts'
+import { readStopped } from '../leases/stopped.ts'
 import { evidenceOf } from '../remove/request.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
@@ -66,18 +68,20 @@ export interface DirectRelease {
 }
 
 const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<boolean> => {
+  if (isKeptOnRecord(leaseFacts(record.lease))) return true
   const observed = await readBox(runtime, record)
-  if (observed.kind !== 'present' || observed.labels === null) return record.lease.keep === 1
-  return decideDirect(observed.labels, await runtime.context.store.now()).reason === 'keep'
+  return observed.kind === 'present' && decideDirect(observed.labels, 0).reason === 'keep'
+}
+
+/** The labels of a stopped box cannot be written. The ledger keeps it, and a restart writes them first. */
+const markRetained = async (runtime: DirectRuntime, record: LeaseRecord): Promise<void> => {
+  if ((await readStopped(runtime.context, record)) === null)
+    await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
 }
 
 const claimedHere = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim, intent: 'use' | 'reclaim'): Promise<Claim> => {
   const use = claimUse(claim, runtime.repoRoot, intent)
-  if (use.kind === 'refused')
-    throw new LeaseholdError(
-      'claim_refused',
-      `lease ${claim.leaseID} is claimed by ${use.owner}. Stop it from there, or run "leasehold stop ${claim.leaseID} --reclaim"`,
-    )
+  if (use.kind === 'refused') throw new LeaseholdError('claim_refused', releaseRefusals.claimed(claim))
   if (use.kind === 'ours') return claim
   return file.write(claim, { ...claim, repoRoot: runtime.repoRoot, claimedAt: claimTime(await runtime.context.store.now()) })
 }
@@ -93,26 +97,21 @@ export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: Di
     const claim = await claimedHere(runtime, file, requireClaim(file, record), input.reclaim === true ? 'reclaim' : 'use')
     const remove = input.delete ?? !(await isKept(runtime, record))
     const { ifInUse = input.delete ? 'release' : 'leave' } = input
-    const isInUse = [await file.hasLiveRun('run'), await file.hasLiveRun('session')].includes(true)
+    const isInUse = await file.isInUse()
     if (isInUse && remove && ifInUse === 'leave' && record.instance.state === 'busy')
-      throw new LeaseholdError(
-        'claim_refused',
-        `another run is still using ${leaseID}. The box expires once it is idle; "leasehold stop ${leaseID}" deletes it now`,
-        { inUse: true },
-      )
+      throw new LeaseholdError('claim_refused', releaseRefusals.inUse(leaseID), { inUse: true })
     if (remove) await reorder(runtime, record)
     else if (!isReady(claim))
       throw new LeaseholdError(
         'lease_not_ready',
         `${leaseID} never became ready, so it can't be kept; "leasehold stop ${leaseID}" deletes it`,
       )
-    else if (record.lease.state === 'active' && record.instance.state === 'busy')
-      await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
+    else if (record.lease.state === 'active' && record.instance.state === 'busy') await markRetained(runtime, record)
     await resume(runtime, record)
     const released = await releaseLease(runtime.context, runtime.actor, leaseID, { delete: remove })
     // A kept box was retained after its lease had ended.
     if (released.releaseDeletesServer === false && record.lease.release_deletes !== 0 && record.instance.state === 'terminating')
-      await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
+      await markRetained(runtime, record)
     await finish(runtime, file, claim, 0)
     return viewDirect(runtime, leaseID)
   })

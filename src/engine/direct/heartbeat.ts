@@ -1,17 +1,19 @@
 /** Renews a direct lease: updates the box's labels, and writes a new revision of the claim. */
+import { withNotes } from '../../model/direct/auto-cleanup.ts'
 import { expiresAt, hardEnd } from '../../model/lease/clocks.ts'
 import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
 import type { MovingFacts } from '../../model/direct/labels.ts'
 import { decideTouch, isNegligible, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { decideExtend, isLive, tooLateAdvice } from '../../model/lease/index.ts'
+import { decideExtend, isLive } from '../../model/lease/index.ts'
+import { copyAdvice } from '../../model/lease/stopped.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { identityOf } from '../../store/attempts.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { cannotExtend, recordExtension } from '../leases/extend.ts'
 import { isRemote } from '../backends/remote-access.ts'
-import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
+import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated, keepsFiles } from './box.ts'
 import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
 import { finish, orderExpiry } from './end.ts'
 import { deletionBlock, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
@@ -76,19 +78,28 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
     const decision = decideTouch(leaseFacts(record.lease), observed.labels, touch, time)
     const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
-    if (decision.kind === 'expire' && (await deletionBlock(runtime, record)) === null) {
+    const hasFiles = keepsFiles(runtime, record.lease.provider)
+    const hasStopped = hasFiles && observed.guard?.kind === 'ended'
+    const deletes = decision.kind === 'expire' && !hasStopped && (await deletionBlock(runtime, record)) === null
+    if (deletes) {
       await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
       await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at: now })
       await finish(runtime, file, claim, 0)
     }
-    if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; ${tooLateAdvice}`)
+    const advice = hasFiles && !deletes ? `. ${copyAdvice(leaseID)}` : ''
+    if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease${advice}`)
     const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
     const isFresh = input.onlyIfDue && observed.guard?.kind === 'armed' && isNegligible(observed.labels, leaseFacts(record.lease), to)
     if (!isFresh) await updateLabels(runtime, record, to, to.lastTouchedAt)
     if (input.bySeconds !== undefined)
       await runtime.context.store.write((tx) => recordExtension(tx, runtime.actor, record.lease, to.ttlSeconds))
     const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
-    file.write(claim, { ...claim, ...place, lastUsedAt: claimTime(now), idleTimeoutSeconds: to.idleSeconds })
+    file.write(claim, {
+      ...withNotes(claim, { boxState: to.state }),
+      ...place,
+      lastUsedAt: claimTime(now),
+      idleTimeoutSeconds: to.idleSeconds,
+    })
     // Other boxes have no address to refresh, and have just been seen running.
     if (isRemote(providerOf(runtime.context, record.lease.provider)) || record.lease.access_warning !== null)
       await runtime.refreshAccess(record.lease, record.attempt)

@@ -1,10 +1,20 @@
 /** Reuse by name in direct mode, where the callers of one name take turns under a kernel lock. */
 import { sha256 } from '../../lib/sha256.ts'
-import { LeaseholdError } from '../../model/errors.ts'
+import { isReady } from '../../model/direct/claim-file.ts'
+import { movingLabels } from '../../model/direct/labels.ts'
+import { decideTouch } from '../../model/direct/touch.ts'
+import type { Life } from '../../model/lease/reuse.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
-import type { RenewNamed } from '../leases/reuse.ts'
+import type { LockedClaim } from '../../store/claims.ts'
+import { leaseFacts } from '../facts.ts'
+import { hasCode, type NamedBoxes } from '../leases/named-boxes.ts'
+import { readStopped } from '../leases/stopped.ts'
+import { spare } from './auto-cleanup.ts'
+import { readBox } from './box.ts'
 import { type DirectHeartbeat, heartbeatDirect } from './heartbeat.ts'
-import type { DirectRuntime } from './runtime.ts'
+import { loadRecord } from './record.ts'
+import { restartDirect } from './restart.ts'
+import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
 
 /** The lock is that of a claim which never exists. A create can hold it for minutes. */
 export const withName = async <T>(runtime: DirectRuntime, name: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> => {
@@ -18,15 +28,34 @@ export const withName = async <T>(runtime: DirectRuntime, name: string, signal: 
   }
 }
 
-/** One write of the box's labels claims, renews and extends it. */
-export const renewDirectly =
-  (runtime: DirectRuntime, intent: 'use' | 'reclaim'): RenewNamed =>
-  async (lease, { ttlSeconds, idleSeconds }) => {
-    const beat: DirectHeartbeat = { intent, idleTimeoutSeconds: idleSeconds, onlyIfDue: true }
-    const bySeconds = ttlSeconds - lease.ttl_seconds
-    await heartbeatDirect(runtime, lease.id, bySeconds > 0 ? { ...beat, bySeconds } : beat).catch((error: unknown) => {
-      if (error instanceof LeaseholdError && error.code === 'cannot_extend') return heartbeatDirect(runtime, lease.id, beat)
+/** What a heartbeat would find. */
+const lifeOf = async (runtime: DirectRuntime, file: LockedClaim): Promise<Life> => {
+  const record = await loadRecord(runtime, file.leaseID)
+  const [facts, read] = [leaseFacts(record.lease), file.read()]
+  if (record.instance.state !== 'busy' || (read.kind === 'claim' && !isReady(read.claim))) return 'over'
+  const [observed, stopped] = [await readBox(runtime, record), await readStopped(runtime.context, record)]
+  const present = observed.kind === 'present' ? observed : null
+  if (observed.kind === 'absent' || (stopped ? stopped.why !== null : present?.guard?.kind === 'ended')) return 'over'
+  const decision = decideTouch(facts, present?.labels ?? movingLabels({ ...facts, state: 'ready' }), {}, await timeOf(runtime))
+  if (decision.kind !== 'move') return 'over'
+  return decision.to.keep ? 'endless' : 'limited'
+}
+
+/** @param graceMs of automatic cleanup; null if that is off */
+export const namedDirectly = (runtime: DirectRuntime, intent: 'use' | 'reclaim', graceMs: number | null): NamedBoxes => ({
+  keepIsEndless: true,
+  life: ({ lease }) => withClaim(runtime, lease.id, (file) => lifeOf(runtime, file)),
+  async renew(box, { ttlSeconds, idleSeconds }, keep) {
+    const { id, ttl_seconds: before } = box.lease
+    const stopped = await restartDirect(runtime, box, intent)
+    if (stopped?.outcome === 'dead') return stopped
+    // One write of the box's labels claims, renews and extends it.
+    const beat: DirectHeartbeat = { intent, keep, idleTimeoutSeconds: idleSeconds, onlyIfDue: true }
+    await heartbeatDirect(runtime, id, ttlSeconds > before ? { ...beat, bySeconds: ttlSeconds - before } : beat).catch((error: unknown) => {
+      if (hasCode(error, 'cannot_extend')) return heartbeatDirect(runtime, id, beat)
       throw error
     })
-    return 'renewed'
-  }
+    return stopped
+  },
+  leave: ({ lease }) => spare(runtime, lease.id, 'replacedAt', graceMs),
+})

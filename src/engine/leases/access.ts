@@ -7,8 +7,8 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { yieldToBursts } from '../../lib/turns.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
-import type { Access } from '../../model/wire/index.ts'
-import { identityOf, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
+import type { Access, LeaseView } from '../../model/wire/index.ts'
+import { identityOf, updateAttempt, type AttemptRow, attemptsOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { removalsOfLeases } from '../../store/removals.ts'
 import type { LeaseRow } from '../../store/leases.ts'
@@ -26,6 +26,13 @@ const remembered = 150_000
 
 export const storedAccess = (attempt: AttemptRow): Access | undefined =>
   (JSON.parse(attempt.access ?? 'null') as Access | null) ?? undefined
+
+/** What a Docker Engine warned of when it created the box, such as a limit that it cannot enforce. */
+export const engineWarnings = async ({ providers, store }: EngineContext, { provider, instanceID }: LeaseView): Promise<string[]> => {
+  if (!providers.get(provider)?.isEngine) return []
+  const attempts = await store.read((session) => attemptsOf(session, [instanceID]))
+  return attempts.slice(-1).flatMap((attempt) => identityOf(attempt)?.facts['warning'] ?? [])
+}
 
 const requestAccess = async (
   context: EngineContext,

@@ -1,19 +1,18 @@
 /** Reserves a lease. The lease, instance, ledger row and attempt are committed in one transaction before any provider call (I1). */
-import { createHash } from 'node:crypto'
 import { hex } from '../../lib/ids.ts'
-import { ineffectiveText, keepLikeLabels } from '../../model/keeping/ineffective.ts'
 import { admit, anyCap } from '../../model/lease/admission.ts'
-import { defaultIdleSeconds, defaultTtlSeconds, expiresAt, normaliseSeconds } from '../../model/lease/clocks.ts'
+import { expiresAt } from '../../model/lease/clocks.ts'
 import { capRefusal } from '../../model/cost.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRequestKey, type LeaseId, type Ref } from '../../model/ids.ts'
-import { checkUserLabels, tokenWithheld, withholdsToken } from '../../model/labels/index.ts'
+import { withholdsToken } from '../../model/labels/index.ts'
+import { settingDigests } from '../../model/lease/drift.ts'
 import { idleWarningAt, isLive, retainRefusal } from '../../model/lease/index.ts'
-import { normaliseMachine, parsePublicKey, publicKeyFormat, sshKeyMissing, type MachineSpec } from '../../model/provision/machine.ts'
+import { publicKeyFormat, sshKeyMissing } from '../../model/provision/machine.ts'
 import { jobMayEnter } from '../../model/oidc/job.ts'
 import { machineOf } from '../../store/instances.ts'
 import { isReuseName, reuseKey } from '../../model/lease/reuse.ts'
-import { slugify, withSuffix } from '../../model/lease/slug.ts'
+import { withSuffix } from '../../model/lease/slug.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { compactedByLease } from '../../store/compacted.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -29,32 +28,14 @@ import { leaseToken } from '../identity/lease-token.ts'
 import { mayManageLease, ownerOf, projectFor, requireFull, type Actor } from '../actor.ts'
 import { requireActiveProject } from '../reports/validate-filters.ts'
 import { event, instanceTarget, leaseTarget } from '../record.ts'
-import { renewAtCoordinator, renewNamed, type RenewNamed, type Reuse, takeNamed } from './reuse.ts'
+import { namedAtCoordinator, type NamedBoxes } from './named-boxes.ts'
+import { bad, type CreateInput, normalise, type Normalised } from './request.ts'
+import { leaveNamed, renewNamed, type Reuse, takeNamed } from './reuse.ts'
 import { leaseViews } from './views.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
 import { chooseBackend, requireAllowed } from '../provision/choose-backend.ts'
 
-export interface CreateInput {
-  leaseID?: string
-  createAttemptID?: string
-  slug?: string
-  provider?: string
-  backend?: string
-  project?: string
-  /** Takes a ready box from this fleet, or creates one if none is ready. */
-  fleet?: string
-  ttlSeconds?: number | null
-  idleTimeoutSeconds?: number | null
-  keep?: boolean
-  labels?: Record<string, string>
-  machine?: MachineSpec
-  /** Required by providers whose boxes are entered over SSH, and ignored by others. */
-  sshPublicKey?: string
-  /** For untrusted code: commands get no lease token, and the box never returns to its fleet. */
-  withholdToken?: boolean
-  /** Returns the caller's lease with this name, if it has one. */
-  reuse?: string
-}
+export type { CreateInput }
 
 export interface Created {
   lease: LeaseView
@@ -63,61 +44,6 @@ export interface Created {
   /** An identical earlier request created the lease. */
   replayed: boolean
   reused: boolean
-}
-
-export interface Normalised {
-  project: string
-  slug: string | null
-  fleet: string | null
-  ttlSeconds: number
-  idleSeconds: number
-  keep: boolean
-  labels: Record<string, string>
-  machine: MachineSpec
-  sshKey: string | null
-  hash: string
-  warnings: string[]
-}
-
-const bad = (message: string, details: Record<string, unknown> = {}): never => {
-  throw new LeaseholdError('bad_request', message, details)
-}
-
-export const normalise = (project: string, input: CreateInput): Normalised => {
-  const ttl = normaliseSeconds('ttlSeconds', input.ttlSeconds, defaultTtlSeconds)
-  const idle = normaliseSeconds('idleTimeoutSeconds', input.idleTimeoutSeconds, defaultIdleSeconds)
-  const slug = input.slug === undefined ? null : (slugify(input.slug) ?? bad(`slug: "${input.slug}" must contain a letter or digit`))
-  const labels = checkUserLabels({ ...input.labels, ...(input.withholdToken ? tokenWithheld : {}) })
-  const keepLike = keepLikeLabels(labels)
-  const labelWarning = keepLike.length === 0 ? null : `the label ${ineffectiveText(keepLike)}`
-  const keep = input.keep ?? false
-  const sorted = Object.entries(labels).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  // A replay is compared by meaning, not by spelling.
-  const plain = [project, slug, input.provider ?? null, input.backend ?? null, ttl.seconds, idle.seconds, keep, sorted]
-  const machine = normaliseMachine(input.machine)
-  const sshKey =
-    input.sshPublicKey === undefined ? null : (parsePublicKey(input.sshPublicKey) ?? bad(`sshPublicKey: must be ${publicKeyFormat}`))
-  // Newer fields count only when they are given, so that a request stored by an older version still matches.
-  const newer = [
-    input.fleet,
-    Object.keys(machine).length > 0 ? machine : undefined,
-    sshKey === null ? undefined : { sshKey },
-    input.reuse && { reuse: input.reuse },
-  ]
-  const meaning = JSON.stringify([...plain, ...newer.filter((one) => one !== undefined)])
-  return {
-    project,
-    slug,
-    keep,
-    labels,
-    machine,
-    sshKey,
-    fleet: input.fleet ?? null,
-    ttlSeconds: ttl.seconds,
-    idleSeconds: idle.seconds,
-    hash: createHash('sha256').update(meaning).digest('hex'),
-    warnings: [ttl.warning, idle.warning, labelWarning].filter((warning) => warning !== null),
-  }
 }
 
 const freeSlug = async (tx: Tx, project: string, wanted: string): Promise<string> => {
@@ -160,6 +86,7 @@ export const reserve = async (
     slug_ceded_at: 0,
     reuse: reuse?.name ?? null,
     reuse_key: reuse?.key ?? null,
+    made_from: reuse ? JSON.stringify(settingDigests(JSON.parse(place.backend.config) as Record<string, unknown>)) : null,
     project: request.project,
     owner: ownerOf(actor),
     owner_name: actor.owner === undefined ? null : await ownerNameOf(tx, actor.owner),
@@ -302,10 +229,37 @@ const placeFor = async (context: EngineContext, actor: Actor, request: Normalise
   return chooseBackend(context, actor, request.project, { ...input, ...where })
 }
 
-const reuseOf = (actor: Actor, name: string, request: Normalised, { backend, scope, machine }: Place): Reuse => {
+const reuseOf = (
+  actor: Actor,
+  input: CreateInput,
+  request: Normalised,
+  { backend, scope, machine }: Place,
+  boxes: NamedBoxes,
+): Reuse | null => {
+  const name = input.reuse
+  if (name === undefined) return null
   if (!isReuseName(name)) bad('reuse: use up to 200 letters, digits and _ . / : @ -, starting with a letter or digit')
   const key = reuseKey(request.project, ownerOf(actor), name, actor.job)
-  return { ...request, name, key, scope, backend: backend.name, machine, withholdToken: withholdsToken(JSON.stringify(request.labels)) }
+  const asked = {
+    ...request,
+    ttlSeconds: input.ttlSeconds ? request.ttlSeconds : null,
+    idleSeconds: input.idleTimeoutSeconds ? request.idleSeconds : null,
+  }
+  return {
+    ...request,
+    name,
+    key,
+    asked,
+    boxes,
+    scope,
+    backend: backend.name,
+    machine,
+    withholdToken: withholdsToken(JSON.stringify(request.labels)),
+  }
+}
+
+const requireMayKeep = (request: Normalised, project: ProjectRow | undefined): void => {
+  if (request.keep && project?.allow_retain === 0) throw new LeaseholdError('forbidden', retainRefusal(request.project, 'omit --keep'))
 }
 
 const create = async (
@@ -313,7 +267,7 @@ const create = async (
   actor: Actor,
   input: CreateInput,
   fixed: boolean,
-  renew = renewAtCoordinator(context, actor),
+  boxes = namedAtCoordinator(context, actor),
 ): Promise<Created> => {
   if (context.work === 'applications')
     throw new LeaseholdError('backend_unavailable', 'this process runs only the GitOps controller: request leases from a coordinator')
@@ -331,16 +285,17 @@ const create = async (
   const usesSsh = providerOf(context, place.backend.provider).ssh === true
   const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)
   await context.catchUp()
-  const reuse = input.reuse === undefined ? null : reuseOf(actor, input.reuse, request, place)
-  const deadId = reuse && (await renewNamed(context, reuse, renew))
-  const { lease, replayed, reused, view, warning } = await context.store.write(async (tx) => {
+  const reuse = reuseOf(actor, input, request, place, boxes)
+  const examined = reuse && (await renewNamed(context, reuse))
+  const { lease, replayed, reused, view, notes, left } = await context.store.write(async (tx) => {
     const capped = anyCap(context.caps)
     const project = await lockLivingProject(tx, actor, request.project, capped || reuse !== null)
     const isRepeated = reuse && requestKey !== null && (await createRequest(tx, requestKey))
-    const named = reuse && !isRepeated ? await takeNamed(tx, reuse, deadId) : null
-    if (named) {
+    const named = reuse && !isRepeated ? await takeNamed(tx, reuse, examined) : null
+    if (named?.kind === 'reused') {
+      requireMayKeep(request, project)
       const [shown] = await leaseViews(tx, [named.row])
-      return { lease: named.row, replayed: false, reused: true, view: shown as LeaseView, warning: named.warning }
+      return { lease: named.row, replayed: false, reused: true, view: shown as LeaseView, notes: named.warnings, left: null }
     }
     if (usesSsh && asked.sshKey === null)
       bad(`sshPublicKey: backend "${place.backend.name}" is entered over SSH; send ${publicKeyFormat}`, sshKeyMissing)
@@ -351,8 +306,7 @@ const create = async (
       conflict(`${before.id} belongs to ${before.owner_name ?? before.owner}; choose another lease id or createAttemptID`)
     if (before !== null && !jobMayEnter(actor.job, before.job))
       conflict(`${before.id} was created by a job on another ref or in another environment; choose another lease id or createAttemptID`)
-    if (before === null && request.keep && project?.allow_retain === 0)
-      throw new LeaseholdError('forbidden', retainRefusal(request.project, 'omit --keep'))
+    if (before === null) requireMayKeep(request, project)
     const ttlSeconds = Math.min(request.ttlSeconds, project?.max_ttl_seconds ?? Infinity)
     const overCap = project && before === null ? capRefusal(request.project, project, tx.now) : null
     if (overCap) throw overCap
@@ -362,13 +316,20 @@ const create = async (
         ? await reserve(context, tx, { actor, request: { ...request, ttlSeconds }, place, leaseId, requestKey, fixed, reuse })
         : { row: before, warning: null }
     const [shown] = await leaseViews(tx, [made.row])
-    return { lease: made.row, replayed: before !== null, reused: false, view: shown as LeaseView, warning: made.warning }
+    return {
+      lease: made.row,
+      replayed: before !== null,
+      reused: false,
+      view: shown as LeaseView,
+      notes: [made.warning ?? []].flat(),
+      left: named?.left,
+    }
   })
   if (!replayed) context.signals.wake('provision')
   if (!replayed && request.fleet !== null) await wakeFleet(context, request.project, request.fleet)
   const isShortened = !replayed && !reused && lease.ttl_seconds < request.ttlSeconds && (input.ttlSeconds ?? 0) > 0
   const shortened = isShortened ? [`the TTL was set to ${lease.ttl_seconds} s, the maxTtl of project "${lease.project}"`] : []
-  const warnings = [...request.warnings, ...shortened, ...(warning === null ? [] : [warning])]
+  const warnings = [...request.warnings, ...shortened, ...notes, ...(reuse && left ? [await leaveNamed(context, reuse, left)] : [])]
   return { lease: view, leaseToken: leaseToken(context.installation.secret, lease.id), warnings, replayed, reused }
 }
 
@@ -376,8 +337,8 @@ const create = async (
  * Reserves a lease, whose box is created in the background. With a `createAttemptID`, the request can be retried.
  * @throws LeaseholdError bad_request, lease_id_conflict, create_canceled, backend_unavailable, not_found, cap_reached, reuse_conflict
  */
-export const createLease = (context: EngineContext, actor: Actor, input: CreateInput, renew?: RenewNamed): Promise<Created> =>
-  create(context, actor, input, false, renew)
+export const createLease = (context: EngineContext, actor: Actor, input: CreateInput, boxes?: NamedBoxes): Promise<Created> =>
+  create(context, actor, input, false, boxes)
 
 /** Like `createLease`, with a client-chosen id that also serves as the idempotency key. */
 export const putLease = (context: EngineContext, actor: Actor, id: string, input: CreateInput): Promise<Created> => {

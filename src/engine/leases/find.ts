@@ -147,6 +147,30 @@ export const settledLease = async (
 /** An access token with less time left is renewed before it is handed out. */
 const renewEarlyMs = 120_000
 
+/** The records of a lease's box, for a caller who may enter it. @throws LeaseholdError not_found, forbidden */
+export const boxOfHolder = async (context: EngineContext, actor: Actor, key: string, now: number) => {
+  const box = await context.store.read(async (session) => {
+    const row = await resolveLease(session, actor, key, now)
+    const [instance] = await instancesByIds(session, [row.instance_id])
+    const attempts = await attemptsOf(session, [row.instance_id])
+    const backend = await findBackend(session, row.project, row.backend)
+    return {
+      lease: row,
+      instance,
+      attempt: instance?.lease_id === row.id ? attempts.find((one) => one.id === instance.attempt_id) : undefined,
+      config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
+    }
+  })
+  const { lease } = box
+  requireManage(actor, lease)
+  if (!jobMayEnter(actor.job, lease.job))
+    throw new LeaseholdError(
+      'forbidden',
+      `${lease.id} was created by a job on another ref or in another environment; create a lease of your own`,
+    )
+  return box
+}
+
 /**
  * How the holder connects to the box. A box that was created without its lease's token gets it from the holder.
  * @throws LeaseholdError not_found, forbidden, lease_not_ready
@@ -159,25 +183,8 @@ export const accessTo = async (
   renew = false,
 ): Promise<AccessAnswer> => {
   const now = await context.store.now()
-  const { lease, attempt, config, ofFleet, setup } = await context.store.read(async (session) => {
-    const row = await resolveLease(session, actor, key, now)
-    const [instance] = await instancesByIds(session, [row.instance_id])
-    const attempts = await attemptsOf(session, [row.instance_id])
-    const backend = await findBackend(session, row.project, row.backend)
-    return {
-      lease: row,
-      ofFleet: instance?.fleet != null,
-      setup: instance?.setup == null ? {} : { setupFolder: setupFolder(instance.ref) },
-      attempt: instance?.lease_id === row.id ? attempts.find((one) => one.id === instance.attempt_id) : undefined,
-      config: JSON.parse(backend?.config ?? '{}') as Record<string, unknown>,
-    }
-  })
-  requireManage(actor, lease)
-  if (!jobMayEnter(actor.job, lease.job))
-    throw new LeaseholdError(
-      'forbidden',
-      `${lease.id} was created by a job on another ref or in another environment; create a lease of your own`,
-    )
+  const { lease, instance, attempt, config } = await boxOfHolder(context, actor, key, now)
+  const setup = instance?.setup == null ? {} : { setupFolder: setupFolder(instance.ref) }
   const identity = attempt ? identityOf(attempt) : null
   const retained = lease.state === 'released' && lease.release_deletes === 0
   if (!attempt || !identity || !(isLive(lease.state) || retained))
@@ -199,6 +206,6 @@ export const accessTo = async (
   const answer: AccessAnswer = { access, ...setup, ...(refresh && { refresh: answered ? 'answered' : 'unanswered' }) }
   if (withholdsToken(lease.labels)) return answer
   // These boxes were created without the lease's token.
-  if (!ofFleet && !isRemote(provider)) return answer
+  if (instance?.fleet == null && !isRemote(provider)) return answer
   return { ...answer, holder: { leaseID: lease.id, leaseToken: leaseToken(context.installation.secret, lease.id) } }
 }

@@ -2,6 +2,7 @@
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { decideName, type Bearer, type NameDecision, type NameUse } from '../../model/lease/name.ts'
+import { reuseKey } from '../../model/lease/reuse.ts'
 import { compactedBySlug } from '../../store/compacted.ts'
 import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { existingBearers, liveBearers, newestBearer, suffixedBearers, type BearerRow } from '../../store/slugs.ts'
@@ -36,7 +37,26 @@ const readBearers = async (session: Session, { project }: Actor, slug: string, {
   return [...new Map(rows.map((row) => [row.id, row])).values()].toSorted((a, b) => b.created_at - a.created_at)
 }
 
-/** @throws LeaseholdError ambiguous_name, or bad_request for a slug that is live in two projects */
+/** The caller's lease with this reuse name, if exactly one project has such a lease with a box. */
+const byReuseName = async ({ db }: Session, actor: Actor, name: string): Promise<string | null> => {
+  const projects = actor.project === null ? await db.selectFrom('projects').select('name').execute() : [{ name: actor.project }]
+  if (projects.length === 0) return null
+  const keys = projects.map((project) => reuseKey(project.name, ownerOf(actor), name, actor.job))
+  const [lease, another] = await db
+    .selectFrom('leases')
+    .innerJoin('instances', 'instances.id', 'leases.instance_id')
+    .selectAll('leases')
+    .where('leases.reuse_key', 'in', keys)
+    .whereRef('instances.lease_id', '=', 'leases.id')
+    .where('instances.state', '<>', 'terminated')
+    .execute()
+  return lease && !another && maySeeLease(actor, lease) ? lease.id : null
+}
+
+/**
+ * Where no box has the slug, it may be a reuse name, but never for a deletion.
+ * @throws LeaseholdError ambiguous_name, or bad_request for a slug that is live in two projects
+ */
 export const resolveSlug = async (
   session: Session,
   actor: Actor,
@@ -54,7 +74,9 @@ export const resolveSlug = async (
   const suffixed = visible(asked.filter(({ job }) => job === (actor.job ? JSON.stringify(actor.job) : null)))
   const decision = decideName(use, { slug, bearers, suffixed, isDirect })
   if (decision.kind === 'refused') throw new LeaseholdError(decision.code, decision.message)
-  return decision
+  if (decision.kind === 'lease' || decision.message !== null || use === 'stop' || use === 'discard') return decision
+  const id = await byReuseName(session, actor, slug)
+  return id === null ? decision : { kind: 'lease', id, warning: null }
 }
 
 /**

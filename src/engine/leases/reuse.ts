@@ -1,106 +1,170 @@
 /** Finds and renews the lease that has a reuse name. The create's transaction then takes it, or moves the name to a new lease. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { briefDuration } from '../../lib/duration.ts'
+import { iso } from '../../lib/iso-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
+import { hardEnd } from '../../model/lease/clocks.ts'
+import { type Drift, settingsDrift } from '../../model/lease/drift.ts'
 import { isLive } from '../../model/lease/index.ts'
-import { decideReuse, type NamedLease, type Renewal, type ReuseRequest } from '../../model/lease/reuse.ts'
-import { attemptById } from '../../store/attempts.ts'
+import { type CreateOnly, decideReuse, type NamedLease, type ReuseRequest, unappliedOptions } from '../../model/lease/reuse.ts'
+import { copyAdvice, restartText, type Stopped } from '../../model/lease/stopped.ts'
+import type { Config } from '../../providers/contract.ts'
+import { attemptsOf, identityOf } from '../../store/attempts.ts'
+import { findBackend } from '../../store/backends.ts'
+import { fleetById, fleetId } from '../../store/fleets.ts'
 import { instancesByIds, machineOf } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Session, Tx } from '../../store/store.ts'
-import type { Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
-import { extendLease } from './extend.ts'
-import { accessTo, getLease } from './find.ts'
-import { createHeartbeat } from './heartbeat.ts'
+import { hasCode, type NamedBoxes } from './named-boxes.ts'
+import { callOnBox, isRenewable, type LeasedBox } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
   name: string
   key: string
   scope: string
+  keep: boolean
+  asked: CreateOnly
+  boxes: NamedBoxes
 }
 
-/** Renews the lease, and extends it if it can. A box that cannot be read is not `dead`. */
-export type RenewNamed = (lease: LeaseRow, renewal: Renewal) => Promise<'renewed' | 'dead'>
-
-const hasCode = (error: unknown, ...codes: string[]): boolean => error instanceof LeaseholdError && codes.includes(error.code)
-
-const namedLease = async (session: Session, { key, backend, scope }: Reuse): Promise<{ row: LeaseRow; facts: NamedLease } | null> => {
-  const row = await session.db.selectFrom('leases').selectAll().where('reuse_key', '=', key).executeTakeFirst()
-  if (!row) return null
-  const [instance] = await instancesByIds(session, [row.instance_id])
-  const attempt = await attemptById(session, instance?.attempt_id ?? '')
-  // The backend has moved on to a new Docker Engine.
-  const wasReset = row.backend === backend && attempt !== undefined && attempt.scope !== scope
-  const facts = {
-    ...leaseFacts(row),
-    isAlive: isLive(row.state) && instance?.state !== 'terminating' && !wasReset,
-    backend: row.backend,
-    machine: instance ? machineOf(instance) : {},
-    withholdToken: withholdsToken(row.labels),
-    sshKey: row.ssh_key,
-    maxTtlSeconds: (await findProject(session, row.project))?.max_ttl_seconds ?? null,
-  }
-  return { row, facts }
+interface Named extends LeasedBox {
+  /** By the ledger alone. */
+  facts: NamedLease
+  /** Neither being deleted, nor lost with an earlier Docker Engine. */
+  exists: boolean
 }
 
-const extendTries = 100
-const extendPauseMs = 200
+/** What was learnt about the named box before the transaction. */
+export interface Examined extends Pick<NamedLease, 'life' | 'drift'> {
+  id: string
+  stopped: Stopped | null
+}
 
-export const renewAtCoordinator =
-  (context: EngineContext, actor: Actor): RenewNamed =>
-  async (lease, { ttlSeconds, idleSeconds }) => {
-    if (lease.state === 'provisioning') return 'renewed'
-    const { refresh } = await accessTo(context, actor, lease.id, true)
-    if (refresh === 'answered' && (await getLease(context, actor, lease.id)).accessWarning !== null) return 'dead'
-    await createHeartbeat(context)(actor, lease.id, idleSeconds > lease.idle_seconds ? { idleTimeoutSeconds: idleSeconds } : {})
-    // Of several callers, one extends the lease and the others wait for it.
-    for (let tries = 0; tries < extendTries && ttlSeconds > lease.ttl_seconds; tries += 1) {
-      try {
-        await extendLease(context, actor, lease.id, ttlSeconds - lease.ttl_seconds, lease.ttl_seconds)
-        break
-      } catch (error) {
-        if (hasCode(error, 'cannot_extend')) break
-        if (!hasCode(error, 'lease_state_changed')) throw error
-        await sleep(extendPauseMs)
-      }
-    }
-    return 'renewed'
+const namedLease = async (session: Session, { key, backend, scope }: Reuse, now: number): Promise<Named | null> => {
+  const lease = await session.db.selectFrom('leases').selectAll().where('reuse_key', '=', key).executeTakeFirst()
+  if (!lease) return null
+  const [instance] = await instancesByIds(session, [lease.instance_id])
+  const attempts = await attemptsOf(session, [lease.instance_id])
+  const attempt = attempts.find(({ id }) => id === instance?.attempt_id) ?? attempts.at(-1)
+  if (!instance || !attempt) return null
+  const config = JSON.parse((await findBackend(session, lease.project, lease.backend))?.config ?? '{}') as Config
+  const box = { lease, instance, attempt, config }
+  const wasReset = lease.backend === backend && attempt.scope !== scope
+  const exists =
+    (isLive(lease.state) || lease.release_deletes === 0) && !['terminating', 'terminated'].includes(instance.state) && !wasReset
+  const facts: NamedLease = {
+    ...leaseFacts(lease),
+    life: exists && isRenewable(box, now) ? 'limited' : 'over',
+    drift: [],
+    backend: lease.backend,
+    machine: machineOf(instance),
+    withholdToken: withholdsToken(lease.labels),
+    sshKey: lease.ssh_key,
+    maxTtlSeconds: (await findProject(session, lease.project))?.max_ttl_seconds ?? null,
   }
+  return { ...box, facts, exists }
+}
 
-/** @returns the id of the lease that has the name, if its box is dead */
-export const renewNamed = async ({ store }: EngineContext, reuse: Reuse, renew: RenewNamed): Promise<string | null> => {
-  const named = await store.read((session) => namedLease(session, reuse))
-  const decision = named && decideReuse(named.facts, reuse, 'before', await store.now())
-  if (!named || decision?.kind !== 'reuse') return null
+const driftOf = async (context: EngineContext, named: Named): Promise<Drift[]> => {
+  const { lease, instance, config, facts } = named
+  const reading = callOnBox(context, named, (provider, identity, call) => provider.drift?.(identity, facts.machine, config, call))
+  // A box that cannot be read is still compared by its record.
+  const read = (await reading.catch(() => null)) ?? []
+  const recorded = lease.made_from === null ? [] : settingsDrift(JSON.parse(lease.made_from) as Config, config, facts.machine)
+  const fleet =
+    lease.fleet === null ? null : await context.store.read((session) => fleetById(session, fleetId(lease.project, lease.fleet ?? '')))
+  if (instance.setup !== (fleet?.setup ?? config['setup'] ?? null))
+    recorded.push({ setting: 'setup', text: 'the setup script has changed', isLessIsolated: false })
+  return [...read, ...recorded.filter(({ setting }) => !read.some((one) => one.setting === setting))]
+}
+
+/** The box is renewed only if the request can have it. Before the request is refused, or the name moves on, the box itself is asked. */
+export const renewNamed = async (context: EngineContext, reuse: Reuse): Promise<Examined | null> => {
+  const { boxes } = reuse
+  const now = await context.store.now()
+  const named = await context.store.read((session) => namedLease(session, reuse, now))
+  if (!named?.exists || !isLive(named.lease.state)) return null
+  const life = boxes.keepIsEndless && named.lease.keep === 1 ? 'endless' : named.facts.life
+  const examined: Examined = { id: named.lease.id, life, drift: await driftOf(context, named), stopped: null }
+  const decide = () => decideReuse({ ...named.facts, ...examined }, reuse, 'before', now)
   try {
-    return (await renew(named.row, decision.renewal)) === 'dead' ? named.row.id : null
+    if (decide().kind !== 'reuse') examined.life = await boxes.life(named)
+    const decision = decide()
+    if (decision.kind !== 'reuse') return examined
+    examined.stopped = await boxes.renew(named, decision.renewal, reuse.keep)
+    if (examined.stopped?.outcome === 'dead') return { ...examined, life: 'over' }
+    return boxes.keepIsEndless && reuse.keep ? { ...examined, life: 'endless' } : examined
   } catch (error) {
-    if (hasCode(error, 'lease_ended', 'lease_expired', 'lease_not_ready', 'cleanup_in_progress')) return named.row.id
+    if (hasCode(error, 'lease_ended', 'lease_expired', 'lease_not_ready', 'cleanup_in_progress')) return { ...examined, life: 'over' }
     throw error
   }
 }
 
+const differencesOf = ({ lease, attempt }: Named, reuse: Reuse, drift: readonly Drift[], now: number): string[] => {
+  const ttlSeconds = (hardEnd(leaseFacts(lease)) - now) / 1000
+  const has: CreateOnly = {
+    slug: reuse.asked.slug === lease.asked_slug ? lease.asked_slug : lease.slug,
+    fleet: lease.fleet,
+    labels: JSON.parse(lease.labels) as Record<string, string>,
+    idleSeconds: Math.min(lease.idle_seconds, ttlSeconds),
+ttlSeconds,
+  }
+  const limit = reuse.keep ? identityOf(attempt)?.facts['destroyedAt'] : undefined
+  const unkept = limit === undefined ? [] : [`the cloud destroys it at ${limit}, although it is kept`]
+  return [...drift.map(({ text }) => text), ...unappliedOptions(has, reuse.asked), ...unkept]
+}
+
+export type Taken = { kind: 'reused'; row: LeaseRow; warnings: string[] } | { kind: 'free'; left: (LeasedBox & { why: string }) | null }
+
 /**
  * The transaction must exclude the project's other creates. A lease that loses its name is not changed otherwise.
- * @returns null if the name is free for a new lease. @throws LeaseholdError reuse_conflict
+ * @throws LeaseholdError reuse_conflict
  */
-export const takeNamed = async (tx: Tx, reuse: Reuse, deadId: string | null): Promise<{ row: LeaseRow; warning: string | null } | null> => {
-  const named = await namedLease(tx, reuse)
-  if (named === null) return null
-  const { row, facts } = named
-  const decision = decideReuse({ ...facts, isAlive: facts.isAlive && row.id !== deadId }, reuse, 'after', tx.now)
-  if (decision.kind === 'replace') {
-    await tx.db.updateTable('leases').set({ reuse_key: null }).where('id', '=', row.id).execute()
-    return null
+export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null): Promise<Taken> => {
+  const named = await namedLease(tx, reuse, tx.now)
+  const known = named?.exists && isLive(named.lease.state) && examined?.id === named.lease.id ? examined : null
+  const decision = named && decideReuse({ ...named.facts, ...known }, reuse, 'after', tx.now)
+  if (!named || !decision || decision.kind === 'replace') {
+    await tx.db.updateTable('leases').set({ reuse_key: null }).where('reuse_key', '=', reuse.key).execute()
+    const ending = known && known.life !== 'over' ? 'it has less than half of the TTL left' : 'it has expired or ended'
+    const why = known?.stopped?.outcome === 'dead' ? known.stopped.why : ending
+    return { kind: 'free', left: named?.exists && named.instance.state === 'busy' ? { ...named, why } : null }
   }
-  const box = `the box "${reuse.name}" (${row.id})`
-  if (decision.kind === 'reuse')
-    return { row, warning: decision.isShort ? `${box} could not be extended, and ends in ${briefDuration(decision.leftMs)}` : null }
-  const { differences, onlyKeyDiffers } = decision
-  const message = `${box} cannot be reused: ${differences.join('; ')}. Repeat its options, choose another name, or delete it with "leasehold stop ${row.id}"`
-  throw new LeaseholdError('reuse_conflict', message, { leaseID: row.id, onlyKeyDiffers })
+  const { id } = named.lease
+  const box = `the box "${reuse.name}" (${id})`
+  const next = `For a new box, choose another name, or delete this one with "leasehold stop ${id}"`
+  if (decision.kind === 'conflict') {
+    const { differences, onlyKeyDiffers } = decision
+    throw new LeaseholdError('reuse_conflict', `${box} cannot be reused: ${differences.join('; ')}. ${next}`, {
+      leaseID: id,
+      onlyKeyDiffers,
+    })
+  }
+  if (reuse.keep) await tx.db.updateTable('leases').set({ keep: 1, updated_at: tx.now }).where('id', '=', id).execute()
+  const differences = differencesOf(named, reuse, known?.drift ?? [], tx.now)
+  const outcome = known?.stopped?.outcome
+  const warnings = [
+    ...(outcome === 'restarted' || outcome === 'resumed' ? [restartText(id, outcome)] : []),
+    ...(decision.isShort ? [`${box} could not be extended, and ends in ${briefDuration(decision.leftMs)}`] : []),
+    ...(differences.length > 0 ? [`${box} differs from a new one: ${differences.join('; ')}. ${next}`] : []),
+  ]
+  return { kind: 'reused', row: reuse.keep ? { ...named.lease, keep: 1 } : named.lease, warnings }
+}
+
+/** Says what becomes of the box that has lost the name. */
+export const leaveNamed = async (
+  { providers }: EngineContext,
+  { name, boxes }: Reuse,
+  left: LeasedBox & { why: string },
+): Promise<string> => {
+  const { id, provider } = left.lease
+  // The new lease is committed, so this must not fail its request.
+  const until = await boxes.leave(left).catch(() => null)
+  const files = providers.get(provider)?.stopped ? ` ${copyAdvice(id)}.` : ''
+  const end =
+    until === null ? `It stays until you delete it, as with "leasehold stop ${id}"` : `Unless it is held, it is deleted after ${iso(until)}`
+  return `"${name}" is a new box. The earlier one, ${id}, was not reused: ${left.why}.${files} ${end}`
 }

@@ -2,6 +2,7 @@
  * Answers a command's requests inside its own process, so that one command works with and without a coordinator. Leases go to the direct door. Records and
  * safety switches go through the API's own routes, which are loaded only then and listen on nothing.
  */
+import { restartDirect } from '../../engine/direct/restart.ts'
 import type { DirectRuntime } from '../../engine/direct/runtime.ts'
 import { postponeForRetention } from '../../engine/backstop/warnings.ts'
 import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
@@ -9,6 +10,7 @@ import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record
 import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
 import { accessTo, listLeases } from '../../engine/leases/find.ts'
 import { recordRun } from '../../engine/leases/runs.ts'
+import { accessIfStopped } from '../../engine/leases/stopped.ts'
 import { secret } from '../../lib/ids.ts'
 import { directAddress } from '../../model/direct/claim-file.ts'
 import { defaultLimit, type ErrorAnswer, type LeaseView } from '../../model/wire/index.ts'
@@ -61,6 +63,11 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
   const released = new Set<string>()
 
   const ofLease = async (id: string, action: string | undefined, { body = {}, query }: CallOptions): Promise<object> => {
+    const { ifStopped, intent } = (query ?? {}) as { ifStopped?: 'start' | 'read'; intent?: 'use' | 'reclaim' }
+    if (ifStopped)
+      return accessIfStopped({ ...runtime.context, direct: true }, runtime.actor, id, ifStopped, (box) =>
+        restartDirect(runtime, box, intent),
+      )
     // No server would accept the lease's token.
     if (action === 'access')
       return {

@@ -4,7 +4,8 @@ import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { silentLog } from '../../engine/context.ts'
 import { adoptDirect, adoptionEvidence } from '../../engine/direct/adopt.ts'
-import { cleanupDirect } from '../../engine/direct/cleanup.ts'
+import { countExpired, spare, takeDue } from '../../engine/direct/auto-cleanup.ts'
+import { cleanupDirect, cleanDue } from '../../engine/direct/cleanup.ts'
 import { createDirect } from '../../engine/direct/create.ts'
 import { doctorDirect } from '../../engine/direct/doctor.ts'
 import { openRuntime, withClaim } from '../../engine/direct/runtime.ts'
@@ -20,6 +21,7 @@ import { ignoredInDirectMode } from '../../model/settings/ineffective.ts'
 import { sweepsOff } from '../../model/settings/sweep.ts'
 import { openClaims } from '../../store/claims.ts'
 import { openSqliteStore } from '../../store/sqlite/index.ts'
+import { startCleaning } from './auto-cleanup.ts'
 import { directClient } from './client.ts'
 import { loadProviders } from '../../providers/registry.ts'
 import type { Caller } from '../caller.ts'
@@ -90,6 +92,8 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
     await Promise.allSettled(inFlight)
     await runtime.close()
   })
+  const cleanings: (() => Promise<void>)[] = []
+  caller.atEnd.push(async () => void (await Promise.all(cleanings.map((report) => report()))))
   /** A refusal reaches the command as a coordinator's would. */
   const answer = async <T>(work: Promise<T>): Promise<T> => {
     inFlight.add(work)
@@ -116,6 +120,18 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       touch: (leaseID, input) => answer(heartbeatDirect(runtime, leaseID, input)),
       lockRun: (leaseID, kind) => answer(withClaim(runtime, leaseID, (file) => file.lockRun(kind))),
       cleanup: (input) => answer(cleanupDirect(runtime, input)),
+      async cleanBeside(request, graceMs, say) {
+        const leaseIDs = await answer(takeDue(runtime, request, graceMs))
+        if (leaseIDs.length === 0) return
+        const finish = startCleaning({ leaseIDs, graceMs, data, environment: caller.io.environment })
+        cleanings.push(async () => {
+          const line = await finish()
+          if (line !== '') say(line)
+        })
+      },
+      cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs)),
+      countExpired: (graceMs, cleaned) => answer(countExpired(runtime, graceMs, cleaned)),
+      spareResults: (leaseID, graceMs) => answer(spare(runtime, leaseID, 'unsavedAt', graceMs)),
       doctor: (provider) => answer(doctorDirect(runtime, provider)),
       evidence: (leaseID, provider) => answer(adoptionEvidence(runtime, leaseID, provider)),
       adopt: (shown) => answer(adoptDirect(runtime, shown)),

@@ -5,7 +5,7 @@ import type { DirectHeartbeat, RenewedLease } from '../../engine/direct/heartbea
 import type { Claim } from '../../model/direct/claim-file.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
-import type { CleanupReport } from '../../model/direct/cleanup.ts'
+import type { CleanupReport, CleanupRow } from '../../model/direct/cleanup.ts'
 import type { DoctorCheck } from '../../model/wire/index.ts'
 import type { RunKind } from '../../store/run-locks.ts'
 import type { Client } from '../../client/index.ts'
@@ -22,6 +22,13 @@ export interface Direct {
   /** Counts this caller as using the box until the result is called. */
   lockRun(leaseID: string, kind: RunKind): Promise<() => void>
   cleanup(input: CleanupInput): Promise<CleanupReport>
+  /** Starts automatic cleanup on the request's backend, if anything is due. `say` is called when the session ends. */
+  cleanBeside(request: DirectInput, graceMs: number, say: (line: string) => void): Promise<void>
+  /** The work of `cleanBeside`, in its own process. */
+  cleanDue(leaseIDs: readonly string[], graceMs: number): Promise<CleanupRow[]>
+  /** @param cleaned a backend that `cleanBeside` was called for */
+  countExpired(graceMs: number | null, cleaned?: string): Promise<number>
+  spareResults(leaseID: string, graceMs: number | null): Promise<number | null>
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>
   adopt(shown: AdoptionEvidence): Promise<Claim>

@@ -100,6 +100,14 @@ export const claimUse = (claim: Claim, repoRoot: string, intent: 'use' | 'reclai
 export const claimRefusal = (leaseID: string, owner: string): string =>
   `lease ${leaseID} is claimed from ${owner}. Use it from there, or move the claim here with "leasehold run --id ${leaseID} --reclaim -- COMMAND"`
 
+/** What protects a box from a release by another caller on this machine. */
+export const releaseRefusals = {
+  claimed: ({ leaseID, repoRoot }: Claim): string =>
+    `lease ${leaseID} is claimed by ${repoRoot}. To stop it from here, run "leasehold stop ${leaseID} --reclaim"`,
+  inUse: (leaseID: string): string =>
+    `another run is still using ${leaseID}. The box expires once it is idle; "leasehold stop ${leaseID}" deletes it now`,
+}
+
 /** The error for an ambiguous slug, which selects none of its claims. */
 export const sharedSlug = (slug: string, claims: readonly Claim[]): string =>
   `the slug "${slug}" is claimed by ${claims.map((claim) => `${claim.leaseID} on ${claim.provider}`).join(' and ')}: specify the lease by id`

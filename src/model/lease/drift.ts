@@ -3,6 +3,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import type { MachineSpec } from '../provision/machine.ts'
 
 export interface Drift {
+  setting: string
   /** A clause such as "its network is own, not internal". */
   text: string
   /** A new box would be, or may be, more isolated. */
@@ -17,10 +18,11 @@ const anyChange = (): boolean => true
 /** Whether a change to the given value may isolate a box more. Networks and firewalls cannot be ranked, so any change of them may. */
 const isolates: Record<string, (wanted: unknown, wasSet: boolean) => boolean> = {
   mode: (wanted) => wanted === 'namespace',
+  runtime: (wanted) => isSet(wanted) && wanted !== 'runc',
+  proxies: (wanted, wasSet) => wanted === 'none' || (wasSet && wanted !== 'with-password'),
   runtimeClass: isSet,
   runAsUser: isSet,
   shieldedVm: Boolean,
-  publicIp: (wanted) => wanted === false,
   serviceAccount: (_wanted, wasSet) => wasSet,
   instanceProfile: (_wanted, wasSet) => wasSet,
   network: anyChange,
@@ -32,7 +34,19 @@ const isolates: Record<string, (wanted: unknown, wasSet: boolean) => boolean> = 
   podOverlay: anyChange,
 }
 
-const shaping = [...Object.keys(isolates), 'image', 'types', 'diskGB', 'diskType', 'spot', 'folder', 'ports', 'nodeSelector', 'kmsKey']
+const shaping = [
+  ...Object.keys(isolates),
+  'image',
+  'platform',
+  'types',
+  'diskGB',
+  'diskType',
+  'spot',
+  'folder',
+  'ports',
+  'nodeSelector',
+  'kmsKey',
+]
 
 const digestOf = (value: unknown): string | undefined => (isSet(value) ? sha256(JSON.stringify(value)).slice(0, 12) : undefined)
 
@@ -44,6 +58,7 @@ export const settingsDrift = (made: Settings, config: Settings, machine: Machine
   shaping
     .filter((key) => made[key] !== digestOf(config[key]) && !Object.hasOwn(machine, key === 'types' ? 'type' : key))
     .map((key) => ({
+      setting: key,
       text: `the backend's ${key} setting has changed`,
       isLessIsolated: isolates[key]?.(config[key], isSet(made[key])) ?? false,
     }))

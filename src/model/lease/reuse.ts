@@ -2,13 +2,14 @@
 import { sha256 } from '../../lib/sha256.ts'
 import type { Job } from '../oidc/job.ts'
 import type { MachineSpec } from '../provision/machine.ts'
-import { capSeconds, type Clocks, hardEnd, isExpired } from './clocks.ts'
+import { capSeconds, type Clocks, hardEnd } from './clocks.ts'
+import type { Drift } from './drift.ts'
 
 export const isReuseName = (name: string): boolean => /^\w[\w./:@-]{0,199}$/.test(name)
 
-/** A CI job's key has its ref and environment, so that a pull request never enters the box of the main branch. */
+/** A CI job's key has its ref and environment, so that a pull request never enters the box of the main branch. Where the ref cannot tell them apart, it has the run. */
 export const reuseKey = (project: string, owner: string, name: string, job: Job | undefined): string =>
-  sha256(JSON.stringify([project, owner, name, job?.context, job?.isolated && job.run]))
+  sha256(JSON.stringify([project, owner, name, job?.context, (job?.hasBaseRef ?? job?.isolated) && job?.run]))
 
 /** What must be the same for every caller of a name. */
 export interface BoxSpec {
@@ -21,10 +22,12 @@ export interface BoxSpec {
 
 export interface ReuseRequest extends BoxSpec, Pick<Clocks, 'ttlSeconds' | 'idleSeconds'> {}
 
+/** `over`: a heartbeat would be refused, or the box is dead. `endless`: it is kept, and never expires. */
+export type Life = 'over' | 'limited' | 'endless'
+
 export interface NamedLease extends BoxSpec, Clocks {
-  /** False if the lease has ended, or its box is dead or being deleted. */
-  isAlive: boolean
-  expiresAt: number
+  life: Life
+  drift: readonly Drift[]
   maxTtlSeconds: number | null
 }
 
@@ -54,11 +57,20 @@ const differencesOf = (box: BoxSpec, request: BoxSpec): string[] => {
 
 /** @param stage `before` the renewal, which may still add time, or `after` it */
 export const decideReuse = (lease: NamedLease, request: ReuseRequest, stage: 'before' | 'after', now: number): ReuseDecision => {
-  if (!lease.isAlive || isExpired(lease.expiresAt, now)) return { kind: 'replace' }
+  if (lease.life === 'over') return { kind: 'replace' }
   const differences = differencesOf(lease, request)
   if (differences.length > 0) return { kind: 'conflict', differences, onlyKeyDiffers: false }
   if (request.sshKey !== null && request.sshKey !== lease.sshKey)
     return { kind: 'conflict', differences: ['it has another SSH key'], onlyKeyDiffers: true }
+  if (lease.drift.some(({ isLessIsolated }) => isLessIsolated))
+    return {
+      kind: 'conflict',
+      differences: ['a new box may be more isolated', ...lease.drift.map(({ text }) => text)],
+      onlyKeyDiffers: false,
+    }
+  const idleSeconds = Math.max(lease.idleSeconds, request.idleSeconds)
+  if (lease.life === 'endless')
+    return { kind: 'reuse', renewal: { ttlSeconds: lease.ttlSeconds, idleSeconds }, leftMs: Infinity, isShort: false }
   const mostSeconds = lease.maxTtlSeconds ?? capSeconds
   const wantedMs = Math.min(request.ttlSeconds, mostSeconds) * 1000
   const leftMs = hardEnd(lease) - now
@@ -67,5 +79,28 @@ export const decideReuse = (lease: NamedLease, request: ReuseRequest, stage: 'be
   const addedSeconds = stage === 'before' && isShort ? Math.ceil((wantedMs - leftMs) / 1000) : 0
   const ttlSeconds = Math.max(lease.ttlSeconds, Math.min(lease.ttlSeconds + addedSeconds, mostSeconds))
   if (hardEnd({ ...lease, ttlSeconds }) - now < wantedMs / 2) return { kind: 'replace' }
-  return { kind: 'reuse', renewal: { ttlSeconds, idleSeconds: Math.max(lease.idleSeconds, request.idleSeconds) }, leftMs, isShort }
+  return { kind: 'reuse', renewal: { ttlSeconds, idleSeconds }, leftMs, isShort }
+}
+
+/** The options that cannot be changed, or only raised, once a box exists. Null: the request does not give it. */
+export interface CreateOnly {
+  slug: string | null
+  fleet: string | null
+  labels: Readonly<Record<string, string>>
+  idleSeconds: number | null
+  /** Of a box: what is left of it. */
+  ttlSeconds: number | null
+}
+
+/** What a request asks for that its reused box does not get. */
+export const unappliedOptions = (box: CreateOnly, asked: CreateOnly): string[] => {
+  const names = (['slug', 'fleet'] as const).filter((name) => asked[name] !== null && asked[name] !== box[name])
+  const labels = Object.keys(asked.labels).filter((key) => box.labels[key] !== asked.labels[key])
+  const isLonger = (timer: 'idleSeconds' | 'ttlSeconds'): boolean => (box[timer] ?? 0) > (asked[timer] ?? Infinity) + 1
+  return [
+    ...names.map((name) => `its ${name} is ${box[name] ?? 'unset'}, not ${asked[name]}`),
+    ...labels.map((key) => `it lacks the label ${key}=${asked.labels[key]}`),
+    ...(isLonger('idleSeconds') ? ['it keeps its longer idle timeout'] : []),
+    ...(isLonger('ttlSeconds') ? ['it keeps its longer TTL'] : []),
+  ]
 }

@@ -7,6 +7,8 @@ export interface Job {
   run: string | null
   /** Its rule sets `isolate: run`. */
   isolated: boolean
+  /** Its ref is the base branch, although it may work on a pull request. */
+  hasBaseRef?: true
 }
 
 /** @param created the lease's `job` column: null if no job created it, or an older version did */

@@ -2,7 +2,7 @@
 import type { Role } from '../wire/index.ts'
 import type { CiIssuer, DashboardIssuer, Issuer } from './issuers.ts'
 import type { Job } from './job.ts'
-import { platforms } from './platforms.ts'
+import { platforms, type Platform } from './platforms.ts'
 import type { Rule } from './rules.ts'
 
 export type Claims = Readonly<Record<string, unknown>>
@@ -70,7 +70,7 @@ const withoutSlash = (audience: string): string => audience.replace(/\/$/, '')
 
 /** A pull request gets an owner of its own, so that its code cannot enter or release the boxes of the repository's other jobs. */
 export const matchJob = (issuer: CiIssuer, claims: Claims): Match => {
-  const platform = platforms[issuer.type]
+  const platform: Platform = platforms[issuer.type]
   const audiences = valuesOf(claims['aud']).map(withoutSlash)
   const audienceMismatch = (rule: Rule): string | null => {
     const expected = rule.audience ?? issuer.audience
@@ -92,6 +92,7 @@ export const matchJob = (issuer: CiIssuer, claims: Claims): Match => {
     {
       context: JSON.stringify([issuer.name, id, ...['ref_type', 'ref', 'environment'].map((claim) => claims[claim] ?? null)]),
       run: printable(claims[platform.pipeline]),
+      ...(platform.baseRefEvents.includes(event) && { hasBaseRef: true }),
     },
   )
   const isForOthers = issuer.rules.length > 0 && issuer.rules.every((rule) => audienceMismatch(rule) !== null)

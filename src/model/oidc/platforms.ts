@@ -13,6 +13,8 @@ export interface Platform {
   event: string
   /** Events that may run the code of a pull request. They match only a rule that names them. */
   optInEvents: RegExp
+  /** Events that may work on a pull request, but whose token has the ref of the base or default branch. */
+  baseRefEvents: readonly string[]
 }
 
 export const platforms = {
@@ -26,6 +28,7 @@ export const platforms = {
     pipeline: 'run_id',
     event: 'event_name',
     optInEvents: /^pull_request/,
+    baseRefEvents: ['pull_request_target', 'issue_comment', 'workflow_run', 'check_run', 'check_suite', 'status', 'repository_dispatch'],
   },
   gitlab: {
     defaultIssuer: 'https://gitlab.com',
@@ -38,5 +41,6 @@ export const platforms = {
     event: 'pipeline_source',
     // A merge request can start a child pipeline, whose source is parent_pipeline.
     optInEvents: /^(?:merge_request_event|external_pull_request_event|parent_pipeline)$/,
+    baseRefEvents: [],
   },
 } satisfies Record<string, Platform>

@@ -26,6 +26,7 @@ import {
   readWith,
   text,
   type Read,
+  readDurationOrOff,
 } from './readers.ts'
 
 /** What the defaults depend on. */
@@ -161,6 +162,7 @@ export const definitions: { [Name in SettingName]: Definition<Settings[Name]['va
     read: readWhole(1, 86_400),
     fallback: () => defaultLeaseCheckSeconds,
   },
+  autoCleanup: { environment: 'LEASEHOLD_AUTO_CLEANUP', flag: null, read: readDurationOrOff, fallback: () => '1h' },
   synchronousFailover: { environment: 'LEASEHOLD_SYNCHRONOUS_FAILOVER', flag: null, read: readSwitch, fallback: () => false },
   fourEyes: { environment: 'LEASEHOLD_FOUR_EYES', flag: null, read: readSwitch, fallback: () => false },
   project: {

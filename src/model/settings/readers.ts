@@ -72,6 +72,11 @@ export const readSwitch = (value: string): Read<boolean> => {
   return on === null ? bad('must be on or off') : good(on)
 }
 
+export const readDurationOrOff = (value: string): Read<string> => {
+  if (switchOf(value) === false) return good('off')
+  return numberOf(value) === null && readSeconds(value).ok ? good(value) : bad('must be a duration such as 1h, or off')
+}
+
 export const readInterval = (value: string): Read<number> => {
   const read = readSeconds(value)
   if (!read.ok) return read

@@ -35,6 +35,8 @@ export const keyTrust: Record<SettingName, 'harmless' | 'approval'> = {
   oidc: 'approval',
   runners: 'approval',
   providerPackages: 'approval',
+  // A short duration would delete the files of other repositories' boxes early.
+  autoCleanup: 'approval',
   localBackend: 'harmless',
   projects: 'harmless',
   sweeps: 'harmless',

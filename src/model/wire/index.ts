@@ -2,6 +2,7 @@
  * The types of API responses and `--json` output. Times are ISO 8601 UTC with milliseconds. Absent, null and empty differ: a field that
  * does not apply yet is null, and only an optional field is ever omitted.
  */
+import type { Stopped } from '../lease/stopped.ts'
 import type { MachineSpec } from '../provision/machine.ts'
 import type { RemovalState } from '../removal/state.ts'
 import type { Money, Price } from './cost.ts'
@@ -129,6 +130,8 @@ export interface AccessAnswer {
   setupFolder?: string
   /** After a refresh. `unanswered`: the provider could not be asked, so the lease's `accessWarning` says nothing new about the box. */
   refresh?: 'answered' | 'unanswered'
+  /** With `ifStopped`, for a box that had stopped. */
+  stopped?: Stopped
 }
 
 export interface LeaseAnswer {

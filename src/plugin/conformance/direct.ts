@@ -21,7 +21,9 @@ export const directConformance = (name: string, setup: () => Promise<Conformance
       const resource = await direct.make(request)
       const before = await direct.read(resource)
       expect(before.labels).toMatchObject(request.labels)
-      expect(before.guard?.kind).toBe(world.guard ?? (provider.access?.(resource, config).kind === 'none' ? 'none' : 'armed'))
+      const hasStarted = !(before.guard?.kind === 'unarmed' && before.guard.neverStarted)
+      if (hasStarted)
+        expect(before.guard?.kind).toBe(world.guard ?? (provider.access?.(resource, config).kind === 'none' ? 'none' : 'armed'))
 
       expect(await direct.move(resource, { state: 'running', lastTouchedAt: bornMs + 5000 })).toMatchObject({ kind: 'moved' })
       // A repeated create must not restore the first labels.

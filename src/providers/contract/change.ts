@@ -94,8 +94,8 @@ export interface StartRequest extends Pick<CreateRequest, 'secretEnvironment' | 
 
 /** For boxes that keep their files when they stop. Each call throws if it fails. */
 export interface StoppedBoxes {
-  /** Called before each command, so it must be cheap. */
-  isRunning(resource: ResourceIdentity, config: Config, context: CallContext): Promise<boolean>
+  /** Called before each command, so it must be cheap. A `lost` box cannot be started again. */
+  state(resource: ResourceIdentity, config: Config, context: CallContext): Promise<'running' | 'stopped' | 'lost'>
   /** Where the files can be read without starting the box. */
   files(resource: ResourceIdentity, config: Config, context: CallContext): Promise<Access>
   /** `resumed`: the box was paused, and still has its processes. */

@@ -41,6 +41,7 @@ interface Made {
   networks: string[]
   volume: string | null
   container: string | null
+  warning?: string
 }
 
 interface Making {
@@ -118,8 +119,14 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
   const { platform } = making.config
   const query = platform === undefined ? { name } : { name, platform }
   try {
-    const { Id: id } = await api.post<{ Id: string }>('/containers/create', containerBody({ ...making, network }), step(), query)
+    const { Id: id, Warnings: warnings } = await api.post<{ Id: string; Warnings?: string[] | null }>(
+      '/containers/create',
+      containerBody({ ...making, network }),
+      step(),
+      query,
+    )
     made.container = id
+    if (warnings?.length) made.warning = `the Docker Engine warned: ${warnings.join(' ')}`
     return id
   } catch (error) {
     if (!isStatus(error, 409)) throw error
@@ -245,7 +252,9 @@ export const createBox = async (
     const box = await ownBox(making)
     if (box?.container?.Id !== container)
       return { kind: 'uncertain', message: 'the box was created but is not listed', resource: box ? resourceOf(box, scope) : null }
-    return { kind: 'created', resource: resourceOf(box, scope), ready: true }
+    const resource = resourceOf(box, scope)
+    if (making.made.warning) resource.facts['warning'] = making.made.warning
+    return { kind: 'created', resource, ready: true }
   } catch (error) {
     return takeBack(making, scope, error instanceof Error ? error : new Error(errorText(error)))
   }

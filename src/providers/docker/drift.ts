@@ -10,7 +10,7 @@ const mebibyte = 2 ** 20
 const shortId = (id: string): string => id.replace('sha256:', '').slice(0, 12)
 
 const compare = (setting: string, has: string | number, wanted: string | number, isLessIsolated = false): Drift[] =>
-  has === wanted ? [] : [{ text: `its ${setting} is ${has}, not ${wanted}`, isLessIsolated }]
+  has === wanted ? [] : [{ setting, text: `its ${setting} is ${has}, not ${wanted}`, isLessIsolated }]
 
 /** A box that lacks its container or network has none. */
 export const driftOf = async (

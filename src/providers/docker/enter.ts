@@ -1,6 +1,7 @@
 /** Runs a command in a container. The CLI connects to the Engine itself, so no byte of a command passes through the coordinator. */
 import { once } from 'node:events'
 import { filters } from '../../lib/docker/client.ts'
+import { isStatus } from '../../lib/docker/errors.ts'
 import { type Endpoint, markedCommands } from '../../lib/remote/marked.ts'
 import { useTerminal } from '../../lib/remote/relay.ts'
 import type { Commands, Open, TransportOptions } from '../../lib/remote/transport.ts'
@@ -56,4 +57,29 @@ export const commands = (access: Access, options: TransportOptions): Commands =>
   }
   const marked = markedCommands(endpoint, options)
   return { start: (spec) => marked.start(spec) }
+}
+
+/** Streams a path of a container, which need not run, as a tar archive. Does nothing if the path does not exist. */
+export const readArchive = async (
+  access: Access,
+  path: string,
+  signal: AbortSignal,
+  read: (archive: AsyncIterable<Uint8Array>, isFolder: boolean) => Promise<void>,
+): Promise<void> => {
+  const container = containerOf(access)
+  const client = clientOf(container)
+  try {
+    const answer = await client.stream({ method: 'GET', path: `/containers/${container.container}/archive`, query: { path }, signal })
+    const { mode } = JSON.parse(Buffer.from(String(answer.headers['x-docker-container-path-stat']), 'base64').toString()) as {
+      mode: number
+    }
+    // The highest bit of Go's file mode marks a folder.
+    await read(answer, mode >= 2 ** 31).finally(() => answer.destroy())
+  } catch (error) {
+    if (!isStatus(error, 404)) throw error
+    // A missing container is not a missing file.
+    await client.call({ method: 'GET', path: `/containers/${container.container}/json`, signal })
+  } finally {
+    client.close()
+  }
 }

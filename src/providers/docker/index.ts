@@ -239,8 +239,10 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       },
     },
     stopped: {
-      async isRunning({ facts: { container } }, given, { signal }) {
-        return container !== undefined && (await open(given).api.container(container, signal))?.State.Status === 'running'
+      async state({ facts: { container } }, given, { signal }) {
+        const found = container === undefined ? null : await open(given).api.container(container, signal)
+        if (found === null) return 'lost'
+        return found.State.Status === 'running' ? 'running' : 'stopped'
       },
       async files(resource, given, { signal }) {
         const { api, config } = open(given)

@@ -185,7 +185,10 @@ export const createProcessProvider = ({ dataFolder, installation, environment }:
     },
     manualRemoval: (resource) => manualRemoval(dataFolder, resource),
     access: (resource) => access(dataFolder, resource),
-    stopped: { isRunning, files: (resource) => Promise.resolve(access(dataFolder, resource)) },
+    stopped: {
+      state: async (resource) => ((await isRunning(resource)) ? 'running' : 'lost'),
+      files: (resource) => Promise.resolve(access(dataFolder, resource)),
+    },
     async refreshAccess(resource) {
       const runs = await isRunning(resource)
       return {

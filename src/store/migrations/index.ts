@@ -42,6 +42,7 @@ import { ownerNames } from './0037-owner-names.ts'
 import { charts } from './0038-charts.ts'
 import { reuse } from './0039-reuse.ts'
 import { approvalWaits } from './0040-approval-waits.ts'
+import { madeFrom } from './0041-made-from.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -85,4 +86,5 @@ export const migrations: readonly Migration[] = [
   charts,
   reuse,
   approvalWaits,
+  madeFrom,
 ]

@@ -200,6 +200,8 @@ export interface LeasesTable extends Due {
   reuse: string | null
   /** Null once the name has moved to another lease. */
   reuse_key: string | null
+  /** Of a lease with a reuse name: JSON, the `settingDigests` of its backend at its creation. */
+  made_from: string | null
   provider: string
   backend: string
   instance_id: InstanceId

@@ -25,6 +25,8 @@ export interface DockerEngine {
 }
 export interface RunningEngine extends DockerEngine {
   stop(): Promise<void>
+  /** Stops every container. With its own network, only `host` works afterwards. */
+  restart(): Promise<void>
 }
 
 const run = promisify(execFile)
@@ -223,12 +225,14 @@ export const startDocker = async (
     const ownNetwork = 'ip link set lo up; echo nameserver 127.0.0.1 > resolv.conf; mount --bind resolv.conf /etc/resolv.conf; exec "$@"'
     const apart = networking === 'own' ? ['unshare', '--net', '--mount', 'sh', '-ec', ownNetwork, 'sh'] : []
     const [program, ...rest] = [...tied, ...apart, engines[engine], ...args]
+let version = ''
+const boot = async () => {
+version = ''
     const daemon = spawn(program as string, rest, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, PATH: path() } })
     child = daemon
     for (const stream of [daemon.stdout, daemon.stderr])
       stream.on('data', (chunk: Buffer) => (log = (log + chunk.toString()).slice(-8_000)))
     daemon.on('error', (error) => (log += error.message))
-    let version = ''
     for (const end = Date.now() + startDeadlineMs; version === ''; await sleep(50)) {
       if (ended(daemon)) throw new Error(`dockerd ended at its start:\n${log}`)
       if (Date.now() > end) throw new Error(`dockerd did not answer within ${startDeadlineMs} ms:\n${log}`)
@@ -236,8 +240,10 @@ export const startDocker = async (
         await run('docker', ['--host', host, 'version', '--format', '{{.Server.Version}}']).catch(() => ({ stdout: '' }))
       ).stdout.trim()
     }
+}
+await boot()
     await makeImage(join(folder, 'image'), host)
-    const network = `/proc/${daemon.pid}/ns/net`
+    const network = `/proc/${child.pid}/ns/net`
     const forwarder = networking === 'own' ? forwardInto(network, port) : null
     return {
       host,
@@ -246,9 +252,10 @@ export const startDocker = async (
       tls: { ca, cert: `${client}.pem`, key: `${client}.key` },
       image: imageName,
       version,
+restart: () => stopDaemon(child).then(boot),
       stop: async () => {
         forwarder?.close()
-        await stopDaemon(daemon)
+        await stopDaemon(child)
         await removeFolder(folder)
       },
     }

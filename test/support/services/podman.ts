@@ -24,10 +24,13 @@ export const startPodman = async () => {
   const host = `unix://${folder}/sock`
   writeFileSync(join(folder, 'containers.conf'), settings)
   const script = `ip link set lo up
-    for place in /run /dev/shm /var/lib /etc/containers/networks; do mkdir -p $place; mount -t tmpfs tmpfs $place; done
+    for place in /run /dev/shm /var/lib; do mount -t tmpfs tmpfs $place; done
+    mkdir -p networks /etc/containers/networks; mount --bind networks /etc/containers/networks
     podman --root "$PWD/data" system service --time 0 ${host} & wait`
   const apart = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child']
   const env = { PATH: `${process.env.PATH}:/usr/sbin`, HOME: folder, CONTAINERS_CONF: join(folder, 'containers.conf') }
+  const boot = async () => {
+rmSync(join(folder, 'sock'), { force: true })
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...apart, 'sh', '-ec', script], {
     cwd: folder,
     env,
@@ -36,11 +39,22 @@ export const startPodman = async () => {
   const [closed, log] = [once(child, 'close'), child.stderr.toArray()]
   await until(() => child.exitCode !== null || existsSync(join(folder, 'sock')), 'Podman listens')
   if (child.exitCode !== null) throw new Error(`Podman ended at its start:\n${(await log).join('')}`)
-  await makeImage(join(folder, 'image'), host)
-  const stop = async () => {
-    child.kill('SIGKILL')
-    await closed
+const halt = async () => {
+child.kill('SIGKILL')
+await closed
+}
+return { halt, network: `/proc/${child.pid}/ns/net` }
+}
+let running = await boot()
+await makeImage(join(folder, 'image'), host)
+/** Like a reboot, it empties `/run`. */
+const restart = async () => {
+await running.halt()
+running = await boot()
+}
+const stop = async () => {
+await running.halt()
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
   }
-  return { host, image: imageName, network: `/proc/${child.pid}/ns/net`, stop }
+  return { host, image: imageName, network: running.network, restart, stop }
 }

@@ -1,0 +1,83 @@
+/**
+ * Copies out of a box that runs nothing. The wanted part of a container is mirrored in a temporary folder, where the usual copy reads it
+ * through a local shell. A process box has this machine's files.
+ */
+import { spawn } from 'node:child_process'
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join, posix } from 'node:path'
+import type { ReadEntry } from 'tar'
+import { messageOf } from '../client/errors.ts'
+import type { Access } from '../model/wire/index.ts'
+import type { BoxContext } from './context.ts'
+import { BoxError, invalidInput } from './errors.ts'
+import { channelOf } from './local-command.ts'
+import type { Shell } from './script.ts'
+import { type Copied, type Copy, copyOut } from './transfer/copy.ts'
+
+export interface StoppedCopy extends Pick<BoxContext, 'environment' | 'folder'>, Omit<Copy, 'box' | 'sharesFiles'> {
+  access: Access
+  signal: AbortSignal
+}
+
+const localShell = ({ environment, signal }: StoppedCopy, cwd: string): Shell => ({
+  open: ([program = '', ...words]) => Promise.resolve(channelOf(spawn(program, words, { cwd, env: environment }))),
+  folder: null,
+  isLocal: true,
+  signal,
+})
+
+const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(posix.join(folder, '/'))
+
+/** Fetches `top` and what its links lead to. Links are created last and point into the mirror, so none reaches this machine's files. */
+const mirror = async ({ access, signal }: StoppedCopy, root: string, top: string, workFolder: string): Promise<void> => {
+  const [{ readArchive }, { extract }] = await Promise.all([import('../providers/docker/enter.ts'), import('tar')])
+  const links = new Map<string, string>()
+  const fetched: string[] = []
+  const queue = [{ path: top, isRequested: true }]
+  for (const { path, isRequested } of queue) {
+    if (fetched.some((one) => isWithin(path, one))) continue
+    const filter = (name: string, entry: ReadEntry): boolean => {
+      const own = posix.join(posix.dirname(path), name)
+      entry.mode = ((entry.mode ?? 0) & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
+      if (entry.type !== 'SymbolicLink') return ['File', 'Link', 'Directory'].includes(entry.type)
+      const target = posix.resolve(posix.dirname(own), entry.linkpath ?? '')
+      links.set(own, target)
+      queue.push({ path: target, isRequested: isRequested && own === path })
+      return false
+    }
+    await readArchive(access, path, signal, async (input, isFolder) => {
+      mkdirSync(join(root, isFolder ? path : posix.dirname(path)), { recursive: true })
+      // The copy does not follow such a link.
+      if (isFolder && !isRequested && !isWithin(path, workFolder)) return
+      fetched.push(path)
+      await extract({ input, cwd: join(root, posix.dirname(path)), filter, strict: true, preserveOwner: false })
+    })
+  }
+  for (const [path, target] of links) {
+    const link = join(root, path)
+    if (existsSync(dirname(link)) && !lstatSync(link, { throwIfNoEntry: false })) symlinkSync(join(root, target), link)
+  }
+}
+
+/** As `copyOut`. */
+export const copyOutOfStopped = async (copy: StoppedCopy, source: string, destination: string): Promise<Copied> => {
+  const { access } = copy
+  if (access.kind !== 'docker') return copyOut({ ...copy, box: localShell(copy, copy.folder), sharesFiles: true }, source, destination)
+  if (/^~(\/|$)/.test(source)) throw invalidInput('a stopped box cannot expand ~; write the absolute path')
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'leasehold-copy-')))
+  const asInBox = (text: string): string => text.replaceAll(root, '')
+  try {
+    const path = posix.resolve(access.folder, source)
+    const beforePattern = path.replace(/\/[^/]*[*?[].*/s, '') || '/'
+    mkdirSync(join(root, access.folder), { recursive: true })
+    await mirror(copy, root, beforePattern, access.folder)
+    const contents = ['', '.', '..'].includes(posix.basename(source)) ? '/.' : ''
+    const copied = await copyOut({ ...copy, box: localShell(copy, root), sharesFiles: false }, `${root}${path}${contents}`, destination)
+    return { ...copied, warnings: copied.warnings.map(asInBox) }
+  } catch (error) {
+    throw new BoxError('transfer_failed', asInBox(messageOf(error)))
+  } finally {
+    rmSync(root, { recursive: true, force: true })
+  }
+}

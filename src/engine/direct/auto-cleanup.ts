@@ -1,0 +1,102 @@
+/** Finds the work of automatic cleanup in the claims and the database, and postpones it. `cleanup.ts` does the work. */
+import { cleanupDueAt, notesOf, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { type Claim, isReady } from '../../model/direct/claim-file.ts'
+import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import { surelyReached } from '../../model/direct/time.ts'
+import { isLive } from '../../model/lease/index.ts'
+import { ClaimLockTimeout } from '../../store/claim-lock.ts'
+import type { LockedClaim } from '../../store/claims.ts'
+import type { LeaseRow } from '../../store/leases.ts'
+import { projectFor } from '../actor.ts'
+import { leaseFacts } from '../facts.ts'
+import type { CreateInput } from '../leases/request.ts'
+import { chooseBackend } from '../provision/choose-backend.ts'
+import { deletionBlock, loadRecord } from './record.ts'
+import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
+
+export const dueAtOf = (claim: Claim, lease: LeaseRow, instanceState: string, graceMs: number): number | null => {
+  const facts = leaseFacts(lease)
+  const isBeingDeleted = facts.releaseDeletes !== false && (instanceState === 'terminating' || !isLive(lease.state))
+  return cleanupDueAt({ claim, expiresAt: facts.expiresAt, isKept: isKeptOnRecord(facts), isBeingDeleted }, graceMs)
+}
+
+interface Overdue {
+  lease: LeaseRow
+  claim: Claim
+  isAutomatic: boolean
+}
+
+/** @param graceMs of automatic cleanup; null if that is off */
+const overdueLeases = async (runtime: DirectRuntime, graceMs: number | null): Promise<Overdue[]> => {
+  const now = surelyReached(await timeOf(runtime))
+  const leases = await runtime.context.store.read(({ db }) =>
+    db
+      .selectFrom('leases')
+      .innerJoin('instances', 'instances.id', 'leases.instance_id')
+      .selectAll('leases')
+      .select('instances.state as instanceState')
+      .where('instances.state', '<>', 'terminated')
+      .execute(),
+  )
+  return leases.flatMap((lease) => {
+    const read = runtime.claims.read(lease.id)
+    if (read.kind !== 'claim') return []
+    const isAutomatic = graceMs !== null && notesOf(read.claim).autoCleanup !== undefined
+    const dueAt = dueAtOf(read.claim, lease, lease.instanceState, isAutomatic ? graceMs : 0)
+    return dueAt !== null && dueAt <= now ? [{ lease, claim: read.claim, isAutomatic }] : []
+  })
+}
+
+const isBlocked = async (runtime: DirectRuntime, leaseID: string): Promise<boolean> =>
+  (await deletionBlock(runtime, await loadRecord(runtime, leaseID))) !== null
+
+/** How many expired boxes wait for the user's `cleanup`. @param cleaned a backend that is being cleaned automatically */
+export const countExpired = async (runtime: DirectRuntime, graceMs: number | null, cleaned?: string): Promise<number> => {
+  let count = 0
+  for (const { lease, claim, isAutomatic } of await overdueLeases(runtime, graceMs)) {
+    if (lease.state !== 'active' || !isReady(claim) || (isAutomatic && lease.backend === cleaned)) continue
+    if (!(await isBlocked(runtime, lease.id))) count += 1
+  }
+  return count
+}
+
+/** The leases on the request's backend that are due. They are marked, so that other commands leave them to this one. */
+export const takeDue = async (runtime: DirectRuntime, request: CreateInput, graceMs: number): Promise<string[]> => {
+  const { context, actor, claims } = runtime
+  const overdue = (await overdueLeases(runtime, graceMs)).filter(({ isAutomatic }) => isAutomatic)
+  if (overdue.length === 0) return []
+  const { backend } = await chooseBackend(context, actor, projectFor(actor, request.project), request)
+  const now = await context.store.now()
+  const taken: string[] = []
+  const take = async (file: LockedClaim, { claim }: Overdue): Promise<void> => {
+    const read = file.read()
+    if (read.kind !== 'claim' || read.claim.revision !== claim.revision) return
+    if ((await file.isInUse()) || (await isBlocked(runtime, file.leaseID))) return
+    file.write(claim, withNotes(claim, { triedAt: String(now) }))
+    taken.push(file.leaseID)
+  }
+  for (const one of overdue.filter(({ lease, claim }) => lease.backend === backend.name && !wasJustTried(claim, graceMs, now)))
+    await claims
+      .locked(one.lease.id, (file) => take(file, one), 0)
+      .catch((error: unknown) => {
+        if (!(error instanceof ClaimLockTimeout)) throw error
+      })
+  return taken
+}
+
+/** @returns when automatic cleanup may now delete the box, in ms; null if it never does */
+export const spare = (
+  runtime: DirectRuntime,
+  leaseID: string,
+  note: 'replacedAt' | 'unsavedAt',
+  graceMs: number | null,
+): Promise<number | null> =>
+  withClaim(runtime, leaseID, async (file) => {
+    const read = file.read()
+    if (read.kind !== 'claim' || notesOf(read.claim).autoCleanup === undefined) return null
+    const now = await runtime.context.store.now()
+    const claim = file.write(read.claim, withNotes(read.claim, { [note]: String(now) }))
+    const { lease, instance } = await loadRecord(runtime, leaseID)
+    const dueAt = graceMs === null ? null : dueAtOf(claim, lease, instance.state, graceMs)
+    return dueAt === null ? null : Math.max(dueAt, now)
+  })

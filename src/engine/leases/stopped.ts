@@ -1,0 +1,119 @@
+/** Starts a stopped box again, or opens its files for reading. Both modes use it. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
+import { withholdsToken } from '../../model/labels/index.ts'
+import { hardEnd, isExpired } from '../../model/lease/clocks.ts'
+import { decideHeartbeat } from '../../model/lease/index.ts'
+import { type Stopped, whyNotRestarted } from '../../model/lease/stopped.ts'
+import { setupOf } from '../../model/provision/setup.ts'
+import type { AccessAnswer } from '../../model/wire/index.ts'
+import type { CallContext, Config, Provider, ResourceIdentity, StartRequest } from '../../providers/contract.ts'
+import { type AttemptRow, identityOf } from '../../store/attempts.ts'
+import type { InstanceRow } from '../../store/instances.ts'
+import type { LeaseRow } from '../../store/leases.ts'
+import { removalsOfLeases } from '../../store/removals.ts'
+import type { Actor } from '../actor.ts'
+import { type EngineContext, isSkipped, providerOf } from '../context.ts'
+import { leaseFacts } from '../facts.ts'
+import { leaseToken } from '../identity/lease-token.ts'
+import { holdBackstopSeconds, isOnHold } from '../keeping/deadline.ts'
+import { refreshAccess } from './access.ts'
+import { accessTo, boxOfHolder } from './find.ts'
+
+export interface LeasedBox {
+  lease: LeaseRow
+  instance: InstanceRow
+  attempt: AttemptRow
+  config: Config
+}
+
+/** Undefined if there is no box yet, or this replica cannot reach it. */
+export const callOnBox = async <T>(
+  context: EngineContext,
+  { lease, attempt }: LeasedBox,
+  call: (provider: Provider, identity: ResourceIdentity, context: CallContext) => Promise<T> | undefined,
+): Promise<T | undefined> => {
+  const [provider, identity] = [providerOf(context, lease.provider), identityOf(attempt)]
+  if (identity === null || attempt.outcome !== 'bound' || lease.state === 'provisioning' || isSkipped(context, lease)) return undefined
+  const work = (signal: AbortSignal): Promise<T | undefined> => Promise.resolve(call(provider, identity, { signal }))
+  return withDeadline(`reaching ${identity.nativeId}`, provider.callDeadlineSeconds * 1000, new AbortController().signal, work)
+}
+
+/** Null unless the box is known to have stopped. `why` it cannot be started again; null if it can. */
+export const readStopped = async (context: EngineContext, box: LeasedBox): Promise<{ why: string | null } | null> => {
+  const state = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.state(identity, box.config, call)).catch(() => null)
+  if (!state || state === 'running') return null
+  if (!providerOf(context, box.lease.provider).stopped?.start) return { why: 'it is no longer running' }
+  const now = await context.store.now()
+  return { why: whyNotRestarted({ state, isOnHold: await context.store.read((session) => isOnHold(session, box, now)) }) }
+}
+
+/** The caller has checked that the box is kept or has not expired. @param why from `readStopped` */
+export const startBox = async (
+  context: EngineContext,
+  box: LeasedBox,
+  why: string | null,
+  request: StartRequest,
+): Promise<Stopped | null> => {
+  if (why !== null) return { outcome: 'dead', why }
+  const { instance, config } = box
+  const whole = { ...request, ...(instance.setup !== null && { setup: setupOf(instance.setup, instance.ref) }) }
+  try {
+    const outcome = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.start?.(identity, whole, config, call))
+    await refreshAccess(context, box.lease, box.attempt)
+    return outcome ? { outcome } : null
+  } catch (error) {
+    return { outcome: 'dead', why: `it is no longer running, and did not start again: ${errorText(error)}` }
+  }
+}
+
+export const isRenewable = ({ lease, instance }: LeasedBox, now: number): boolean =>
+  decideHeartbeat(leaseFacts(lease), instance.state === 'terminating', now).kind === 'accepted'
+
+/** Null if the box runs, or its lease has ended. */
+export const restartAtCoordinator = async (context: EngineContext, box: LeasedBox): Promise<Stopped | null> => {
+  const { lease, instance } = box
+  const isRetained = lease.release_deletes === 0
+  if (instance.state !== 'busy' || !(isRetained || isRenewable(box, await context.store.now()))) return null
+  const stopped = await readStopped(context, box)
+  if (stopped === null) return null
+  const hasToken = instance.fleet === null && !withholdsToken(lease.labels)
+  return startBox(context, box, stopped.why, {
+    secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
+    ...(isRetained && { lifetimeSeconds: holdBackstopSeconds(providerOf(context, lease.provider)) }),
+  })
+}
+
+/** Null if the box can be entered, or its deletion has begun. */
+const filesOf = async (context: EngineContext, box: LeasedBox, now: number): Promise<AccessAnswer | null> => {
+  const { lease, attempt, config } = box
+  const removals = await context.store.read((session) => removalsOfLeases(session, [lease.id]))
+  if (removals.some((row) => row.attempt_id === attempt.id && row.started_at !== null)) return null
+  // Entering this box would send the heartbeat that deletes it.
+  const isPastTtl = context.direct && lease.keep === 0 && isExpired(hardEnd(leaseFacts(lease)), now)
+  if (!isPastTtl && (await readStopped(context, box)) === null) return null
+  try {
+    const access = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.files(identity, config, call))
+    return access ? { access, stopped: { outcome: 'readable' } } : null
+  } catch (error) {
+    const why = errorText(error)
+    return { access: { kind: 'none', why }, stopped: { outcome: 'dead', why } }
+  }
+}
+
+/** Like `accessTo`, but also for a box that has stopped. */
+export const accessIfStopped = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  ifStopped: 'start' | 'read',
+  restart = (box: LeasedBox): Promise<Stopped | null> => restartAtCoordinator(context, box),
+): Promise<AccessAnswer> => {
+  const now = await context.store.now()
+  const { lease, instance, attempt, config } = await boxOfHolder(context, actor, key, now)
+  if (!instance || !attempt) return accessTo(context, actor, lease.id)
+  const box = { lease, instance, attempt, config }
+  if (ifStopped === 'read') return (await filesOf(context, box, now)) ?? accessTo(context, actor, lease.id)
+  const stopped = await restart(box)
+  return { ...(await accessTo(context, actor, lease.id)), ...(stopped && { stopped }) }
+}

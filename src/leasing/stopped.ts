@@ -1,0 +1,55 @@
+/** A box that has stopped: a new command starts it again, and a copy reads it as it is. */
+import { BoxError } from '../box/errors.ts'
+import { keepsFiles } from '../box/lease/get.ts'
+import { ApiError } from '../client/errors.ts'
+import { beat } from '../client/heartbeat.ts'
+import { type CallOptions, patiently } from '../client/index.ts'
+import { leasePath } from '../client/leases.ts'
+import { copyAdvice } from '../model/lease/stopped.ts'
+import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
+import { type Holder, markInUse } from './holder.ts'
+import { keepRenewing } from './renew.ts'
+
+/** An older coordinator refuses the query. The caller's next request reports any other refusal. */
+const askAccess = ({ client }: Holder, { id }: LeaseView, options: CallOptions): Promise<AccessAnswer | null> =>
+  client.get<AccessAnswer>(`${leasePath(id)}/access`, { ...patiently, deadlineMs: 60_000, ...options }).catch((error: unknown) => {
+    if (error instanceof ApiError) return null
+    throw error
+  })
+
+/** @throws BoxError box_dead if it stays stopped */
+export const startIfStopped = async (
+  holder: Holder,
+  lease: LeaseView,
+  options: { claim?: 'use' | 'reclaim'; signal: AbortSignal },
+): Promise<void> => {
+  if (lease.provider !== 'docker') return
+  const query = { ifStopped: 'start', intent: holder.direct && options.claim }
+  const stopped = (await askAccess(holder, lease, { query, signal: options.signal }))?.stopped
+  if (stopped?.outcome === 'dead')
+    throw new BoxError(
+      'box_dead',
+      `cannot enter the box of lease ${lease.id} (${lease.slug}): ${stopped.why}. ${copyAdvice(lease.id)}`,
+      stopped,
+    )
+  if (stopped && stopped.outcome !== 'readable') holder.notify({ code: 'box_restarted', lease, outcome: stopped.outcome })
+}
+
+/** The box counts as in use meanwhile. @returns false, without calling `read`, unless the box has stopped and still has its files */
+export const readIfStopped = async (holder: Holder, lease: LeaseView, read: (access: Access) => Promise<void>): Promise<boolean> => {
+  if (!keepsFiles(lease)) return false
+  const cleanups = [await markInUse(holder, lease.id, 'run')]
+  try {
+    const answer = await askAccess(holder, lease, { query: { ifStopped: 'read' } })
+    if (!answer?.stopped) return false
+    if (answer.stopped.outcome === 'dead')
+      throw new BoxError('transfer_failed', `cannot read the box of lease ${lease.id}: ${answer.stopped.why}`)
+    // A coordinator does not see the lock. A lease that it no longer renews has a box only because something keeps it.
+    const renewed = holder.direct ? null : await beat(holder.client, lease.id, {}, patiently).catch(() => null)
+    if (renewed) cleanups.push(keepRenewing(holder, renewed, () => {}).stop)
+    await read(answer.access)
+    return true
+  } finally {
+    for (const cleanup of cleanups) cleanup()
+  }
+}

@@ -1,0 +1,9 @@
+import type { Migration } from './migration.ts'
+
+/** The backend's settings when a named box was created, so that a reuse notices changes. */
+export const madeFrom: Migration = {
+  number: 41,
+  name: 'made-from',
+  mark: 'expand',
+  statements: ['alter table leases add column made_from text'],
+}

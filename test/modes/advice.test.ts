@@ -1,0 +1,54 @@
+/** Runs each command that a message suggests, where and when it was printed. */
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
+import { modes, openComputer, slow } from './world.ts'
+
+const make = 'run --reuse dev --slug one -- echo 1 > result'
+const hold = 'hold add one --reason evidence'
+const reboot = (computer) => computer.reboot()
+const expire = (computer) => computer.pass(40)
+const removeRepository = ({ root }) => rmSync(join(root, 'a'), { recursive: true })
+
+/** The situation, its steps, the command that gives the advice, the commands that it suggests, and the repository. */
+const situations = [
+  ['a new lease', [], 'warmup', 'run stop'],
+  ['a kept run', [], 'run --keep -- true', 'run stop'],
+  ['a detached run', [], 'run --detach -- true', 'logs stop'],
+  ['a failed download', [], 'run --download missing -- echo 1 > result', 'ssh cp stop'],
+  ['a timeout after the TTL', [make], 'run --id one --timeout 5h -- true', 'extend stop'],
+  ['an extension', [make], 'extend one --by 1h', 'heartbeat'],
+  ['no detached command', [make], 'logs one', 'run'],
+  ["another repository's box", [make], 'run --reuse dev -- true', 'run', 'b'],
+  ['a removed repository', [make, removeRepository], 'stop --reuse dev', 'stop', 'b'],
+  ['a less isolated box', [make, 'backend update boxes --set root=readonly'], make, 'stop'],
+  ['a retained box after a reboot', [make, reboot, 'stop one --retain'], 'run --id one -- true', 'ssh'],
+  ['a held box after a reboot', [make, hold, reboot], 'ssh one -- true', 'cp'],
+  ['a name that has moved on', [make, hold, reboot], 'warmup --reuse dev --json', 'cp'],
+  ['a late heartbeat', [make, hold, expire], 'heartbeat one', { direct: 'cp', coordinator: 'stop' }],
+  ['an expired lease', [make, (computer) => computer.pass(120)], 'list', { direct: 'cleanup', coordinator: '' }],
+  ['a deleted box', [make, 'stop one'], 'status one', 'status'],
+]
+
+withDocker('advice', () => {
+  describe.each(modes)('%s', slow, (mode) =>
+    it.each(situations.map((row) => [row[0], row]))('works for %s', async (_, [, steps, line, suggested, from]) => {
+      const computer = await openComputer(mode, await dockerEngine())
+      for (const step of steps) await (typeof step === 'string' ? computer.ok(step) : step(computer))
+      expect(await computer.follow(await computer.cli(line, from), from, 'one')).toBe(suggested[mode] ?? suggested)
+    }),
+  )
+
+  it('stays in direct mode if a coordinator is configured', slow, async () => {
+    const { addBackend, ok, cli, follow } = await openComputer('coordinator', await dockerEngine())
+    await addBackend(' --direct')
+    await ok('warmup --direct --slug one')
+    await ok(`${hold} --direct`)
+    const blocked = await cli('stop one --direct')
+    await ok('hold remove one --direct')
+    expect(await follow(blocked)).toBe('cleanup receipt')
+    await ok('warmup --direct --slug two')
+    expect(await follow(await cli('stop two --direct', 'b'), 'b')).toBe('stop')
+  })
+})

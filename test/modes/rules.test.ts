@@ -1,0 +1,94 @@
+/** The rules that hold with a coordinator and without. */
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { attachBox } from '../../src/library/index.ts'
+import { dockerEngine, withEachEngine } from '../support/services/docker-suite.ts'
+import { modes, openComputer, slow } from './world.ts'
+
+withEachEngine('both modes', () =>
+  describe.each(modes)('%s', slow, (mode) => {
+    const open = async () => openComputer(mode, await dockerEngine())
+
+    it('leaves a box that is in use, claimed elsewhere, or joined by a foreign container', async () => {
+      const { begin, cli, ok, boxes, json, docker } = await open()
+      const [maker, guest] = [await begin('--slug shared'), await begin('--id shared')]
+      expect(await maker.end()).toMatchObject({ status: 0, err: expect.stringContaining('another run is still using') })
+      expect((await guest.end()).status).toBe(0)
+
+      const busy = await begin('--reuse dev --slug named')
+      expect(await cli('stop --reuse dev')).toMatchObject({ status: 2, err: expect.stringContaining('still using') })
+      await busy.end()
+      const before = await json('status dev')
+      for (const line of ['run --reuse dev --keep -- true', 'stop --reuse dev']) expect((await cli(line, 'b')).status).toBe(2)
+      expect((await cli('stop dev')).status).toBe(4)
+      expect(await json('status dev')).toEqual(before)
+      await ok('stop --reuse dev --reclaim', 'b')
+
+      const shared = `container:${(await json('status shared')).cloudID}`
+      const sharing = mode === 'direct' ? ['--network', shared] : ['--network', 'none', '--pid', shared]
+      const foreign = await docker('create', ...sharing, (await dockerEngine()).image, 'true')
+      expect((await cli('stop shared')).status).toBe(7)
+      expect(await boxes()).toEqual({ shared: 'running' })
+      await docker('rm', foreign)
+      await ok('stop shared')
+      expect(await boxes()).toEqual({})
+    })
+
+    it('reads a stopped box as it is, and starts it for a new command unless it is held', async () => {
+      const { root, cli, ok, boxes, json, docker, reboot, read, environment } = await open()
+      writeFileSync(join(root, 'secret'), 'of the host')
+      await ok('run --reuse dev --slug one -- mkdir out; echo 1 > out/a.log')
+      const { id, cloudID } = await json('status dev')
+      await docker('cp', '--follow-link', '/bin/ln', `${cloudID}:/bin/ln`)
+      await ok(`ssh dev -- ln -s ${root}/secret out/host; ln -s /etc/notes out/notes; ln -s out linked`)
+      await reboot()
+      await ok('cp dev:linked whole')
+      await ok('cp dev:/work/out/*.log logs')
+      expect(['whole', 'logs'].map((name) => readdirSync(join(root, 'a', name)))).toEqual([['a.log', 'notes'], ['a.log']])
+      expect(readFileSync(join(root, 'a/whole/notes'), 'utf8')).toBe('of the image\n')
+      expect(await cli('cp dev:nothing .')).toMatchObject({ status: 1, err: expect.stringContaining('No such file') })
+      await ok('hold add dev --reason evidence')
+      expect(await cli('ssh dev -- true')).toMatchObject({ status: 125, err: expect.stringContaining('hold') })
+      expect([await read('dev', 'out/a.log'), await boxes()]).toEqual(['1\n', { one: 'stopped' }])
+      await ok('hold remove dev')
+      expect(await ok('run --reuse dev -- cat out/a.log')).toMatchObject({ out: '1\n', err: expect.stringContaining('processes are gone') })
+
+      await reboot()
+      const warnings = []
+      const box = await attachBox(id, { environment, onWarning: (text) => warnings.push(text) })
+      expect(warnings).toEqual([expect.stringContaining('processes are gone')])
+      await reboot()
+      await expect(box.exec(['true'])).rejects.toMatchObject({ code: 'box_dead' })
+      await box.detach()
+
+      await docker('rm', cloudID)
+      expect((await ok('warmup --reuse dev --slug two')).err).toContain(`The earlier one, ${id}, was not reused`)
+      expect(await read(id, 'out/a.log')).toBe('1\n')
+      await ok(`stop ${id}`)
+      expect(await boxes()).toEqual({ two: 'running' })
+    })
+
+    it('applies or reports each option of a reuse, and compares what the box was made from', async () => {
+      const { cli, ok, json, docker } = await open()
+      const image = `leasehold-moving:${process.pid}`
+      await docker('tag', (await dockerEngine()).image, image)
+      onTestFinished(() => docker('rmi', '--force', image))
+      await ok(`backend update boxes --set image=${image}`)
+      const { id, cloudID } = await json('warmup --reuse dev')
+      expect((await ok('warmup --reuse dev --keep --json')).err).toBe('')
+      expect(await json('status dev')).toMatchObject({ id, keep: true })
+      await docker('commit', '--pause=false', cloudID, image)
+      await docker('pause', cloudID)
+      const { err } = await ok('warmup --reuse dev --slug other --label a=b --idle 1m')
+      expect(err).toMatch(/resumed\n.*its image is \w{12}, not the current .*its slug .*a=b.*longer idle timeout/)
+      await ok('backend update boxes --set network=internal')
+      expect(await cli('run --reuse dev -- true')).toMatchObject({ status: 125, err: expect.stringContaining('is own, not internal') })
+      await docker('network', 'create', id)
+      await docker('network', 'connect', id, cloudID)
+      await ok('ssh dev -- true')
+      await ok('stop --reuse dev')
+      await docker('network', 'rm', id)
+    })
+  }),
+)

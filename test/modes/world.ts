@@ -1,0 +1,139 @@
+/** One computer with two repositories and a real Engine, with or without a coordinator. Only its time is simulated. */
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import { PassThrough, Readable } from 'node:stream'
+import { promisify } from 'node:util'
+import { expect, onTestFinished } from 'vitest'
+import { runCli } from '../../src/cli/main.ts'
+import { currentLabels } from '../../src/model/direct/guard-files.ts'
+import { decideDirect } from '../../src/model/direct/table.ts'
+import { openClaims } from '../../src/store/claims.ts'
+import { executable, freePort, startCoordinator } from '../support/coordinator.ts'
+import { patience, until } from '../support/until.ts'
+
+export const modes = ['direct', 'coordinator']
+export const slow = { timeout: 120_000 * patience }
+
+/** `$1`: seconds to add to the guard's clock. Prints the labels. */
+const skipTime = `cd /.leasehold-guard; { read -r word boot offset; echo $word $boot $((offset + $1)); cat; } < labels > later
+  cat later; mv later labels`
+
+export const openComputer = async (mode, { host, image }) => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-modes-')))
+  for (const name of ['a', 'b']) mkdirSync(join(root, name, '.git'), { recursive: true })
+  const environment = { PATH: process.env.PATH, HOME: root, LEASEHOLD_DATA: root }
+  const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort() })
+  const docker = async (...words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
+  const sql = (text) => {
+    const database = new DatabaseSync(join(root, coordinator ? '' : 'direct', 'leasehold.db'), { timeout: 10_000 })
+    try {
+      return database.prepare(text).all()
+    } finally {
+      database.close()
+    }
+  }
+
+  /** What follows ` -- ` is a shell script. */
+  const wordsOf = (line) => {
+    const [words, script] = line.split(' -- ')
+    return [...words.split(' '), ...(script ? ['--', 'sh', '-c', script] : [])]
+  }
+  const cli = async (line, from = 'a', variables = {}) => {
+    const said = { out: '', err: '' }
+    const [out, err] = ['out', 'err'].map((name) => (text) => {
+      said[name] += text
+    })
+    const stdio = { stdin: Readable.from([]), stdout: new PassThrough().on('data', out), stderr: new PassThrough().on('data', err) }
+    const io = { out, err, stdio, environment: { ...environment, ...variables }, folder: join(root, from), home: root, now: Date.now }
+    return { status: await runCli(wordsOf(line), io), ...said }
+  }
+  const ok = async (line, ...more) => {
+    const result = await cli(line, ...more)
+    expect(result.status, `${line}: ${result.err}`).toBe(0)
+    return result
+  }
+  const json = async (line, ...more) => JSON.parse((await ok(`${line} --json`, ...more)).out)
+  const addBackend = (flags = '') => json(`backend add boxes --provider docker --default --host ${host} --image ${image} --set pull=never --set graceSeconds=0${flags}`)
+  await addBackend()
+  const own = ['--filter', `label=leasehold.installation=${sql('select installation_id from installation')[0].installation_id}`]
+  const listed = async (format, ...words) => (await docker(...words, ...own, '--format', format)).split('\n').filter(Boolean)
+  const running = () => listed('{{.ID}}', 'ps')
+  onTestFinished(async () => {
+    await coordinator?.stop()
+    for (const id of await listed('{{.ID}}', 'ps', '--all')) await docker('rm', '--force', id)
+    for (const kind of ['network', 'volume']) for (const name of await listed('{{.Name}}', kind, 'ls')) await docker(kind, 'rm', name)
+    rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+  })
+
+  const passDirectly = async (ms) => {
+    const [{ offset_ms: offset }] = sql(`update clock set offset_ms = offset_ms + ${ms} returning offset_ms`)
+    for (const id of await running()) {
+      const labels = currentLabels({}, `${await docker('exec', id, 'sh', '-c', skipTime, 'sh', String(ms / 1000))}\n`)
+      if (decideDirect(labels, Date.now() + offset).action === 'skip') continue
+      // The guard may have woken by itself.
+      await docker('kill', '--signal', 'HUP', id).catch(() => {})
+      await until(async () => !(await running()).includes(id), 'the guard stops its box')
+    }
+  }
+  /** A jump of a coordinator's clock would count as downtime, so its leases are made older instead. */
+  const passAtCoordinator = async (ms) => {
+    const times = ['created_at', 'last_touched_at', 'expires_at', 'due_at'].map((name) => `${name} = ${name} - ${ms}`)
+    sql(`update leases set ${times.join()} where state = 'active'`)
+    const isDue = (lease) => lease.state === 'active' && Date.parse(lease.expiresAt) < Date.now() && lease.cleanup.state === 'none'
+    await until(async () => !(await json('list')).some(isDue), 'the leases expire')
+  }
+  /** Waits for the deletions that continue without a command. */
+  const settle = async () => {
+    const isCleaning = async () => (await promisify(execFile)('ps', ['-eww', '-o', 'args'])).stdout.includes(`${root} --due`)
+    const isDeleting = () => sql("select 1 from removals where state not in ('gone', 'closed') and held_by is null").length > 0
+    await until(async () => !(coordinator ? isDeleting() : await isCleaning()), 'the deletions end')
+  }
+  return {
+    root, environment, docker, cli, ok, json, settle, addBackend,
+    claims: openClaims(root),
+    /** By slug: `running`, `stopped`, or `remains` without a container. */
+    async boxes() {
+      await settle()
+      const slugs = (...words) => listed('{{.Label "slug"}}', ...words)
+      const found = await Promise.all([slugs('volume', 'ls'), slugs('network', 'ls'), slugs('ps', '--all'), slugs('ps')])
+      return Object.fromEntries(['remains', 'remains', 'stopped', 'running'].flatMap((state, at) => found[at].map((slug) => [slug, state])))
+    },
+    async pass(minutes) {
+      await settle()
+      await (coordinator ? passAtCoordinator : passDirectly)(minutes * 60_000)
+      await settle()
+    },
+    /** Stops this computer's containers as a reboot would, and leaves the others of a shared Engine. */
+    async reboot() {
+      for (const id of await running()) await docker('kill', id)
+    },
+    /** Starts a `run` in a process of its own. Its command waits until `end`. */
+    async begin(flags, from = 'a') {
+      const child = spawn(executable, wordsOf(`run ${flags} -- echo begun; cat`), { cwd: join(root, from), env: environment })
+      const [closed, err] = [once(child, 'close'), child.stderr.toArray()]
+      onTestFinished(() => void child.kill('SIGKILL'))
+      await Promise.race([once(child.stdout, 'data'), closed])
+      const after = async (action) => {
+        action()
+        return { status: (await closed)[0], err: (await err).join('') }
+      }
+      return { end: () => after(() => child.stdin.end()), kill: () => after(() => child.kill('SIGKILL')) }
+    },
+    /** The text of a file in a box. */
+    async read(name, path) {
+      await ok(`cp ${name}:${path} copy`)
+      return readFileSync(join(root, 'a/copy'), 'utf8')
+    },
+    /** Runs every command that the output suggests, in order. @returns their names */
+    async follow({ out, err }, from = 'a', id = '') {
+      const lines = new Set([...(out + err).matchAll(/"leasehold ([^"]+)"/g)].map(([, line]) => line))
+      const values = { PATH: 'result', COMMAND: 'true', DURATION: '1h', ID: id }
+      for (const line of lines) await ok(line.replaceAll(/\b(PATH|COMMAND|DURATION|ID)\b/g, (word) => values[word]), from)
+      return [...lines].map((line) => line.split(' ')[0]).join(' ')
+    },
+  }
+}
