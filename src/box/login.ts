@@ -18,6 +18,8 @@ export interface ConnectOptions {
   signal: AbortSignal
   /** The caller has just created the lease, so its box may still be booting. */
   isNew?: boolean
+  /** The caller wants the box's files, so no error advises deleting it. */
+  isReading?: boolean
   /** How long a login is retried. Default: 5 minutes. */
   connectTimeoutMs?: number | undefined
   /** `warn` enters a box whose setup script failed, so that it can be inspected. */
@@ -43,7 +45,7 @@ export const logIn = async (context: BoxContext, lease: LeaseView, options: Conn
   const { signal, isNew = false, connectTimeoutMs = defaultConnectMs } = options
   const privateFolder = claims.privateFiles(lease.id).folder
   // The caller releases a lease that it created.
-  const advice = isNew ? '' : `; release the lease with "leasehold stop ${lease.id}"`
+  const advice = isNew || options.isReading ? '' : `; release the lease with "leasehold stop ${lease.id}"`
   const failure = (why: string, code: 'login_failed' | 'box_dead' = 'login_failed'): BoxError =>
     new BoxError(code, cannotEnterText(lease, why) + advice, { why })
 

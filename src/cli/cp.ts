@@ -69,7 +69,12 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
     cli.show(flags, { files }, () => '')
   }
   const inRunning = ({ context, connection, signal }: UsedBox): Promise<void> => {
-    const how = { box: connection.shell(signal), sharesFiles: isProcessBox(connection.access), protection: protectionOf(context, connection.lease), intoFolder }
+    const how = {
+      box: connection.shell(signal),
+      sharesFiles: isProcessBox(connection.access),
+      protection: protectionOf(context, connection.lease),
+      intoFolder,
+    }
     return copyEach((path) => (from ? copyOut(how, path, target) : copyIn(how, local(path), destination.path)))
   }
   const fromStopped = ({ holder, lease: found }: LeaseHandle, access: Access, signal: AbortSignal): Promise<void> =>

@@ -75,9 +75,12 @@ const createDirectly = async (
   if (process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(holder)
   if (options.usersImage) direct.usersImages.add(options.usersImage)
   const graceMs = autoCleanupMs(holder)
+  const startedAt = performance.now()
   // Neither a failed cleanup nor a failed reminder may lose the new lease.
   const clean = async (): Promise<void> => {
-    if (graceMs !== null) await direct.cleanBeside(request, graceMs, (line) => holder.reporter.info(line)).catch(() => {})
+    // Only what was due before the create, so that even a short grace period spares the box that has just lost its name.
+    const tookMs = performance.now() - startedAt
+    if (graceMs !== null) await direct.cleanBeside(request, graceMs + tookMs, (line) => holder.reporter.info(line)).catch(() => {})
   }
   const input = { ...request, intent, graceMs, ...(fixedID && { leaseID: fixedID }) }
   const answer = await direct.create(input, signal, id).catch(async (error: unknown) => {
@@ -88,7 +91,6 @@ const createDirectly = async (
     throw signal.reason
   })
   reportChanges(holder, request, answer)
-  // This follows the create, which spares the box that has lost its name.
   await clean()
   const count = await direct.countExpired(graceMs, answer.lease.backend).catch(() => 0)
   if (count > 0) holder.notify({ code: 'expired_boxes', count })

@@ -128,7 +128,7 @@ export const startUse = async (holder: Holder, state: LeaseState, options: UseOp
     const renews = options.as !== 'reader' && !hasEnded(state.lease)
     if (renews && options.claim && !state.isNew && !holder.direct) await holder.keeper.use(state.lease, options.claim)
     if (options.as !== 'reader') cleanups.push(await markInUse(holder, id, options.as === 'command' ? 'run' : 'session'))
-    if (options.as !== 'reader' && !state.isNew) await startIfStopped(holder, state.lease, options)
+    if (!state.isNew) await startIfStopped(holder, state.lease, options)
     if (renews) {
       if (!state.isNew) state.lease = await renew(holder, state.lease, options)
       const isBusy = (): boolean => options.as === 'command' || calls.size > 0

@@ -66,6 +66,28 @@ eachStore('a reuse name', (open, database) => {
     expect(await getLease(context, ann, first.id)).toMatchObject({ state: 'active', cleanup: { state: 'none' } })
   })
 
+  it('moves on from a dead box that the request would conflict with', async () => {
+    const { again } = await start({ refreshAccess: async () => ({ warning: 'it was deleted' }) })
+    expect((await again({ withholdToken: true })).reused).toBe(false)
+  })
+
+  it('warns of changed backend settings, and refuses if a new box may be more isolated', async () => {
+    const { again, context } = await start()
+    const set = (config) =>
+      context.store.write(({ db }) =>
+        db
+          .updateTable('backends')
+          .set({ config: JSON.stringify(config) })
+          .execute(),
+      )
+    await set({ image: 'newer', pageSize: 5, setup: 'true' })
+    expect((await again()).warnings).toEqual([
+      expect.stringMatching(/: the backend's image setting has changed; the setup script has changed\./),
+    ])
+    await set({ runtimeClass: 'gvisor' })
+    await expect(again()).rejects.toMatchObject({ code: 'reuse_conflict' })
+  })
+
   it.each([
     ['moves on from a dead box', async () => ({ warning: 'it has stopped' }), false],
     ['stays with a box that cannot be read', () => Promise.reject(new Error('no answer')), true],

@@ -5,7 +5,7 @@ import { context } from '../../src/plugin/conformance/request.ts'
 import { type Boxes, openBoxes } from '../providers/docker/support.ts'
 import { type DirectBoxes, directBoxes } from '../../src/plugin/conformance/direct-boxes.ts'
 import { withDocker } from '../support/services/docker-suite.ts'
-import { guardSuite } from './suite.ts'
+import { guardSuite, stopped } from './suite.ts'
 
 const containerOf = ({ facts }: ResourceIdentity): string => facts['container'] as string
 const nothing = { containers: [], networks: [], volumes: [] }
@@ -46,6 +46,26 @@ withDocker('the guard of a container', () => {
     expect((await boxes.ofRef(request.ref)).volumes).toHaveLength(2)
     expect(await boxes.provider.remove(resource, boxes.config, context())).toMatchObject({ kind: 'gone' })
     expect(await boxes.ofRef(request.ref)).toEqual(nothing)
+  })
+
+  it('ends on time after a reboot, if nothing follows its start', async () => {
+    const resource = await direct.make()
+    await boxes.sh(containerOf(resource), `cd ${guardFolder}; { read -r _; echo clock earlier-boot 1; cat; } < labels > old; mv old labels`)
+    await tell(resource, 'kill')
+    const labels = { ...(await direct.read(resource)).labels, state: 'ready' }
+    const request = { secretEnvironment: {}, direct: { labels, nowMs: Number(labels.expires_at) * 1000 } }
+    boxes.proxy.lies.push({ when: /exec/, status: 500, body: { message: 'the client died' } })
+    await expect(boxes.provider.stopped.start(resource, request, boxes.config, context())).rejects.toThrow('the client died')
+    expect((await stopped(direct, resource)).guard).toEqual({ kind: 'ended', why: 'its guard stopped it: it has expired' })
+  })
+
+  it('is not armed while it does not answer a heartbeat', async () => {
+    const resource = await direct.make()
+    await tell(resource, 'kill?signal=STOP')
+    expect(await direct.move(resource, {})).toEqual({ kind: 'moved', guardIsArmed: false })
+    expect((await direct.read(resource)).guard).toEqual({ kind: 'unarmed', why: 'its guard does not answer' })
+    await tell(resource, 'kill?signal=CONT')
+    await expect.poll(() => direct.move(resource, {})).toEqual({ kind: 'moved', guardIsArmed: true })
   })
 
   it('leaves no volume behind when the box does not start', async () => {

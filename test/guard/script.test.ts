@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { guardScript } from '../../src/guard/script.ts'
+import { signalSafeRead } from '../../src/lib/shell-read.ts'
 import { currentLabels, guardState, labelLines } from '../../src/model/direct/guard-files.ts'
 import * as docker from '../../src/providers/docker/direct-scripts.ts'
 import { labelsText } from '../../src/providers/process/direct.ts'
@@ -107,4 +108,11 @@ describe("the guard's files", () => {
       why: 'its guard has not reported a status',
     })
   })
+})
+
+it.each(shells.filter((shell) => shell.startsWith('busybox')))('reads alike through the function for new versions of %s', (shell) => {
+  const script = `printf ' a  b $(c) *\\n \\\\d \\nrest' | { read -r x y; IFS= read -r z; read -r _ w; printf '%s|' $? "$x" "$y" "$z" "$w" "$IFS"; }`
+  const replaced = signalSafeRead.replace('/bin/sh --help', 'echo BusyBox v1.38.0')
+  expect(runIn(shell, `${replaced}\ntype read`).stdout).toContain('function')
+  expect(runIn(shell, `${replaced}\n${script}`)).toEqual(runIn(shell, script))
 })

@@ -46,8 +46,8 @@ withDocker('a Docker box', () => {
     expect(await box.logs()).toMatchObject({ state: 'lost', exitCode: null })
   })
 
-  it('cannot be attached once it was killed', async () => {
-    await docker('kill', await containerOf(await world.json('status', box.id)))
+  it('cannot be attached once it was removed', async () => {
+    await docker('rm', '--force', await containerOf(await world.json('status', box.id)))
     await expect(attachBox(box.id, world.options)).rejects.toMatchObject({ code: 'box_dead' })
   })
 })

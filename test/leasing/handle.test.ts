@@ -101,10 +101,11 @@ it('tries a failed release again, and names no flag for a capped TTL', async () 
   expect(warnings.splice(0)).toEqual(['ttlSeconds 1000000 is above the cap and was set to 86400'])
 })
 
-it('reminds the next create of an expired box', async () => {
+it('reminds the next create of an expired box, if automatic cleanup is off', async () => {
   const database = new DatabaseSync(join(world.root, 'direct/leasehold.db'), { timeout: 10_000 })
   database.exec('update clock set offset_ms = 86400000')
   database.close()
-  await (await openBox({ ...world.options, onWarning })).release()
+  const environment = { ...world.options.environment, LEASEHOLD_AUTO_CLEANUP: 'off' }
+  await (await openBox({ ...world.options, environment, onWarning })).release()
   expect(warnings).toEqual([expect.stringMatching(/^1 expired lease .*leasehold cleanup/)])
 })

@@ -1,7 +1,11 @@
-/** Reuse by name from the library and the command line, on `process` boxes. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+/** Reuse by name from the library and the command line. */
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { prepareCreate } from '../../src/client/create.ts'
+import { ApiError } from '../../src/client/errors.ts'
 import { openBox } from '../../src/library/index.ts'
-import { onProcess, openWorld } from '../library/world.ts'
+import { onProcess, onSshd, openWorld } from '../library/world.ts'
 
 describe.each(['direct', 'brokered'])('a reused box, %s', (mode) => {
   let world
@@ -28,5 +32,35 @@ describe.each(['direct', 'brokered'])('a reused box, %s', (mode) => {
     expect((await world.cli(['list'])).out).toMatch(/REUSE\n.* dev\n/)
     expect((await world.cli(['stop', '--reuse', 'other'])).status).toBe(4)
     expect((await world.cli(['stop', '--reuse', 'dev'])).out).toContain('Deletion verified')
+  })
+})
+
+describe('a name at a coordinator', () => {
+  let world
+  beforeAll(async () => {
+    world = await openWorld('brokered', onSshd())
+  })
+  afterAll(() => world.close())
+
+  it('is not renewed by a caller that lacks its SSH key, and moves on once its box is dead', async () => {
+    const { id, lastTouchedAt } = await world.json('warmup', '--reuse', 'ci')
+    rmSync(join(world.root, 'claim-files', id), { recursive: true })
+    await expect(world.json('warmup', '--reuse', 'ci')).rejects.toThrow('another SSH key')
+    expect(await world.json('status', 'ci')).toMatchObject({ id, lastTouchedAt })
+    writeFileSync(join(world.root, 'crashed'), '')
+    expect((await world.json('warmup', '--reuse', 'ci')).id).not.toBe(id)
+  })
+
+  it.each([
+    ['is requested again if its creator cancels', 'cat_other', 2],
+    ["is not requested again if the caller's own create is released", 'cat_own', 1],
+  ])('%s', async (_, createAttemptID, calls) => {
+    const ended = new ApiError(409, { error: 'lease_state_changed', message: '', lease: { state: 'released', createAttemptID } })
+    const call = vi
+      .fn<() => Promise<unknown>>()
+      .mockRejectedValueOnce(ended)
+      .mockResolvedValue({ body: { lease: { state: 'active' } } })
+    await Promise.allSettled([prepareCreate({ call }, { reuse: 'ci' }, { createAttemptID: 'cat_own', onAccepted() {} }).run()])
+    expect(call).toHaveBeenCalledTimes(calls)
   })
 })

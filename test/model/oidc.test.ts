@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { Ajv } from 'ajv'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
+import { reuseKey } from '../../src/model/lease/reuse.ts'
 import { parseIssuers } from '../../src/model/oidc/issuers.ts'
 import { matchJob, matchPerson, relevantClaims } from '../../src/model/oidc/match.ts'
 import { oidcSchema } from '../../src/model/oidc/schema.ts'
@@ -67,6 +68,17 @@ describe('matching', () => {
   const job = { aud: 'lh', repository_id: '1', project_id: '1', event_name: 'push', pipeline_source: 'push' }
   const ids = { repository_id: 1, project_id: 1 }
   const matches = (type, rule, claims) => matchJob(issuerOf(type, { ...ids, ...rule }), { ...job, ...claims }).kind === 'matched'
+
+  it.each([
+    ['push', 1],
+    ['pull_request', 1],
+    ['pull_request_target', 2],
+    ['issue_comment', 2],
+  ])('gives two runs of %s %i boxes for one reuse name', (event_name, count) => {
+    const issuer = issuerOf('github', { ...ids, event_name })
+    const keyOf = (run_id) => reuseKey('p', 'owner', 'dev', matchJob(issuer, { ...job, event_name, run_id }).identity.job)
+    expect(new Set(['1', '1', '2'].map(keyOf)).size).toBe(count)
+  })
 
   it.each([
     ...['pull_request', 'pull_request_target', 'pull_request_review', 'pull_request_review_comment'].map((one) => [

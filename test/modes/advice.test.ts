@@ -32,13 +32,13 @@ const situations = [
 ]
 
 withDocker('advice', () => {
-  describe.each(modes)('%s', slow, (mode) =>
+  describe.each(modes)('%s', slow, (mode) => {
     it.each(situations.map((row) => [row[0], row]))('works for %s', async (_, [, steps, line, suggested, from]) => {
       const computer = await openComputer(mode, await dockerEngine())
       for (const step of steps) await (typeof step === 'string' ? computer.ok(step) : step(computer))
       expect(await computer.follow(await computer.cli(line, from), from, 'one')).toBe(suggested[mode] ?? suggested)
-    }),
-  )
+    })
+  })
 
   it('stays in direct mode if a coordinator is configured', slow, async () => {
     const { addBackend, ok, cli, follow } = await openComputer('coordinator', await dockerEngine())

@@ -112,7 +112,9 @@ withDocker('a random day', () =>
       }
     }
 
-    for (let step = 0; step < 60; step += 1) {
+    const isComplete = () => seen.size > Object.keys(differences).length && Object.keys(actions).every((name) => log.includes(name))
+    for (let step = 0; step < 60 || !isComplete(); step += 1) {
+      expect(step, `the day showed only: ${[...seen].join('; ')}`).toBeLessThan(300)
       const name = pick(live.size < 3 ? ['create', 'create', 'reuse', 'reuse', 'keep'] : Object.keys(actions))
       log.push(name)
       await actions[name](pick(['a', 'b']), pick([...live.values()]))
@@ -124,8 +126,5 @@ withDocker('a random day', () =>
     await same('run -- true', 'a')
     const held = new Set([...expired.values()].filter(({ isHeld }) => isHeld).map(({ slug }) => slug))
     expect(await both(async ({ boxes }) => new Set(Object.keys(await boxes())))).toEqual([held, held])
-    if (process.env.LEASEHOLD_DAY_SEED) return
-    expect(seen).toEqual(new Set([...Object.keys(differences), foreignStop]))
-    expect(log).toEqual(expect.arrayContaining(Object.keys(actions)))
   }),
 )

@@ -22,7 +22,10 @@ withDocker('direct mode', () =>
       const engine = await start()
       const { ok, cli, begin, pass, boxes, docker, read, claims } = await openComputer('direct', engine)
       const work = (slug) => ok(`run --reuse dev --slug ${slug} -- echo ${slug} >> result`)
-      const names = async () => Object.keys(await boxes()).toSorted().join(' ')
+      const names = async () =>
+        Object.keys(await boxes())
+          .toSorted()
+          .join(' ')
 
       await ok('run --reuse gpu --slug kept -- echo kept > result')
       await ok('warmup --reuse gpu --keep')
@@ -74,7 +77,8 @@ withDocker('direct mode', () =>
       }
       use(first)
       const { ok, cli, json, pass, follow, claims } = await openComputer('direct', { ...first, host: `unix://${folder}/sock` })
-      for (const line of ['warmup --slug one', 'stop one --retain', 'warmup --slug two --ttl 20h', 'heartbeat two --idle 20h']) await ok(line)
+      for (const line of ['warmup --slug one', 'stop one --retain', 'warmup --slug two --ttl 20h', 'heartbeat two --idle 20h'])
+        await ok(line)
       await first.restart()
       await pass(13 * 60)
       const { decisions } = await json('cleanup --forget-reset')

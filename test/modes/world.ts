@@ -22,6 +22,9 @@ export const slow = { timeout: 120_000 * patience }
 const skipTime = `cd /.leasehold-guard; { read -r word boot offset; echo $word $boot $((offset + $1)); cat; } < labels > later
   cat later; mv later labels`
 
+export const cleaningEnds = (data) =>
+  until(async () => !(await promisify(execFile)('ps', ['-eww', '-o', 'args'])).stdout.includes(`${data} --due`), 'automatic cleanup ends')
+
 export const openComputer = async (mode, { host, image }) => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-modes-')))
   for (const name of ['a', 'b']) mkdirSync(join(root, name, '.git'), { recursive: true })
@@ -57,9 +60,10 @@ export const openComputer = async (mode, { host, image }) => {
     return result
   }
   const json = async (line, ...more) => JSON.parse((await ok(`${line} --json`, ...more)).out)
-  const addBackend = (flags = '') => json(`backend add boxes --provider docker --default --host ${host} --image ${image} --set pull=never --set graceSeconds=0${flags}`)
+  const addBackend = (flags = '') =>
+    json(`backend add boxes --provider docker --default --host ${host} --image ${image} --set pull=never --set graceSeconds=0${flags}`)
   await addBackend()
-  const own = ['--filter', `label=leasehold.installation=${sql('select installation_id from installation')[0].installation_id}`]
+  const own = ['--filter', `label=leasehold.installation=${String(sql('select installation_id from installation')[0].installation_id)}`]
   const listed = async (format, ...words) => (await docker(...words, ...own, '--format', format)).split('\n').filter(Boolean)
   const running = () => listed('{{.ID}}', 'ps')
   onTestFinished(async () => {
@@ -88,31 +92,37 @@ export const openComputer = async (mode, { host, image }) => {
   }
   /** Waits for the deletions that continue without a command. */
   const settle = async () => {
-    const isCleaning = async () => (await promisify(execFile)('ps', ['-eww', '-o', 'args'])).stdout.includes(`${root} --due`)
     const isDeleting = () => sql("select 1 from removals where state not in ('gone', 'closed') and held_by is null").length > 0
-    await until(async () => !(coordinator ? isDeleting() : await isCleaning()), 'the deletions end')
+    await (coordinator ? until(() => !isDeleting(), 'the deletions end') : cleaningEnds(root))
   }
   return {
-    root, environment, docker, cli, ok, json, settle, addBackend,
+    root,
+    environment,
+    docker,
+    cli,
+    ok,
+    json,
+    settle,
+    addBackend,
     claims: openClaims(root),
     /** By slug: `running`, `stopped`, or `remains` without a container. */
-    async boxes() {
+    boxes: async () => {
       await settle()
       const slugs = (...words) => listed('{{.Label "slug"}}', ...words)
       const found = await Promise.all([slugs('volume', 'ls'), slugs('network', 'ls'), slugs('ps', '--all'), slugs('ps')])
       return Object.fromEntries(['remains', 'remains', 'stopped', 'running'].flatMap((state, at) => found[at].map((slug) => [slug, state])))
     },
-    async pass(minutes) {
+    pass: async (minutes) => {
       await settle()
       await (coordinator ? passAtCoordinator : passDirectly)(minutes * 60_000)
       await settle()
     },
     /** Stops this computer's containers as a reboot would, and leaves the others of a shared Engine. */
-    async reboot() {
+    reboot: async () => {
       for (const id of await running()) await docker('kill', id)
     },
     /** Starts a `run` in a process of its own. Its command waits until `end`. */
-    async begin(flags, from = 'a') {
+    begin: async (flags, from = 'a') => {
       const child = spawn(executable, wordsOf(`run ${flags} -- echo begun; cat`), { cwd: join(root, from), env: environment })
       const [closed, err] = [once(child, 'close'), child.stderr.toArray()]
       onTestFinished(() => void child.kill('SIGKILL'))
@@ -124,15 +134,19 @@ export const openComputer = async (mode, { host, image }) => {
       return { end: () => after(() => child.stdin.end()), kill: () => after(() => child.kill('SIGKILL')) }
     },
     /** The text of a file in a box. */
-    async read(name, path) {
+    read: async (name, path) => {
       await ok(`cp ${name}:${path} copy`)
       return readFileSync(join(root, 'a/copy'), 'utf8')
     },
     /** Runs every command that the output suggests, in order. @returns their names */
-    async follow({ out, err }, from = 'a', id = '') {
+    follow: async ({ out, err }, from = 'a', id = '') => {
       const lines = new Set([...(out + err).matchAll(/"leasehold ([^"]+)"/g)].map(([, line]) => line))
       const values = { PATH: 'result', COMMAND: 'true', DURATION: '1h', ID: id }
-      for (const line of lines) await ok(line.replaceAll(/\b(PATH|COMMAND|DURATION|ID)\b/g, (word) => values[word]), from)
+      for (const line of lines)
+        await ok(
+          line.replaceAll(/\b(PATH|COMMAND|DURATION|ID)\b/g, (word) => values[word]),
+          from,
+        )
       return [...lines].map((line) => line.split(' ')[0]).join(' ')
     },
   }

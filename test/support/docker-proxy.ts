@@ -9,6 +9,7 @@ export interface Lie {
   /** Of requests whose method and path (with their query) it fits: `GET /v1.41/networks?…`. */
   when: RegExp
   status: number
+  /** With `afterwards`, it may be a function of the real response. */
   body: unknown
   /** Carry out the request before sending this response. */
   afterwards?: boolean
@@ -66,6 +67,7 @@ export const startDockerProxy = async (target: string): Promise<DockerProxy> => 
     await proxy.before?.(call)
     const body = await bodyOf(asked)
     const lie = proxy.lies.find(({ when }) => when.test(call))
+    let told = lie?.body
     if (lie === undefined || lie.afterwards === true) {
       const real = await passOn(asked, body)
       if (lie === undefined && !/\/create/.test(call)) {
@@ -75,6 +77,7 @@ export const startDockerProxy = async (target: string): Promise<DockerProxy> => 
       }
       const text = await bodyOf(real)
       proxy.made.push(...madeBy(call, text.toString()))
+      if (typeof told === 'function') told = told(JSON.parse(text.toString()))
       if (lie === undefined) {
         answer.writeHead(real.statusCode ?? 500, real.headers)
         answer.end(text)
@@ -82,7 +85,7 @@ export const startDockerProxy = async (target: string): Promise<DockerProxy> => 
       }
     }
     answer.writeHead(lie.status, { 'Content-Type': 'application/json' })
-    answer.end(lie.body === null ? undefined : JSON.stringify(lie.body))
+    answer.end(told === null ? undefined : JSON.stringify(told))
   }
   const server = createServer((asked, answer) => {
     handle(asked, answer).catch(() => answer.destroy())

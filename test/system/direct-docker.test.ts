@@ -41,9 +41,19 @@ withDocker('direct leases on Docker', () => {
   it('can be stopped after someone removed the container', async () => {
     const { leaseID, cloudID } = await operator.warmup('pruned')
     await boxes.call('DELETE', `/containers/${cloudID}?force=1`)
-    expect(await operator.cli('cleanup')).toMatchObject({ status: 1, out: expect.stringContaining('labels_unreadable') })
+    expect(await cleanup()).toMatchObject([{ leaseID, reason: 'not_expired', guard: { kind: 'ended' } }])
     await operator.json('stop', 'pruned')
     expect([await boxes.parts(`lease=${leaseID}`), operator.claims()]).toEqual([nothing, []])
+  })
+
+  it("pass on the Engine's warning about their create", async () => {
+    boxes.proxy.lies.push({
+      when: /containers\/create/,
+      status: 201,
+      afterwards: true,
+      body: (real) => ({ ...real, Warnings: ['Limitation discarded.'] }),
+    })
+    expect(await operator.cli('warmup')).toMatchObject({ status: 0, err: expect.stringContaining('Limitation discarded.') })
   })
 
   it('are only reported once database and claims are lost, and can be adopted and stopped', async () => {

@@ -5,7 +5,7 @@ import { runsCommands, worksInPodFromCode } from '../providers/kubernetes/comman
 import { followsGuide, meetsCompanyRules } from '../providers/kubernetes/company.ts'
 import { conforms } from '../providers/kubernetes/conformance.ts'
 import { endsTruthfullyInPod } from '../providers/kubernetes/endings.ts'
-import { keepsClaims } from '../providers/kubernetes/keeping.ts'
+import { deletesUnstartedPods, keepsClaims } from '../providers/kubernetes/keeping.ts'
 import { hasOutcomes } from '../providers/kubernetes/outcomes.ts'
 import { explainsTrouble } from '../providers/kubernetes/trouble.ts'
 import { buildDeadlineMs, imageArchives } from '../support/deploy/suite.ts'
@@ -33,6 +33,7 @@ kubernetesSuite('on a real cluster', () => {
   })
   describe.runIf(tier === 'merge')('signs', () => {
     keepsClaims(() => cluster)
+    deletesUnstartedPods(() => cluster)
   })
   describe.runIf(tier === 'release')('commands', () => {
     followsGuide(() => cluster)

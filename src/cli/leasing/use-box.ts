@@ -61,7 +61,14 @@ export const useBox = async (
   try {
     if (ifStopped && (await readIfStopped(holder, handle.lease, (access) => ifStopped(handle, access, interrupted)))) return
     await requireUsable(handle, 'inspect')
-    use = await handle.use({ as: mode === 'renew' ? 'command' : 'reader', signal: interrupted, connectTimeoutMs, failedSetup: 'warn' })
+    const isReading = mode === 'read' || ifStopped !== undefined
+    use = await handle.use({
+      isReading,
+      as: mode === 'renew' ? 'command' : 'reader',
+      signal: interrupted,
+      connectTimeoutMs,
+      failedSetup: 'warn',
+    })
     const { connection } = use
     await use.call(interrupted, (signal) => connection.check(signal))
     await use

@@ -3,6 +3,7 @@ import { cleanupDueAt, notesOf, wasJustTried, withNotes } from '../../model/dire
 import { type Claim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { surelyReached } from '../../model/direct/time.ts'
+import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
@@ -35,6 +36,7 @@ const overdueLeases = async (runtime: DirectRuntime, graceMs: number | null): Pr
       .innerJoin('instances', 'instances.id', 'leases.instance_id')
       .selectAll('leases')
       .select('instances.state as instanceState')
+      .where('leases.id', 'in', runtime.claims.ids().filter(isLeaseId))
       .where('instances.state', '<>', 'terminated')
       .execute(),
   )

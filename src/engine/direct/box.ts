@@ -82,6 +82,16 @@ export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<Bo
 export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" deletes its remaining resources`)
 
+/** A box that has only stopped may have files that the user wants. */
+const boxStopped = (leaseID: string, why: string, { stopped }: Provider): LeaseholdError => {
+  const restart = stopped?.start ? 'A new command starts a stopped container again, unless it has expired or is held. ' : ''
+  const files = stopped ? copyAdvice(leaseID) : 'If it still has a disk, save its files at the provider'
+  return new LeaseholdError(
+    'lease_ended',
+    `${leaseID} has ended: ${why}. ${restart}${files}; then "leasehold stop ${leaseID}" deletes its remaining resources`,
+  )
+}
+
 /** Its files can still be read after it has stopped. */
 export const keepsFiles = ({ context }: Pick<DirectRuntime, 'context'>, provider: string): boolean =>
   context.providers.get(provider)?.stopped !== undefined
@@ -109,12 +119,7 @@ export const updateLabels = async (
   const outcome = await callProvider(provider, `labelling ${identity.nativeId}`, (call) => relabel(identity, request, config, call)).catch(
     (error: unknown): RelabelOutcome => ({ kind: 'unknown', error: errorText(error) }),
   )
-  if (outcome.kind === 'ended' && provider.stopped)
-    throw new LeaseholdError(
-      'lease_ended',
-      `${lease.id} has ended: ${outcome.why}. ${copyAdvice(lease.id)}, or delete it with "leasehold stop ${lease.id}"`,
-    )
-  if (outcome.kind === 'ended') throw boxEnded(lease.id, outcome.why)
+  if (outcome.kind === 'ended') throw boxStopped(lease.id, outcome.why, provider)
   if (outcome.kind !== 'moved') throw labelsNotUpdated(lease.id, outcome.kind === 'unknown' ? outcome.error : outcome.why)
   const values = {
     last_touched_at: to.lastTouchedAt,

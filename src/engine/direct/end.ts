@@ -75,8 +75,8 @@ const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<bool
 
 /** The labels of a stopped box cannot be written. The ledger keeps it, and a restart writes them first. */
 const markRetained = async (runtime: DirectRuntime, record: LeaseRecord): Promise<void> => {
-  if ((await readStopped(runtime.context, record)) === null)
-    await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
+  const hasStopped = (await readStopped(runtime.context, record)) !== null && (await readBox(runtime, record)).kind === 'present'
+  if (!hasStopped) await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
 }
 
 const claimedHere = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim, intent: 'use' | 'reclaim'): Promise<Claim> => {

@@ -110,7 +110,7 @@ const differencesOf = ({ lease, attempt }: Named, reuse: Reuse, drift: readonly 
     fleet: lease.fleet,
     labels: JSON.parse(lease.labels) as Record<string, string>,
     idleSeconds: Math.min(lease.idle_seconds, ttlSeconds),
-ttlSeconds,
+    ttlSeconds,
   }
   const limit = reuse.keep ? identityOf(attempt)?.facts['destroyedAt'] : undefined
   const unkept = limit === undefined ? [] : [`the cloud destroys it at ${limit}, although it is kept`]

@@ -2,7 +2,7 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
-import { hardEnd, isExpired } from '../../model/lease/clocks.ts'
+import { isExpired } from '../../model/lease/clocks.ts'
 import { decideHeartbeat } from '../../model/lease/index.ts'
 import { type Stopped, whyNotRestarted } from '../../model/lease/stopped.ts'
 import { setupOf } from '../../model/provision/setup.ts'
@@ -89,9 +89,9 @@ const filesOf = async (context: EngineContext, box: LeasedBox, now: number): Pro
   const { lease, attempt, config } = box
   const removals = await context.store.read((session) => removalsOfLeases(session, [lease.id]))
   if (removals.some((row) => row.attempt_id === attempt.id && row.started_at !== null)) return null
-  // Entering this box would send the heartbeat that deletes it.
-  const isPastTtl = context.direct && lease.keep === 0 && isExpired(hardEnd(leaseFacts(lease)), now)
-  if (!isPastTtl && (await readStopped(context, box)) === null) return null
+  // An expired direct box may still run, but entering it takes a heartbeat, which would be refused or delete it.
+  const isOverdue = context.direct && lease.keep === 0 && isExpired(lease.expires_at, now)
+  if (!isOverdue && (await readStopped(context, box)) === null) return null
   try {
     const access = await callOnBox(context, box, ({ stopped }, identity, call) => stopped?.files(identity, config, call))
     return access ? { access, stopped: { outcome: 'readable' } } : null

@@ -37,7 +37,7 @@ export const startCleaning = ({ leaseIDs, graceMs, data, environment }: Cleaning
     ...environment,
     ...unset,
     LEASEHOLD_NODE: process.execPath,
-    LEASEHOLD_AUTO_CLEANUP: `${Math.ceil(graceMs / 1000)}s`,
+    LEASEHOLD_AUTO_CLEANUP: `${Math.max(1, Math.floor(graceMs / 1000))}s`,
   }
   const child = spawn('/bin/sh', words, { cwd: '/', env, detached: true, stdio: ['ignore', 'pipe', 'ignore'] })
   const output = child.stdout as Socket

@@ -13,12 +13,13 @@ _lh_mark_both() {
 _lh_read_pid() { read -r _lh_self _ < /proc/self/stat || _lh_self=$(exec /bin/sh -c 'echo $PPID'); }
 
 # Sets _lh_kills to the number of processes that the box's memory limit has killed, in either version of control groups.
+# It avoids read, which never returns in BusyBox 1.38 after a trapped signal.
 _lh_count_kills() {
-  _lh_kills=0
-  for _lh_file in memory.events memory/memory.oom_control; do
-    [ ! -r "/sys/fs/cgroup/$_lh_file" ] || while read -r _lh_key _lh_value; do
-      [ "$_lh_key" != oom_kill ] || _lh_kills=$_lh_value
-    done < "/sys/fs/cgroup/$_lh_file"
+  _lh_kills=0 _lh_key=''
+  # shellcheck disable=SC2013
+  for _lh_value in $(cat /sys/fs/cgroup/memory.events /sys/fs/cgroup/memory/memory.oom_control); do
+    [ "$_lh_key" != oom_kill ] || _lh_kills=$_lh_value
+    _lh_key=$_lh_value
   done
 }
 

@@ -18,9 +18,9 @@ status=$?
 # A removal, a wipe and the guard each leave a file before they signal the box's processes. The backstop does so at its deadline.
 is_alive() {
   [ ! -e "$1/closing" ] && [ ! -e "$1/ending" ] && [ -e "$1/init" ] || return
-  read -r deadline < "$1/deadline" || return 0
-  read -r uptime _ < /proc/uptime
-  [ "${uptime%.*}${uptime#*.}" -lt "$deadline" ]
+  [ -r "$1/deadline" ] || return 0
+  # A new shell reads them, because read never returns in BusyBox 1.38 after a trapped signal.
+  /bin/sh -c 'read -r deadline < "$0" || exit 0; read -r up _ < /proc/uptime; [ "${up%.*}${up#*.}" -lt "$deadline" ]' "$1/deadline"
 }
 if is_alive "${4%/*}"; then echo alive >&6; fi
 exit "$status"

@@ -1,7 +1,7 @@
 /** Grouping an Engine's listed parts into boxes, without an Engine. */
 import { describe, expect, it } from 'vitest'
 import { parseDockerConfig } from '../../../src/providers/docker/config.ts'
-import { assemble } from '../../../src/providers/docker/look.ts'
+import { assemble, listedOf } from '../../../src/providers/docker/look.ts'
 import { scopeOf } from '../../../src/providers/docker/scope.ts'
 
 const id = (digit: string): string => digit.repeat(64)
@@ -37,6 +37,22 @@ describe('the parts of a box', () => {
     const { boxes, strays } = look(listed)
     expect(strays).toEqual([])
     expect(boxes).toMatchObject([{ nativeId: `leasehold-${ref}-1`, ref, token, network: id('a'), volumeName: part }])
+  })
+
+  it.each([
+    ['stopping', 'exists', null],
+    ['stopped', 'going', null],
+    ['hibernating', 'exists', expect.stringContaining('unknown state')],
+  ])('are listed in the state %s', (State, existence, reportOnly) => {
+    expect(listedOf(look({ containers: [container('c', { State })] }).boxes[0], 'docker:a')).toMatchObject({ existence, reportOnly })
+  })
+
+  it('include a recorded container that was disconnected on Podman, and a reader that never ran', () => {
+    const disconnected = { containers: [container('c', { HostConfig: { NetworkMode: '' } })] }
+    expect([look(disconnected, [id('c')]).strays.length, look(disconnected).strays.length]).toEqual([0, 1])
+    const reader = { Labels: { ...anchored, 'leasehold.reader': part }, HostConfig: { NetworkMode: 'none' } }
+    const strays = (State) => look({ volumes: [volume()], containers: [container('d', { ...reader, State })] }).strays.length
+    expect([strays('created'), strays('running')]).toEqual([0, 1])
   })
 
   it('belong to the create that made the volume, including a second network from a lost race', () => {

@@ -1,9 +1,11 @@
-/** Signs on a pod and on the claim that is deleted with it. */
+/** Signs on a pod and on the claim that is deleted with it, and a pod that nothing keeps. */
 import { expect, it } from 'vitest'
+import { directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { context } from '../../../src/plugin/conformance/request.ts'
 import { answer } from '../../keeping/support.ts'
 import { image } from '../../support/kubernetes/cluster.ts'
 import { until } from '../../support/until.ts'
+import { open } from './commands.ts'
 import { kubernetesWorld, unscheduled } from './support.ts'
 
 const requested = { 'team/do-not-delete': 'true' }
@@ -55,3 +57,21 @@ export const keepsClaims = (cluster) => {
     await e.release(id)
   })
 }
+
+export const deletesUnstartedPods = (cluster) =>
+  it('names a direct pod whose guard never started, and deletes it from another machine only once it has expired', async () => {
+    const w = await open(cluster(), 'direct', unscheduled)
+    const direct = directBoxes(w)
+    const createdAgo = (minutes) => {
+      const at = Date.now() - minutes * 60_000
+      return direct.make(direct.request({ state: 'provisioning', createdAt: at, lastTouchedAt: at }, at))
+    }
+    const { nativeId: young } = await createdAgo(15)
+    expect((await w.box.cli(['doctor'])).out).toContain('box container has not started')
+    await w.ok('cleanup', '--adopt-expired')
+    expect(await w.objects()).toContain(`pod/${young}`)
+    await w.destroy(young)
+    await createdAgo(45)
+    expect(await w.ok('cleanup', '--adopt-expired')).toContain('reason=expired')
+    expect(await w.objects()).toEqual([])
+  })

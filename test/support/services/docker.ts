@@ -225,23 +225,27 @@ export const startDocker = async (
     const ownNetwork = 'ip link set lo up; echo nameserver 127.0.0.1 > resolv.conf; mount --bind resolv.conf /etc/resolv.conf; exec "$@"'
     const apart = networking === 'own' ? ['unshare', '--net', '--mount', 'sh', '-ec', ownNetwork, 'sh'] : []
     const [program, ...rest] = [...tied, ...apart, engines[engine], ...args]
-let version = ''
-const boot = async () => {
-version = ''
-    const daemon = spawn(program as string, rest, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, PATH: path() } })
-    child = daemon
-    for (const stream of [daemon.stdout, daemon.stderr])
-      stream.on('data', (chunk: Buffer) => (log = (log + chunk.toString()).slice(-8_000)))
-    daemon.on('error', (error) => (log += error.message))
-    for (const end = Date.now() + startDeadlineMs; version === ''; await sleep(50)) {
-      if (ended(daemon)) throw new Error(`dockerd ended at its start:\n${log}`)
-      if (Date.now() > end) throw new Error(`dockerd did not answer within ${startDeadlineMs} ms:\n${log}`)
-      version = (
-        await run('docker', ['--host', host, 'version', '--format', '{{.Server.Version}}']).catch(() => ({ stdout: '' }))
-      ).stdout.trim()
+    let version = ''
+    const boot = async () => {
+      version = ''
+      const daemon = spawn(program as string, rest, {
+        cwd: folder,
+        stdio: ['ignore', 'pipe', 'pipe'],
+        env: { ...process.env, PATH: path() },
+      })
+      child = daemon
+      for (const stream of [daemon.stdout, daemon.stderr])
+        stream.on('data', (chunk: Buffer) => (log = (log + chunk.toString()).slice(-8_000)))
+      daemon.on('error', (error) => (log += error.message))
+      for (const end = Date.now() + startDeadlineMs; version === ''; await sleep(50)) {
+        if (ended(daemon)) throw new Error(`dockerd ended at its start:\n${log}`)
+        if (Date.now() > end) throw new Error(`dockerd did not answer within ${startDeadlineMs} ms:\n${log}`)
+        version = (
+          await run('docker', ['--host', host, 'version', '--format', '{{.Server.Version}}']).catch(() => ({ stdout: '' }))
+        ).stdout.trim()
+      }
     }
-}
-await boot()
+    await boot()
     await makeImage(join(folder, 'image'), host)
     const network = `/proc/${child.pid}/ns/net`
     const forwarder = networking === 'own' ? forwardInto(network, port) : null
@@ -252,7 +256,7 @@ await boot()
       tls: { ca, cert: `${client}.pem`, key: `${client}.key` },
       image: imageName,
       version,
-restart: () => stopDaemon(child).then(boot),
+      restart: () => stopDaemon(child).then(boot),
       stop: async () => {
         forwarder?.close()
         await stopDaemon(child)

@@ -30,30 +30,30 @@ export const startPodman = async () => {
   const apart = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child']
   const env = { PATH: `${process.env.PATH}:/usr/sbin`, HOME: folder, CONTAINERS_CONF: join(folder, 'containers.conf') }
   const boot = async () => {
-rmSync(join(folder, 'sock'), { force: true })
-  const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...apart, 'sh', '-ec', script], {
-    cwd: folder,
-    env,
-    stdio: ['ignore', 'ignore', 'pipe'],
-  })
-  const [closed, log] = [once(child, 'close'), child.stderr.toArray()]
-  await until(() => child.exitCode !== null || existsSync(join(folder, 'sock')), 'Podman listens')
-  if (child.exitCode !== null) throw new Error(`Podman ended at its start:\n${(await log).join('')}`)
-const halt = async () => {
-child.kill('SIGKILL')
-await closed
-}
-return { halt, network: `/proc/${child.pid}/ns/net` }
-}
-let running = await boot()
-await makeImage(join(folder, 'image'), host)
-/** Like a reboot, it empties `/run`. */
-const restart = async () => {
-await running.halt()
-running = await boot()
-}
-const stop = async () => {
-await running.halt()
+    rmSync(join(folder, 'sock'), { force: true })
+    const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...apart, 'sh', '-ec', script], {
+      cwd: folder,
+      env,
+      stdio: ['ignore', 'ignore', 'pipe'],
+    })
+    const [closed, log] = [once(child, 'close'), child.stderr.toArray()]
+    await until(() => child.exitCode !== null || existsSync(join(folder, 'sock')), 'Podman listens')
+    if (child.exitCode !== null) throw new Error(`Podman ended at its start:\n${(await log).join('')}`)
+    const halt = async () => {
+      child.kill('SIGKILL')
+      await closed
+    }
+    return { halt, network: `/proc/${child.pid}/ns/net` }
+  }
+  let running = await boot()
+  await makeImage(join(folder, 'image'), host)
+  /** Like a reboot, it empties `/run`. */
+  const restart = async () => {
+    await running.halt()
+    running = await boot()
+  }
+  const stop = async () => {
+    await running.halt()
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
   }
   return { host, image: imageName, network: running.network, restart, stop }

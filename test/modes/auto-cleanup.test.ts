@@ -1,0 +1,54 @@
+/** Automatic cleanup, on `process` boxes. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { directWorld } from '../cli/direct-world.ts'
+import { until } from '../support/until.ts'
+import { cleaningEnds, slow } from './world.ts'
+
+it('deletes only a stopped, unprotected box of this version, an hour after its expiry', slow, async () => {
+  const { json, run, sql, claims, cleanup, data, environment, elsewhere } = directWorld()
+  const ids = {}
+  for (const slug of ['old', 'named', 'held', 'earlier', 'copied', 'retained', 'running']) {
+    ids[slug] = (await json(`warmup --slug ${slug} --reuse ${slug}`)).id
+    if (slug !== 'running') await json(`heartbeat ${slug} --idle 1s`)
+  }
+  await until(async () => (await cleanup('--dry-run')).decisions.filter(({ guard }) => guard.kind === 'ended').length === 6, 'the guards')
+  await run('hold add held --reason evidence')
+  await json('stop retained --retain')
+  const { claim } = claims.read(ids.earlier)
+  await claims.write(claim, { ...claim, labels: { state: 'ready' } })
+  const unlock = await claims.locked(ids.copied, (file) => file.lockRun())
+  const goneAt = async (minutes, line = 'warmup --reuse mine --keep', variables = {}) => {
+    sql(`update clock set offset_ms = ${minutes * 60_000}`)
+    const { status, err } = await run(line, { environment: { ...environment, ...variables } })
+    expect(status).toBe(0)
+    await cleaningEnds(data)
+    return [Object.keys(ids).filter((slug) => !claims.ids().includes(ids[slug])), err.match(/automatic cleanup/g)?.length ?? 0]
+  }
+
+  writeFileSync(join(elsewhere, 'result'), 'saved')
+  await json(`cp old:${elsewhere}/result ${elsewhere}/copy`)
+  expect(readFileSync(join(elsewhere, 'copy'), 'utf8')).toBe('saved')
+  expect(await goneAt(50)).toEqual([[], 0])
+  expect(await goneAt(100, undefined, { LEASEHOLD_AUTO_CLEANUP: 'off' })).toEqual([[], 0])
+  expect(await goneAt(100, 'warmup --provider simulated')).toEqual([[], 0])
+  expect(await goneAt(100, 'warmup --reuse named --keep')).toEqual([['old'], 1])
+  expect(await goneAt(150)).toEqual([['old'], 0])
+  unlock()
+  await run('hold remove held')
+  expect(await goneAt(170)).toEqual([['old', 'named', 'held', 'copied'], 1])
+  expect((await json('list')).filter(({ reuse }) => reuse === 'mine')).toHaveLength(1)
+  expect((await run(`receipt ${ids.old}`)).out).toContain('expired')
+})
+
+it('finishes an abandoned create and an abandoned removal', slow, async () => {
+  const { json, run, claims, data } = directWorld()
+  const [{ id }] = [await json('warmup'), await json('warmup --slug blocked')]
+  for (const line of ['hold add blocked --reason evidence', 'stop blocked --no-wait', 'hold remove blocked']) await run(line)
+  const { claim } = claims.read(id)
+  await claims.write(claim, { ...claim, labels: { ...claim.labels, state: 'provisioning' } })
+  const { out } = await run('warmup --json')
+  await cleaningEnds(data)
+  expect(claims.ids()).toEqual([JSON.parse(out).id])
+})
