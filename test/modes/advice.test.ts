@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { makeBusybox } from '../library/world.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 import { modes, openComputer, slow } from './world.ts'
 
@@ -9,13 +10,14 @@ const make = 'run --reuse dev --slug one -- echo 1 > result'
 const hold = 'hold add one --reason evidence'
 const reboot = (computer) => computer.reboot()
 const expire = (computer) => computer.pass(40)
+const addBusybox = async ({ root }) => makeBusybox(root, (await dockerEngine()).host, 'leasehold-advice:1')
 const removeRepository = ({ root }) => rmSync(join(root, 'a'), { recursive: true })
 
 /** The situation, its steps, the command that gives the advice, the commands that it suggests, and the repository. */
 const situations = [
   ['a new lease', [], 'warmup', 'run stop'],
   ['a kept run', [], 'run --keep -- true', 'run stop'],
-  ['a detached run', [], 'run --detach -- true', 'logs stop'],
+  ['a detached run', [addBusybox], 'run --image leasehold-advice:1 --detach -- true', 'logs stop'],
   ['a failed download', [], 'run --download missing -- echo 1 > result', 'ssh cp stop'],
   ['a timeout after the TTL', [make], 'run --id one --timeout 5h -- true', 'extend stop'],
   ['an extension', [make], 'extend one --by 1h', 'heartbeat'],
@@ -28,7 +30,7 @@ const situations = [
   ['a name that has moved on', [make, hold, reboot], 'warmup --reuse dev --json', 'cp'],
   ['a late heartbeat', [make, hold, expire], 'heartbeat one', { direct: 'cp', coordinator: 'stop' }],
   ['an expired lease', [make, (computer) => computer.pass(120)], 'list', { direct: 'cleanup', coordinator: '' }],
-  ['a deleted box', [make, 'stop one'], 'status one', 'status'],
+  ['a deleted box', [make, 'stop one'], 'status one', { direct: 'status', coordinator: 'status list' }],
 ]
 
 withDocker('advice', () => {

@@ -4,6 +4,7 @@ import type { MachineSpec } from '../../model/provision/machine.ts'
 import type { ResourceIdentity } from '../contract.ts'
 import type { Api } from './api.ts'
 import type { DockerConfig } from './config.ts'
+import { findImage } from './image.ts'
 
 const mebibyte = 2 ** 20
 
@@ -24,7 +25,7 @@ export const driftOf = async (
   const [container, network, image] = await Promise.all([
     facts['container'] === undefined ? null : api.container(facts['container'], signal),
     api.network(immutableId, signal),
-    api.image(imageName, signal),
+    findImage(api, imageName, config.platform, signal),
   ])
   if (container === null || network === null) return []
   const { ReadonlyRootfs, Runtime = '', Memory = 0, NanoCpus = 0, ShmSize = 0 } = container.HostConfig
@@ -39,6 +40,6 @@ export const driftOf = async (
     ...compare('memoryMb', Memory / mebibyte || 'unlimited', config.memoryMb ?? 'unlimited'),
     ...compare('cpus', NanoCpus / 1e9 || 'unlimited', config.cpus ?? 'unlimited'),
     ...(config.shmMb === undefined ? [] : compare('shmMb', ShmSize / mebibyte, config.shmMb)),
-    ...('workdir' in machine ? [] : compare('folder', facts['folder'] ?? config.folder, config.folder)),
+    ...compare('folder', facts['folder'] ?? config.folder, machine.workdir ?? config.folder),
   ]
 }

@@ -260,7 +260,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     },
     drift(resource, machine, given, { signal }) {
       const { api, config } = open(given)
-      return driftOf(api, resource, machine, config, signal)
+      return driftOf(api, resource, machine, { ...config, platform: platformOf(config) }, signal)
     },
     manualRemoval: (resource, given) => manualRemoval(resource, parseDockerConfig(given)),
     access: (resource, given) => access(resource, parseDockerConfig(given)),
