@@ -19,13 +19,29 @@ export const define = (command: Command, cli: Cli): void => {
       "write .leasehold.yml, with defaults and jobs for run, at the repository's root; a lockfile there adds an install command and a test job",
     )
     .addOption(
+      new Option(
+        '--provider <provider>',
+        "with --repo, also take the image, services and tests from the repository's files and GitHub workflow",
+      )
+        .choices(['docker'])
+        .conflicts(['skill', 'schemaOnly']),
+    )
+    .addOption(
       new Option('--skill', "install a skill for coding agents in the repository's .agents/skills and .claude/skills").conflicts([
         'repo',
         'schemaOnly',
       ]),
     )
     .option('--schema-only', 'write only the schema, for example after an upgrade')
-  examples(withJson(command), 'init', 'init /etc/leasehold/leasehold.yml', 'init --schema-only', 'init --repo', 'init --skill')
+  examples(
+    withJson(command),
+    'init',
+    'init /etc/leasehold/leasehold.yml',
+    'init --schema-only',
+    'init --repo',
+    'init --repo --provider docker',
+    'init --skill',
+  )
   act(command, (flags, name?: string) => (flags['skill'] ? installSkill : writeConfig)(cli, flags, name))
 }
 
@@ -58,6 +74,7 @@ const warnIfHiding = async (cli: Cli, config: string): Promise<void> => {
 const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Promise<void> => {
   const isRepo = flags['repo'] === true
   if (isRepo && name !== undefined) throw usageError("--repo takes no file: it writes .leasehold.yml at the repository's root")
+  if (flags['provider'] && !isRepo) throw usageError('--provider requires --repo')
   const file = isRepo ? join(repositoryRoot(cli.io.folder), '.leasehold.yml') : resolve(cli.io.folder, name ?? 'leasehold.yml')
   const config = flags['schemaOnly'] ? null : file
   const schema = join(dirname(file), `${isRepo ? '.' : ''}leasehold.schema.json`)
@@ -66,11 +83,12 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
     throw usageError(
       `${existing} already exists and was not changed: ${isRepo ? 'edit it' : 'name another file'}, or refresh its schema with --schema-only`,
     )
+  const docker = flags['provider'] ? await (await import('./repo/docker-starter.ts')).dockerStarter(dirname(file)) : null
   const template = isRepo ? 'leasehold-repo' : 'leasehold'
   install(packaged(`docs/reference/${template}.schema.json`), schema)
   if (isRepo && hideFromPrettier(dirname(file), basename(schema))) cli.say(`added ${basename(schema)} to .prettierignore`)
   const example = packaged(`docs/examples/${template}.yml`)
-  const starter = isRepo ? withStarter(example, dirname(file)) : null
+  const starter = docker?.text ?? (isRepo ? withStarter(example, dirname(file)) : null)
   if (config !== null) install(starter ?? example, config)
   if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) {
     const { approveNewFile } = await import('../leasing/settings/load.ts')
@@ -80,8 +98,13 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
   const next = isRepo
     ? `leasehold run ${starter === null ? '-- COMMAND' : '--job test'}`
     : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
-  cli.show(flags, { config, schema }, () =>
-    config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. Edit it, then run "${next}".\n`,
+  const sources = Object.fromEntries(docker?.choices.map(({ key, source }) => [key, source]) ?? [])
+  for (const [key, source] of Object.entries(sources)) cli.say(`${key}: from ${source}`)
+  for (const gap of docker?.gaps ?? []) cli.warn(`not translated: ${gap}`)
+  if (isRepo && config !== null && !docker && !flags.json)
+    cli.say('for a Docker box with your services, delete the file and run "leasehold init --repo --provider docker"')
+  cli.show(flags, { config, schema, ...(docker && { sources, notTranslated: docker.gaps }) }, () =>
+    config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. ${docker ? 'Review' : 'Edit'} it, then run "${next}".\n`,
   )
 }
 

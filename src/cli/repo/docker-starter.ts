@@ -1,0 +1,49 @@
+/** The file that `init --repo --provider docker` writes. It only reads the repository, and never through a link. */
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { stringify } from 'yaml'
+import { readYamlFile } from '../../leasing/settings/config-file.ts'
+import { planStarter, type Starter } from '../../model/repo/starter/index.ts'
+import { printable } from '../output/text.ts'
+import { messageOf, usageError } from '../support/errors.ts'
+
+const header = `# yaml-language-server: $schema=.leasehold.schema.json
+# Run the tests with "leasehold run --job test".
+
+provider: docker
+sync: true
+reuse: true # One box for each work tree.
+`
+
+const workflowFolder = '.github/workflows'
+
+/** @param root without links */
+export const dockerStarter = async (root: string): Promise<Starter & { text: string }> => {
+  const statOf = (path: string) =>
+    existsSync(join(root, path)) && realpathSync(join(root, path)) === join(root, path) ? statSync(join(root, path)) : null
+  const read = (path: string): string | null => (statOf(path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart() : null)
+  const workflows = new Map<string, unknown>()
+  const unread: string[] = []
+  const names = statOf(workflowFolder)?.isDirectory() ? readdirSync(join(root, workflowFolder)).toSorted() : []
+  for (const path of names.map((name) => `${workflowFolder}/${name}`)) {
+    if (!/\.ya?ml$/.test(path) || !statOf(path)?.isFile()) continue
+    try {
+      workflows.set(path, (await readYamlFile(join(root, path)))?.value)
+    } catch (error) {
+      unread.push(messageOf(error).replaceAll(`${root}/`, ''))
+    }
+  }
+  const starter = planStarter(read, workflows)
+  if (starter === null)
+    throw usageError(
+      `${root} has no manifest of a known language, such as package.json, pyproject.toml or go.mod. ` +
+        'Run "leasehold init --repo", and set provider, image and install in the file',
+    )
+  const gaps = [...unread, ...starter.gaps]
+  const comment = (text: string): string => `# ${printable(text).replaceAll(/\s+/g, ' ')}\n`
+  const sections = starter.choices.map(
+    ({ key, value, source }) => comment(`From ${source}.`) + stringify({ [key]: value }, { lineWidth: 0 }),
+  )
+  if (gaps.length > 0) sections.push(['Not translated:', ...gaps.map((gap) => `- ${gap}`)].map(comment).join(''))
+  return { choices: starter.choices, gaps, text: [header, ...sections].join('\n') }
+}

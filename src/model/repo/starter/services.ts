@@ -1,0 +1,74 @@
+/** Translates a workflow job's services, and the variables that point its tests at them. */
+import { listOf, type Mapping, mappingOf, type TestJob, textOf } from './workflow.ts'
+
+export interface StarterService {
+  image: string
+  port: number
+  env?: Record<string, string>
+}
+
+export interface Translated {
+  services: Record<string, StarterService>
+  env: Record<string, string>
+  /** What could not be translated. */
+  gaps: string[]
+}
+
+const mostServices = 5
+
+/** For a service that publishes no port, as in a job that runs in a container. */
+const usualPorts = [
+  [/postg|pgvector|timescale/, 5432],
+  [/mysql|mariadb/, 3306],
+  [/redis|valkey/, 6379],
+  [/mongo/, 27_017],
+  [/memcached/, 11_211],
+  [/rabbitmq/, 5672],
+  [/(elastic|open)search/, 9200],
+] as const
+
+export const translateServices = ({ services, env, literal }: TestJob): Translated => {
+  const result: Translated = { services: {}, env: {}, gaps: [] }
+  const literalsOf = (variables: Mapping, owner: string): [string, string][] =>
+    Object.entries(variables).flatMap(([name, value]): [string, string][] => {
+      const text = literal(value ?? '')
+      if (text === null) result.gaps.push(`the variable ${name} of ${owner} is not a literal; set it under its env`)
+      return text === null ? [] : [[name, text]]
+    })
+  // The workflow's published ports, each with the port on which the service itself listens.
+  const moved = new Map<string, string>()
+  for (const [name, given] of Object.entries(services)) {
+    const service = typeof given === 'string' ? { image: given } : mappingOf(given)
+    const image = literal(service['image'])
+    if (image === '') continue
+    const [, published, own] = /(?:(\d+):)?(\d+)(?:\/tcp)?$/.exec(literal(listOf(service['ports'])[0]) ?? '') ?? []
+    const port = Number(own ?? usualPorts.find(([pattern]) => pattern.test(image ?? ''))?.[1])
+    const others = Object.values(result.services)
+    const skip = (why: string): void => void result.gaps.push(`the service ${name} was left out, because ${why}`)
+    if (image === null) skip('its image is not a literal')
+    else if (Number.isNaN(port)) skip('its port is unknown')
+    else if (others.some((one) => one.port === port)) skip(`another one listens on port ${port}; give it another port with args`)
+    else if (others.length === mostServices) skip(`a box can have only ${mostServices}`)
+    else {
+      const variables = literalsOf(mappingOf(service['env']), `the service ${name}`)
+      result.services[name.toLowerCase().replaceAll('_', '-')] = {
+        image,
+        port,
+        ...(variables.length > 0 && { env: Object.fromEntries(variables) }),
+      }
+      if (published !== undefined) moved.set(published, String(port))
+      const options =
+        textOf(service['options'])
+          .replaceAll(/"[^"]*"|'[^']*'/g, '')
+          .match(/(?<=^|\s)--?(?!health)\w[\w-]*/g) ?? []
+      const dropped = [...['volumes', 'credentials', 'command', 'entrypoint'].filter((key) => key in service), ...options]
+      if (dropped.length > 0) result.gaps.push(`the service ${name} also had: ${dropped.join(', ')}`)
+    }
+  }
+  for (const [name, value] of literalsOf(env, 'the tests')) {
+    const ports = /PORT/i.test(name) ? /^\d+$/g : /(?<=(?:localhost|127\.0\.0\.1):|port=)\d+/g
+    if (/^(?!LEASEHOLD_|_lh_)[A-Za-z_]\w*$/.test(name)) result.env[name] = value.replaceAll(ports, (port) => moved.get(port) ?? port)
+    else result.gaps.push(`the variable ${name} has a name that a box cannot take`)
+  }
+  return result
+}
