@@ -6,7 +6,9 @@ import { newDownloadFolder } from '../box/tree/pairing.ts'
 import { hasEnded } from '../client/leases.ts'
 import { leaveIdle } from '../leasing/handle.ts'
 import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run.ts'
+import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
+import { repositoryRoot } from '../lib/git-root.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { isUnsaved, leaveRunning, releaseOrKeep, reportSyncBack, type Run } from './leasing/after-run.ts'
 import { holderOf } from './leasing/box-context.ts'
@@ -20,10 +22,12 @@ import { underInterrupts } from './leasing/supervise.ts'
 import { findLease } from './leasing/use-box.ts'
 import { named } from './output/lease-text.ts'
 import { applyRepoFile, type Defaulted, withRepoOptions } from './repo/defaults.ts'
+import { missingInstallHint } from './repo/starter.ts'
 import { act, type Cli } from './support/cli.ts'
 import { asCliError, CliError, exitCodes, messageOf } from './support/errors.ts'
 import { catchInterrupts, Interrupted, signalStatus } from './support/interrupts.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
+import { withEnvFiles } from './transfer/env-file.ts'
 import { withTransferOptions } from './transfer/flags.ts'
 
 export const withConnectTimeout = (command: Command): Command =>
@@ -69,7 +73,7 @@ export const define = (command: Command, cli: Cli): void => {
     throw error
   })
   act(command, async (flags, ...words) => {
-    const defaulted = await applyRepoFile(cli, 'run', flags, words).catch(ownFailure)
+    const defaulted = await applyRepoFile(cli, 'run', withEnvFiles(flags, cli.io.folder), words).catch(ownFailure)
     cli.exitCode = await run(cli, defaulted, 'run')
   })
 }
@@ -93,7 +97,8 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   const interrupts = catchInterrupts()
   try {
     if (options.sync && options.words.length === 0) {
-      const id = options.id ?? (await findReused(session, flags['reuse'] as string)).id
+      const id =
+        options.id ?? (await findReused(session, (await withTreeName(holder, leaseRequest(flags, session.settings))).reuse ?? '')).id
       return await retrySyncBack({ cli, handle: await findLease(holder, id, 'inspect'), interrupts, options, flags }, options.sync)
     }
     const handle = await (options.id === undefined
@@ -113,6 +118,8 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
     interrupts.close()
   }
 }
+
+const notFoundStatus = 127
 
 const runInLease = async (context: Run): Promise<number> => {
   const { cli, handle, options } = context
@@ -138,6 +145,8 @@ const runInLease = async (context: Run): Promise<number> => {
   const lacksFiles = isNew && !handle.reused && options.sync === null && handle.lease.provider !== 'process'
   if (result.status !== 0 && options.job !== undefined && lacksFiles)
     cli.say('the job ran without your files; to send them, add "sync: true" to .leasehold.yml, or pass --sync')
+  if (result.status === notFoundStatus && options.sync && !options.install && !options.skipsInstall && handle.lease.provider !== 'process')
+    for (const hint of missingInstallHint(repositoryRoot(holder.folder))) cli.say(hint)
   reportSyncBack(context, result)
   await releaseOrKeep(context, result)
   if (result.endedBy === 'timeout' && result.state !== 'unknown') return exitCodes.timedOut

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { run, withConnectTimeout } from './run.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, withConnection } from './support/options.ts'
+import { withEnvFiles } from './transfer/env-file.ts'
 import { withEnv } from './transfer/flags.ts'
 
 /** The login profile was read as for any command. A login shell would read it again, and could lose the image's PATH. */
@@ -22,6 +23,10 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'ssh brave-otter', 'ssh brave-otter -- tail -f build.log')
   command.addHelpText('after', '\nExits like "leasehold run". The lease is not released.')
   act(command, async (flags, id = '', ...words) => {
-    cli.exitCode = await run(cli, { flags: { ...flags, id }, words: words.length > 0 ? words : shell }, 'inspect')
+    cli.exitCode = await run(
+      cli,
+      { flags: { ...withEnvFiles(flags, cli.io.folder), id }, words: words.length > 0 ? words : shell },
+      'inspect',
+    )
   })
 }

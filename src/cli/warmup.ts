@@ -10,7 +10,7 @@ export const define = (command: Command, cli: Cli): void => {
   defineCreate(command, cli, summarizeLease, async (given) => {
     // Here `id` names a new lease.
     const { id, ...rest } = given
-    const { flags, approve } = await applyRepoFile(cli, 'warmup', rest)
+    const { flags, approve } = await applyRepoFile(cli, 'warmup', id === undefined ? rest : { reuse: false, ...rest })
     return { flags: { ...flags, id }, approve }
   })
   withRepoOptions(command)

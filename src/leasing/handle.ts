@@ -14,6 +14,7 @@ import type { Holder } from './holder.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
 import { autoCleanupMs } from './session.ts'
 import { type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
+import { reportNewVariant, withTreeName } from './work-tree.ts'
 
 export interface Extension {
   bySeconds: number
@@ -106,9 +107,13 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
 }
 
 /** @returns the handle of a new, active lease */
-export const acquireLease = async (holder: Holder, request: LeaseRequest, options: AcquireOptions): Promise<LeaseHandle> => {
+export const acquireLease = async (holder: Holder, given: LeaseRequest, options: AcquireOptions): Promise<LeaseHandle> => {
+  const request = await withTreeName(holder, given)
   const createAgain = (signal: AbortSignal): Promise<Created> => createLease(holder, request, { ...options, fixedID: null, signal })
-  return handleOf(holder, await createLease(holder, request, options), createAgain)
+  const created = await createLease(holder, request, options)
+  // A failed explanation must not lose the new lease.
+  if (request !== given && !created.reused) await reportNewVariant(holder, created.lease).catch(() => {})
+  return handleOf(holder, created, createAgain)
 }
 
 /** Finds a lease by its id or slug, whatever its state, and changes nothing. */

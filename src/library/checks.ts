@@ -73,6 +73,7 @@ const machineTypes: Record<keyof MachineSpec, string> = {
   spot: 'boolean',
   onDemand: 'boolean',
   workdir: 'string',
+  user: 'string',
 }
 export const requestTypes: Record<string, string> = {
   provider: 'string',

@@ -72,6 +72,7 @@ export const Machine = closed({
   diskGB: may(whole({ description: 'The size of the boot disk.', minimum: 1, maximum: 65_536 })),
   spot: may(flag({ description: 'Use spot capacity, which the provider can terminate at any time.' })),
   onDemand: may(flag({ description: "Use on-demand capacity, even if the backend's default is spot. `spot: false` does not do that." })),
+  user: may(text({ description: 'Who runs the commands in a Docker box: NAME, UID or UID:GID. Not for fleets.', maxLength: 65 })),
   workdir: may(
     text({
       description: "The working folder of a Docker box, which starts with the image's files there. Not for fleets.",

@@ -1,4 +1,5 @@
 /** What `lease …` and the short commands do alike. */
+import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { beat } from '../../client/heartbeat.ts'
 import { autoCleanupMs } from '../../leasing/session.ts'
@@ -102,10 +103,15 @@ export const defineList = (command: Command, cli: Cli): void => {
       ...(hidden > others ? [`${hidden - others} ended and deleted`] : []),
       ...(others > 0 ? [`${others} owned by another installation since a fork`] : []),
     ]
+    const keeper = keepClaims(cli, session)
+    const folderOf = (id: string): string | null => {
+      const read = keeper.store.read(id)
+      return 'claim' in read ? read.claim.repoRoot + (existsSync(read.claim.repoRoot) ? '' : ' (missing)') : null
+    }
     cli.list(
       flags,
       shown,
-      [...leaseColumns(cli.io.now()), ...reuseColumn(shown), ...unknownColumn(shown)],
+      [...leaseColumns(cli.io.now()), ...reuseColumn(shown, folderOf), ...unknownColumn(shown)],
       await emptyText(
         flags,
         shown,
@@ -117,7 +123,6 @@ export const defineList = (command: Command, cli: Cli): void => {
     sayUnknown(cli, shown)
     if (hidden > 0) cli.say(`${isFull ? 'at least ' : ''}${notShown.join(', ')}, not shown (--all)`)
     if (isFull && !flags.json) cli.say('the limit was reached, so older leases may be missing (--limit)')
-    const keeper = keepClaims(cli, session)
     if (!flags.json && !session.direct && keeper.store.list().claims.some(isDirectClaim))
       cli.say('this machine also has direct leases: "leasehold list --direct"')
     if (!flags.json && (await session.direct?.countExpired(autoCleanupMs(session))))

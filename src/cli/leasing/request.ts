@@ -14,16 +14,18 @@ export const withLeaseOptions = (command: Command): Command => {
     .option('--ttl <duration>', 'maximum lifetime (default 90m, at most 24h)', wholeSeconds)
     .option('--idle <duration>', 'idle timeout (default 30m, at most 24h)', wholeSeconds)
     .option('--slug <slug>', 'readable name (default: generated)')
-    .option('--reuse <name>', 'use your box of this name, or create it; it stays until it is idle, reaches its TTL or is stopped')
+    .option(
+      '--reuse <name>',
+      'use your box of this name, or with "." this work tree\'s, or create it; it stays until it is idle, reaches its TTL or is stopped',
+    )
     .option('--provider <provider>', 'provider (default: that of the default backend)')
     .option('--backend <backend>', "backend (default: the project's default backend)")
     .option('--fleet <fleet>', 'take a ready box from this fleet, or create one if none is ready')
     .option('--project <project>', 'project that owns the lease')
     .option('--label <key=value>', 'label; repeatable', keyValue)
-  return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds)).option(
-    '--workdir <path>',
-    "docker: working folder, which starts with the image's files there",
-  )
+  return withMachineOptions(alsoKnownAs(command, '--idle-timeout <duration>', wholeSeconds))
+    .option('--workdir <path>', "docker: working folder, which starts with the image's files there")
+    .option('--user <name|uid[:gid]>', 'docker: run commands as this user, who owns the working folder and a home')
 }
 
 export const withMachineOptions = (command: Command): Command =>
@@ -45,11 +47,12 @@ export const machineRequest = (flags: Flags): { machine?: MachineSpec } => {
 
 export const idleSeconds = (flags: Flags): number | undefined => (flags['idle'] ?? flags['idleTimeout']) as number | undefined
 
-const given = (flags: Flags, name: string): Record<string, unknown> => (flags[name] === undefined ? {} : { [name]: flags[name] })
+const given = (flags: Flags, name: string): Record<string, unknown> =>
+  flags[name] === undefined || flags[name] === false ? {} : { [name]: flags[name] }
 
 export const leaseRequest = (flags: Flags, settings: Settings): LeaseRequest => {
   if (flags['slug'] === '') throw usageError('--slug must not be empty')
-  if (flags['reuse'] !== undefined && flags['id'] !== undefined) throw usageError('--reuse cannot be combined with --id: choose one')
+  if (typeof flags['reuse'] === 'string' && flags['id'] !== undefined) throw usageError('--reuse cannot be combined with --id: choose one')
   const idle = idleSeconds(flags)
   return {
     ...given(flags, 'slug'),

@@ -44,6 +44,7 @@ const onlyForNew = [
   'disk',
   'spot',
   'workdir',
+  'user',
 ] as const
 
 const refuseContradictions = (flags: Flags & RunFlags): void => {

@@ -1,39 +1,29 @@
 /** `stop` with several leases or `--mine`. */
 import type { Command } from 'commander'
+import type { Session } from '../../leasing/session.ts'
+import { myLiveLeases } from '../../leasing/work-tree.ts'
 import { counted } from '../../lib/counted.ts'
+import { isTreeName, thisTree } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { leaseColumns } from '../output/lease-text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { confirm } from '../support/confirm.ts'
 import { asCliError, CliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
 import type { Client } from '../support/http.ts'
+import { holderOf } from './box-context.ts'
 import { identifierOf } from './lease-actions.ts'
+import { treeLeasesToStop } from './stop-tree.ts'
 
 type StopOne = (cli: Cli, flags: Flags, identifier: string) => Promise<void>
 
-const pageSize = 500
 const atOnce = 16
 
 export const withSeveralLeases = (command: Command): Command =>
   command
     .argument('[id|slug...]', 'with several leases or --mine, --json prints an array, and the first failure sets the exit code')
-    .option('--reuse <name>', 'stop your lease with this reuse name, unless its box is in use')
+    .option('--reuse <name>', 'stop your lease with this reuse name, unless its box is in use; "." stops the boxes of this work tree')
     .option('--mine', 'stop all your live leases, after listing them and asking')
     .option('-y, --yes', 'with --mine, do not ask')
-
-/** A retained box belongs to an ended lease, so it is never among these. */
-const myLiveLeases = async (client: Client): Promise<LeaseView[]> => {
-  const found = new Map<string, LeaseView>()
-  // In this order, a lease that becomes active meanwhile is not missed.
-  for (const state of ['provisioning', 'active'])
-    for (let before: string | undefined, isFull = true; isFull;) {
-      const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { mine: true, state, before, limit: pageSize } })
-      for (const lease of leases) found.set(lease.id, lease)
-      before = leases.at(-1)?.id
-      isFull = leases.length === pageSize
-    }
-  return [...found.values()]
-}
 
 const confirmedLeases = async (cli: Cli, flags: Flags, client: Client): Promise<string[]> => {
   const leases = await myLiveLeases(client)
@@ -44,11 +34,14 @@ const confirmedLeases = async (cli: Cli, flags: Flags, client: Client): Promise<
   return leases.map(({ id }) => id)
 }
 
-export const findReused = async (session: Awaited<ReturnType<Cli['session']>>, reuse: string): Promise<LeaseView> => {
+export const findReused = async (session: Session, reuse: string): Promise<LeaseView> => {
   const query = { reuse, project: session.settings.project.value }
   const [lease] = (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query })).leases
   if (lease?.reuse !== reuse)
-    throw new CliError(`you have no lease with the reuse name "${reuse}"; see "leasehold list"`, exitCodes.notFound)
+    throw new CliError(
+      `you have no lease ${isTreeName(reuse) ? 'for this work tree with these options' : `with the reuse name "${reuse}"`}; see "leasehold list"`,
+      exitCodes.notFound,
+    )
   return lease
 }
 
@@ -63,13 +56,24 @@ export const stopLeases = async (cli: Cli, flags: Flags, named: string[], stopOn
   if (typeof flags['reuse'] === 'string') {
     if (named.length > 0 || flags['id'] !== undefined || flags['mine'])
       throw usageError('--reuse names the lease: omit the others, and --mine')
-    return stopReused(cli, flags, flags['reuse'], stopOne)
+    if (flags['reuse'] !== thisTree) return stopReused(cli, flags, flags['reuse'], stopOne)
+    const holder = holderOf(cli, await cli.session(flags), flags)
+    return stopEach(cli, flags, { session: holder, identifiers: await treeLeasesToStop(cli, holder) }, stopOne)
   }
   if (!flags['mine'] && named.length <= 1) return stopOne(cli, flags, identifierOf(named[0], flags['id']))
   if (flags['mine'] && (named.length > 0 || flags['id'] !== undefined)) throw usageError('--mine takes no lease: use one or the other')
   for (const name of named) identifierOf(name, flags['id'])
   const session = await cli.session(flags)
   const identifiers = flags['mine'] ? await confirmedLeases(cli, flags, session.client) : [...new Set(named)]
+  await stopEach(cli, flags, { session, identifiers }, stopOne)
+}
+
+const stopEach = async (
+  cli: Cli,
+  flags: Flags,
+  { session, identifiers }: { session: Session; identifiers: string[] },
+  stopOne: StopOne,
+): Promise<void> => {
   const [results, failures] = [[] as unknown[], [] as number[]]
   const queue = identifiers.entries()
   const work = async (): Promise<void> => {

@@ -5,6 +5,7 @@ import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
+import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Column } from './table.ts'
@@ -69,8 +70,11 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
   { title: 'KEEP', cell: (lease) => (lease.keep ? 'keep' : '') },
 ]
 
-export const reuseColumn = (leases: readonly LeaseView[]): Column<LeaseView>[] =>
-  leases.some(({ reuse }) => reuse !== undefined) ? [{ title: 'REUSE', cell: ({ reuse }) => reuse ?? '' }] : []
+/** @param folderOf the folder of a work tree's box, if this computer knows it */
+export const reuseColumn = (leases: readonly LeaseView[], folderOf: (id: string) => string | null): Column<LeaseView>[] =>
+  leases.some(({ reuse }) => reuse !== undefined)
+    ? [{ title: 'REUSE', cell: ({ id, reuse = '' }) => (isTreeName(reuse) ? (folderOf(id) ?? 'a work tree') : reuse) }]
+    : []
 
 const time = (value: string | null, nowMs: number): string | null => (value === null ? null : `${value} (${relative(value, nowMs)})`)
 

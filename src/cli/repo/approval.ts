@@ -32,13 +32,14 @@ export const approverOf = (cli: Cli, flags: Flags, file: string, applied: RepoOp
   // The create reports a failure better.
   const predict = (session: Session, by: Flags): Promise<string | void> => expectedProvider(session, by).catch(() => {})
   const runsIn = async (session: Session, provider: string | undefined): Promise<RunsIn> => {
-    if ((provider ?? (await predict(session, { ...applied, ...flags }))) !== 'process') return 'box'
+    if (provider !== 'process') return 'box'
     return namesPlace(applied) && (await predict(session, {})) !== 'process' ? 'moved-here' : 'local'
   }
-  return async (session, provider) => {
+  return async (session, known) => {
     if (flags['trust'] || (!namesPlace(applied) && toApprove(applied, 'local').actions.length === 0)) return
+    const provider = known ?? (await predict(session, { ...applied, ...flags })) ?? undefined
     const place = await runsIn(session, provider)
-    const { actions, entries } = toApprove(applied, place)
+    const { actions, entries } = toApprove(applied, place, provider)
     if (actions.length === 0 || isApproved(cli.io, { file, entries })) return
     const request = `${file} ${actions.join(', and ')}`
     await askApproval(cli, { file, entries }, { request, trustFlag: '--trust', ignoreFlag: '--no-defaults' })

@@ -4,6 +4,7 @@ import type { Confinement } from '../../box/transfer/confine.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { withArguments } from '../../model/repo/job-command.ts'
 import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo/defaults.ts'
+import { isCi } from '../../leasing/settings/load.ts'
 import { findYamlFile } from '../../leasing/settings/config-file.ts'
 import { runsCode } from '../../model/repo/trust.ts'
 import { idleSeconds } from '../leasing/request.ts'
@@ -18,6 +19,7 @@ export const withRepoOptions = (command: Command): Command =>
     .optionsGroup("Defaults from the repository's .leasehold.yml (flags win):")
     .option('--trust', "approve this file, and the working directory's leasehold.yml, for this call")
     .option('--no-spot', "ignore the file's spot; --on-demand also overrides the backend's")
+    .option('--no-reuse', "ignore the file's reuse, and take a new box")
     .option('--no-defaults', 'ignore the file')
 
 export interface Defaulted {
@@ -34,6 +36,7 @@ export interface Defaulted {
   /** A job's downloads, which `--detach` cannot fetch. */
   skippedDownloads?: string[] | undefined
   install?: Install | undefined
+  skipsInstall?: boolean
   /** The names of the file's jobs. */
   jobs?: string[]
 }
@@ -77,11 +80,12 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   const name = flags['job'] as string | undefined
   if (flags['syncBack'] && flags['sync'] === false) throw usageError('--sync-back cannot be combined with --no-sync')
   if (flags['defaults'] === false && name !== undefined) throw usageError('--job cannot be combined with --no-defaults')
-  if (flags['defaults'] === false) return { flags, words }
+  const plain = { flags: flags['reuse'] === false ? without(flags, ['reuse']) : flags, words }
+  if (flags['defaults'] === false) return plain
   const root = repositoryRoot(cli.io.folder)
   const file = findYamlFile(root, '.leasehold', cli.warn)
   if (file === null && name !== undefined) throw usageError(`--job needs ${root}/.leasehold.yml: write one with "leasehold init --repo"`)
-  if (file === null) return { flags, words }
+  if (file === null) return plain
   const content = await readRepoFile(file)
   const job = name === undefined ? {} : jobOf(file, content, name)
   const [wanted, given] = [layered(content.defaults, job), givenIn(flags)]
@@ -89,6 +93,8 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   const onlySyncsBack = given.syncBack && name === undefined && words.length === 0
   const applied = without(remaining(wanted, given), [
     ...unusedKeys(flags, command, syncs),
+    // A CI job's checkout is not used again, so its box would only wait to expire.
+    ...(isCi(cli.io.environment) ? ['reuse'] : []),
     ...(onlySyncsBack ? ['download', 'env', 'install'] : []),
   ])
   const unset = forwardedBy(applied).find((one) => cli.io.environment[one] === undefined)
@@ -98,6 +104,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     flags: {
       ...flags,
       ...merged,
+      reuse: merged.reuse || undefined,
       isRepositorysImage: applied.image !== undefined,
       ...(exclude?.length ? { exclude } : {}),
       sync: command === 'run' && syncs && sync !== 'git',
@@ -108,6 +115,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     confinement: applied.download && !flags['trust'] ? { workTree: root, reads: runsCode(applied) ? 'anywhere' : 'work-tree' } : undefined,
     skippedDownloads: flags['detach'] ? job.download : undefined,
     install: install || undefined,
+    skipsInstall: install === false,
     jobs: [...content.jobs.keys()],
     ...(name === undefined ? {} : { startFolder: root }),
     words: run === undefined ? words : commandOf(run, name ?? '', words),

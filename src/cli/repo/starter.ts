@@ -16,6 +16,16 @@ const tools = [
   ['composer.lock', 'composer install', 'vendor/bin/phpunit'],
 ] as const
 
+/** For a synced command that was not found, in a repository without `install`. */
+export const missingInstallHint = (root: string): string[] => {
+  const [lockfile, install] = tools.find(([file]) => existsSync(join(root, file))) ?? []
+  if (lockfile === undefined) return []
+  const next = ['yml', 'yaml'].some((ending) => existsSync(join(root, `.leasehold.${ending}`)))
+    ? `Add "install: { run: ${install}, files: [${lockfile}] }" to .leasehold.yml`
+    : 'Set that up with "leasehold init --repo", or for Docker "leasehold init --repo --provider docker"'
+  return [`nothing installed the dependencies of ${lockfile} in the box, and a sync sends no ignored files. ${next}`]
+}
+
 /** Replaces the template's last examples, from `install` on. @returns null if the repository has no known lockfile */
 export const withStarter = (template: string, root: string): string | null => {
   const found = tools.find(([lockfile]) => existsSync(join(root, lockfile)))

@@ -25,6 +25,7 @@ const options: readonly (readonly [command: RegExp, option: RegExp, advice: stri
   [/^run$/, /^--rm$/, 'run deletes its box by default, so omit --rm'],
   [/^run$/, /^-(?:it|ti|i)$/, 'run passes its input on; for a shell, use "leasehold ssh LEASE"'],
   [/^run$/, /^(?:-v|--volume)$/, 'copy the working directory into the box with --sync'],
+  [/^(?:run|ssh)$/, /^--env-file\b/, 'read a .env file with --env-from FILE'],
   [/^list$/, /^-[aA]$/, 'include ended leases with --all'],
   [/./, /^(?:-n|--namespace)$/, 'leases are grouped by project, which --project selects'],
 ]

@@ -5,7 +5,9 @@ import { bytes, excludePattern } from '../../leasing/settings/values.ts'
 const collect = (value: string, before: string[] = []): string[] => [...before, value]
 
 export const withEnv = (command: Command): Command =>
-  command.option('-e, --env <name[=value]>', 'set a variable for the command, by default to its value here; repeatable', collect)
+  command
+    .option('-e, --env <name[=value]>', 'set a variable for the command, by default to its value here; repeatable', collect)
+    .option('--env-from <file>', 'set the variables of a .env file; repeatable', collect)
 
 export const withTransferOptions = (command: Command): Command =>
   withEnv(command.optionsGroup('Files and variables:'))

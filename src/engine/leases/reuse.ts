@@ -8,6 +8,7 @@ import { type Drift, settingsDrift } from '../../model/lease/drift.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { type CreateOnly, decideReuse, type NamedLease, type ReuseRequest, unappliedOptions } from '../../model/lease/reuse.ts'
 import { copyAdvice, restartText, type Stopped } from '../../model/lease/stopped.ts'
+import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { Config } from '../../providers/contract.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
@@ -22,7 +23,6 @@ import { hasCode, type NamedBoxes } from './named-boxes.ts'
 import { callOnBox, isRenewable, type LeasedBox } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
-  name: string
   key: string
   scope: string
   keep: boolean
@@ -130,11 +130,12 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
   if (!named || !decision || decision.kind === 'replace') {
     await tx.db.updateTable('leases').set({ reuse_key: null }).where('reuse_key', '=', reuse.key).execute()
     const ending = known && known.life !== 'over' ? 'it has less than half of the TTL left' : 'it has expired or ended'
-    const why = known?.stopped?.outcome === 'dead' ? known.stopped.why : ending
+    const changes = decision?.kind === 'replace' ? decision.differences?.join('; ') : undefined
+    const why = known?.stopped?.outcome === 'dead' ? known.stopped.why : (changes ?? ending)
     return { kind: 'free', left: named?.exists && named.instance.state === 'busy' ? { ...named, why } : null }
   }
   const { id } = named.lease
-  const box = `the box "${reuse.name}" (${id})`
+  const box = `the box ${isTreeName(reuse.name) ? 'of this work tree' : `"${reuse.name}"`} (${id})`
   const next = `For a new box, choose another name, or delete this one with "leasehold stop ${id}"`
   if (decision.kind === 'conflict') {
     const { differences, onlyKeyDiffers } = decision
@@ -166,5 +167,5 @@ export const leaveNamed = async (
   const files = providers.get(provider)?.stopped ? ` ${copyAdvice(id)}.` : ''
   const end =
     until === null ? `It stays until you delete it, as with "leasehold stop ${id}"` : `Unless it is held, it is deleted after ${iso(until)}`
-  return `"${name}" is a new box. The earlier one, ${id}, was not reused: ${left.why}.${files} ${end}`
+  return `${isTreeName(name) ? 'this work tree has' : `"${name}" is`} a new box. The earlier one, ${id}, was not reused: ${left.why}.${files} ${end}`
 }

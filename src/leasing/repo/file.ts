@@ -14,7 +14,7 @@ export interface RepoFile {
   jobs: Map<string, RepoOptions>
 }
 
-const userOnly = new Set([...settingNames, 'keep', 'keepOnFailure', 'downloadTo', 'download-to', 'config', 'trust'])
+const userOnly = new Set([...settingNames, 'keep', 'keepOnFailure', 'downloadTo', 'download-to', 'envFrom', 'env-from', 'config', 'trust'])
 
 const whyUnknown = (name: string, known: string[]): string => {
   if (userOnly.has(name)) return `a repository cannot set "${name}". Remove it, and use a flag or your own leasehold.yml`

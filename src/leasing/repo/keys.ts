@@ -3,6 +3,7 @@ import { relativePath } from '../../box/transfer/paths.ts'
 import { isMapping } from '../../lib/mapping.ts'
 import { unsettable } from '../../lib/shell-variables.ts'
 import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
+import { thisTree } from '../../model/lease/tree-name.ts'
 import type { Install, RepoOptions } from '../../model/repo/defaults.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
 import { bytes, excludePattern, gigabytes, wholeSeconds } from '../settings/values.ts'
@@ -87,6 +88,13 @@ export const defaultKeys = {
   disk: key((value) => gigabytes(word(value)), 'The boot disk size in GB.', { type: ['integer', 'string'] }),
   spot: key(boolean, 'Use spot capacity.', { type: 'boolean' }),
   workdir: key(scalar, "The working folder of a Docker box, which starts with the image's files there."),
+  user: key(word, 'The user of a Docker box: NAME, UID or UID:GID.', { type: ['string', 'integer'] }),
+  // With a name, a file could enter another repository's box.
+  reuse: key(
+    (value) => boolean(value, 'true or false (only --reuse can give a name)') && thisTree,
+    'Keep one box for each work tree and branch. It is ignored in CI.',
+    { type: 'boolean' },
+  ),
   ttl: key((value) => wholeSeconds(scalar(value)), 'The maximum lifetime, such as 2h.'),
   idle: key((value) => wholeSeconds(scalar(value)), 'The idle timeout, such as 10m.'),
   sync: key(

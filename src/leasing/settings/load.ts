@@ -78,8 +78,9 @@ const chosenKeys = (wanted: Settings, own: Settings, folder: string): SettingNam
 }
 
 const isBareCiJob = (own: Settings, { environment, ask }: Surroundings): boolean => {
-  const isCi = Boolean(environment['CI']) && switchOf(environment['CI'] ?? '') !== false
-  return isCi && ask === undefined && own.token.from === 'environment' && own.url.value === null && findCoordinator(own) === null
+  return (
+    isCi(environment) && ask === undefined && own.token.from === 'environment' && own.url.value === null && findCoordinator(own) === null
+  )
 }
 
 const describe = (name: SettingName, settings: Settings): string => {
@@ -153,3 +154,6 @@ export const loadSettings = async (caller: Prompter, flags: SettingFlags, unappr
   }
   return settings
 }
+
+export const isCi = (environment: Readonly<Record<string, string | undefined>>): boolean =>
+  Boolean(environment['CI']) && switchOf(environment['CI'] ?? '') !== false

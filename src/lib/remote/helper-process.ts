@@ -19,7 +19,7 @@ export const spawnHelper = (beside: string, command: string[], options: Transpor
   if (command.length === 0) throw new TypeError('no command')
   const { env = process.env, variables = {}, stdio = 'inherit', privateFolder } = options
   const program = fileURLToPath(new URL(beside.endsWith('.ts') ? './enter-main.ts' : './enter-main.js', beside))
-  const child = spawn(process.execPath, [...runtimeFlags(), program, JSON.stringify({ privateFolder }), ...command], {
+  const child = spawn(process.execPath, [...runtimeFlags(), '--', program, JSON.stringify({ privateFolder }), ...command], {
     env: { ...env, ...stagedVariables(variables) },
     stdio: [...(typeof stdio === 'string' ? [stdio, stdio, stdio] : stdio), 'ipc'],
   })

@@ -4,6 +4,7 @@ import type { Job } from '../oidc/job.ts'
 import type { MachineSpec } from '../provision/machine.ts'
 import { capSeconds, type Clocks, hardEnd } from './clocks.ts'
 import type { Drift } from './drift.ts'
+import { isTreeName } from './tree-name.ts'
 
 export const isReuseName = (name: string): boolean => /^\w[\w./:@-]{0,199}$/.test(name)
 
@@ -20,7 +21,9 @@ export interface BoxSpec {
   sshKey: string | null
 }
 
-export interface ReuseRequest extends BoxSpec, Pick<Clocks, 'ttlSeconds' | 'idleSeconds'> {}
+export interface ReuseRequest extends BoxSpec, Pick<Clocks, 'ttlSeconds' | 'idleSeconds'> {
+  name: string
+}
 
 /** `over`: a heartbeat would be refused, or the box is dead. `endless`: it is kept, and never expires. */
 export type Life = 'over' | 'limited' | 'endless'
@@ -38,7 +41,7 @@ export interface Renewal {
 }
 
 export type ReuseDecision =
-  | { kind: 'replace' }
+  | { kind: 'replace'; differences?: string[] }
   | { kind: 'conflict'; differences: string[]; onlyKeyDiffers: boolean }
   /** `isShort`: less than the requested TTL is left. */
   | { kind: 'reuse'; renewal: Renewal; leftMs: number; isShort: boolean }
@@ -59,6 +62,9 @@ const differencesOf = (box: BoxSpec, request: BoxSpec): string[] => {
 export const decideReuse = (lease: NamedLease, request: ReuseRequest, stage: 'before' | 'after', now: number): ReuseDecision => {
   if (lease.life === 'over') return { kind: 'replace' }
   const differences = differencesOf(lease, request)
+  // A work tree's box has no name that its user could change, so it is replaced instead.
+  if (isTreeName(request.name) && differences.length + lease.drift.length > 0)
+    return { kind: 'replace', differences: [...differences, ...lease.drift.map(({ text }) => text)] }
   if (differences.length > 0) return { kind: 'conflict', differences, onlyKeyDiffers: false }
   if (request.sshKey !== null && request.sshKey !== lease.sshKey)
     return { kind: 'conflict', differences: ['it has another SSH key'], onlyKeyDiffers: true }

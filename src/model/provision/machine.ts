@@ -1,4 +1,5 @@
 /** Which machine a lease may ask for, and where each attempt tries to create it. */
+import { userProblem } from './user.ts'
 import { workdirProblem } from './workdir.ts'
 
 /** A missing field means the backend's default. */
@@ -13,6 +14,8 @@ export interface MachineSpec {
   onDemand?: boolean
   /** The working folder of a Docker box. It starts with the image's files at that path. */
   workdir?: string
+  /** Who runs the commands in a Docker box: `NAME`, `UID` or `UID:GID`. */
+  user?: string
 }
 
 /** What a backend offers. A missing field means that the option is not supported. */
@@ -24,6 +27,7 @@ export interface MachineChoices {
   maxDiskGB?: number
   spot?: true
   workdir?: true
+  user?: true
 }
 
 /** One candidate for a create attempt. */
@@ -33,7 +37,15 @@ export interface Placement {
   choice: Record<string, string>
 }
 
-const optionNames = { type: 'type', image: 'image', region: 'region', diskGB: 'disk size', spot: 'spot', workdir: 'workdir' } as const
+const optionNames = {
+  type: 'type',
+  image: 'image',
+  region: 'region',
+  diskGB: 'disk size',
+  spot: 'spot',
+  workdir: 'workdir',
+  user: 'user',
+} as const
 
 /**
  * Without nulls and false flags, and with its keys in a fixed order, so that equal requests serialise equally. `onDemand` sets
@@ -61,10 +73,10 @@ export const machineRefusal = (
   backend: { name: string; locations: readonly string[]; choices: MachineChoices },
   isAdmin: boolean,
 ): MachineRefusal | null => {
-  const { types, images, maxDiskGB, spot, workdir } = backend.choices
+  const { types, images, maxDiskGB, spot, workdir, user } = backend.choices
   const refusal = (code: MachineRefusal['code'], text: string): MachineRefusal => ({ code, message: `backend "${backend.name}" ${text}` })
   if (machine.spot && machine.onDemand) return { code: 'bad_request', message: 'a machine cannot be both spot and on-demand; choose one' }
-  const offered = { type: types, image: images, diskGB: maxDiskGB, spot, workdir }
+  const offered = { type: types, image: images, diskGB: maxDiskGB, spot, workdir, user }
   for (const key of Object.keys(offered) as (keyof typeof offered)[])
     if (machine[key] !== undefined && machine[key] !== false && offered[key] === undefined)
       return refusal('bad_request', `has no ${optionNames[key]} option; omit it or choose another backend`)
@@ -73,7 +85,9 @@ export const machineRefusal = (
       'bad_request',
       `has no region "${machine.region}"; choose one of ${backend.locations.join(', ')}, or add it to the backend`,
     )
-  const problem = machine.workdir === undefined ? null : workdirProblem(machine.workdir)
+  const problem =
+    (machine.workdir === undefined ? null : workdirProblem(machine.workdir)) ??
+    (machine.user === undefined ? null : userProblem(machine.user))
   if (problem !== null) return { code: 'bad_request', message: problem }
   if (isAdmin) return null
   for (const [key, listed = []] of [['type', types] as const, ['image', images] as const]) {

@@ -18,6 +18,9 @@ export interface RepoOptions {
   disk?: number
   spot?: boolean
   workdir?: string
+  user?: string
+  /** A file can only give `.`, the work tree's own name. */
+  reuse?: string | false
   ttl?: number
   idle?: number
   sync?: boolean | 'git'
@@ -35,8 +38,8 @@ export interface RepoOptions {
 }
 
 const placeKeys = ['backend', 'provider', 'fleet'] as const
-const machineKeys = ['type', 'image', 'region', 'disk', 'spot', 'workdir'] as const
-export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle'] as const
+const machineKeys = ['type', 'image', 'region', 'disk', 'spot', 'workdir', 'user'] as const
+export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle', 'reuse'] as const
 /** The top-level keys of the file. */
 export const repoKeys: readonly string[] = [...leaseKeys, 'sync', 'syncLimit', 'exclude', 'env', 'download', 'install', 'jobs']
 

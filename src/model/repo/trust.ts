@@ -1,4 +1,5 @@
 /** Decides what a repository's `.leasehold.yml` may do without approval. Someone else may have written it. */
+import { defaultIdleSeconds, defaultTtlSeconds } from '../lease/clocks.ts'
 import { forwardedBy, without, type RepoOptions } from './defaults.ts'
 
 /** `local`: a process box, which runs as the user. `moved-here`: the same, although the user's default backend is another. */
@@ -9,6 +10,7 @@ export type RunsIn = 'box' | 'local' | 'moved-here'
  * - `code`: needs approval in a process box.
  * - `variables`: forwarding one needs approval. So does setting one in a process box, where PATH can run code.
  * - `writes`: always needs approval, because it can change scripts that the user will run.
+ * - `stays`: leaves the repository's code running, and perhaps billed. It needs approval, except on Docker within the default timers.
  * - `confined`: needs none, but reads only in the work tree, and writes neither inside `.git` nor through a link.
  */
 export const repoKeyTrust = {
@@ -29,10 +31,12 @@ export const repoKeyTrust = {
   disk: 'harmless',
   spot: 'harmless',
   workdir: 'harmless',
+  user: 'harmless',
+  reuse: 'stays',
   ttl: 'harmless',
   idle: 'harmless',
   description: 'harmless',
-} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'writes' | 'confined' | 'harmless'>
+} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'writes' | 'stays' | 'confined' | 'harmless'>
 
 const keysIn = (applied: RepoOptions): (keyof RepoOptions)[] =>
   (Object.keys(repoKeyTrust) as (keyof RepoOptions)[]).filter((key) => applied[key])
@@ -43,7 +47,7 @@ export const runsCode = (applied: RepoOptions): boolean => keysIn(applied).some(
 const setBy = (applied: RepoOptions): string[] =>
   Object.entries(without(applied.env ?? {}, forwardedBy(applied))).map((entry) => entry.join('='))
 
-const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn): string[] => {
+const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn, provider?: string): string[] => {
   const { install } = applied
   switch (repoKeyTrust[key]) {
     case 'place':
@@ -63,6 +67,10 @@ const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn)
     }
     case 'writes':
       return ["applies the box's edits to your files"]
+    case 'stays': {
+      const isBrief = (applied.ttl ?? 0) <= defaultTtlSeconds && (applied.idle ?? 0) <= defaultIdleSeconds
+      return provider === 'docker' && isBrief ? [] : ['leaves its box running after the command']
+    }
     case 'confined':
     case 'harmless':
       return []
@@ -73,9 +81,15 @@ const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn)
  * What the file does that needs approval.
  * @returns also the entries whose change needs a new approval: those that decide which code gets the variables
  */
-export const toApprove = (applied: RepoOptions, runsIn: RunsIn): { actions: string[]; entries: unknown[] } => {
+export const toApprove = (applied: RepoOptions, runsIn: RunsIn, boxProvider?: string): { actions: string[]; entries: unknown[] } => {
   const { run, install, backend, provider, fleet, image } = applied
-  const actions = [...new Set(keysIn(applied).flatMap((key) => actionsOf(key, applied, runsIn)))]
+  const actions = [...new Set(keysIn(applied).flatMap((key) => actionsOf(key, applied, runsIn, boxProvider)))]
   const entries = [runsIn !== 'box', forwardedBy(applied).toSorted(), setBy(applied).toSorted(), run, backend, provider, fleet, image]
-  return { actions, entries: [...entries, ...(install ? [install.run] : []), ...(applied.syncBack ? [{ syncBack: true }] : [])] }
+  // Entries that are absent add nothing, so approvals of earlier versions stay valid.
+  const optional = [
+    install && install.run,
+    applied.syncBack && { syncBack: true },
+    applied.reuse && { reuse: [applied.ttl, applied.idle, boxProvider] },
+  ]
+  return { actions, entries: [...entries, ...optional.filter(Boolean)] }
 }

@@ -1,6 +1,7 @@
 /** The create request for a box's container. */
 import { labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
+import { isRootUser } from '../../model/provision/user.ts'
 import type { CreateRequest } from '../contract.ts'
 import type { Image } from './api.ts'
 import type { DockerConfig } from './config.ts'
@@ -28,6 +29,13 @@ const workdirVariables = ({ machine }: CreateRequest, { Config }: Image): string
   Object.entries({ LEASEHOLD_WORKDIR: machine.workdir, LEASEHOLD_IMAGE_WORKDIR: Config?.WorkingDir })
     .filter(([name, value]) => value || Config?.Env?.some((entry) => entry.startsWith(`${name}=`)))
     .map(([name, value = '']) => `${name}=${value}`)
+
+/** The image may have no home for a user that the request names. */
+const homeVariables = ({ machine: { user } }: CreateRequest, { root }: DockerConfig): string[] => {
+  if (user === undefined || isRootUser(user)) return []
+  const home = root === 'readonly' ? '/tmp/home' : `/home/${user.split(':')[0]}`
+  return [`HOME=${home}`, `LEASEHOLD_HOME=${home}`]
+}
 
 /** What the Engine is asked for. */
 export const containerBody = ({ request, config, user, image, network, proxies }: ContainerPlan): unknown => {
@@ -58,6 +66,7 @@ export const containerBody = ({ request, config, user, image, network, proxies }
       `LEASEHOLD_ATTEMPT=${request.attemptToken}`,
       ...(request.leaseId === null ? [] : [`LEASEHOLD_LEASE_ID=${request.leaseId}`]),
       ...workdirVariables(request, image),
+      ...homeVariables(request, config),
     ],
     Labels: labels,
     HostConfig: {

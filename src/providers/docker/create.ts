@@ -9,6 +9,7 @@ import { errorText } from '../../lib/redact.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
 import { runExec } from '../../lib/docker/exec.ts'
 import { exportLines, unsettable } from '../../lib/shell-variables.ts'
+import { mayRunAs } from '../../model/provision/user.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { setupVariable, startSetup } from '../../model/provision/setup.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
@@ -185,6 +186,14 @@ const takeBack = async ({ api, request, made }: Making, scope: ScopeId, why: Ref
   return { kind: 'uncertain', message, resource: resourceOf(box, scope) }
 }
 
+const requireUserAllowed = ({ machine: { user }, direct }: CreateRequest, { Config }: Image): void => {
+  if (user === undefined || mayRunAs(user, Config?.User ?? '', direct ? 'direct' : 'coordinator')) return
+  throw new Refusal(
+    'image_unsupported',
+    `the image restricts its boxes to the user ${Config?.User}, so they cannot run as ${user}; omit the user`,
+  )
+}
+
 const imageFor = async (api: Api, { image: name, host, platform }: DockerConfig, signal: AbortSignal): Promise<Image> => {
   const image = await findImage(api, name, platform, signal)
   const [wanted, pull] = platform === undefined ? [name, name] : [`${name} for ${platform}`, `--platform ${platform} ${name}`]
@@ -217,6 +226,7 @@ export const createBox = async (
   let before: Box | undefined
   try {
     image = await imageFor(api, config, signal)
+    requireUserAllowed(request, image)
     before = await ownBox({ api, request })
   } catch (error) {
     // This call has changed nothing yet, but an earlier call with this token may have created something.
@@ -230,7 +240,7 @@ export const createBox = async (
     config,
     image,
     proxies,
-    user: image.Config?.User ?? '',
+    user: request.machine.user ?? image.Config?.User ?? '',
     made: { networks: [], volume: null, container: null },
     signal,
   }

@@ -126,7 +126,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     keptSettings: ({ host, tlsCa }) => (variables()['LEASEHOLD_DOCKER_HOST'] || tlsCa ? {} : { host }),
     machineChoices(given) {
       const { image, allowedImages = [] } = parseDockerConfig(given)
-      return { images: [image, ...allowedImages], workdir: true }
+      return { images: [image, ...allowedImages], workdir: true, user: true }
     },
 
     async prepare(machine, given, context) {

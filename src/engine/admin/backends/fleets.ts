@@ -115,6 +115,11 @@ export const createFleet = async (context: EngineContext, actor: Actor, input: F
       : []
   const { backend } = await chooseBackend(context, actor, project, input.backend === undefined ? {} : { backend: input.backend })
   const machine = normaliseMachine(input.machine)
+  if (machine.user !== undefined)
+    throw new LeaseholdError(
+      'bad_request',
+      'a fleet cannot have a user, because a wipe cannot restore its home; set USER in the image instead',
+    )
   if (machine.workdir !== undefined)
     throw new LeaseholdError('bad_request', "a fleet cannot have a workdir, because a wipe would delete the image's files there; omit it")
   requireAllowed(context, actor, backend, machine, labels)

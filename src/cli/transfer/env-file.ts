@@ -1,0 +1,61 @@
+/**
+ * Reads the `.env` file of `--env-from`. Node's `parseEnv` would cut a password at `#`, take an indented comment for a variable, and skip
+ * a broken line in silence. Errors never show a line's text, which may be a secret.
+ */
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { decodeText } from '../../lib/text.ts'
+import { messageOf, usageError } from '../support/errors.ts'
+
+const blank = /(?:\s|#[^\n]*)*/y
+const assignment = /(?:export[^\S\n]+)?([A-Za-z_]\w*)[^\S\n]*=/y
+const quotedValue = /[^\S\n]*(?:"((?:[^"\\]|\\[^])*)"|'([^']*)'|`([^`]*)`)[^\S\n]*(?=#|\n|$)/y
+const plainValue = /(?![^\S\n]*["'`])[^\n]*/y
+const escapes: Record<string, string> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\', $: '$' }
+
+const readText = (path: string, folder: string): string => {
+  try {
+    const text = decodeText(readFileSync(resolve(folder, path)))
+    if (text === null || text.includes('\0')) throw new Error('it is not text; save it as UTF-8')
+    return text.replaceAll(/\r\n?/g, '\n')
+  } catch (error) {
+    throw usageError(`--env-from cannot read ${path}: ${messageOf(error)}`)
+  }
+}
+
+/** `${NAME}` is filled in from earlier lines, never from this machine's environment. @returns entries as for `--env` */
+export const readEnvFile = (path: string, folder: string): string[] => {
+  const text = readText(path, folder)
+  const variables = new Map<string, string>()
+  let at = 0
+  const take = (pattern: RegExp): RegExpExecArray | null => {
+    pattern.lastIndex = at
+    const match = pattern.exec(text)
+    at += match?.[0].length ?? 0
+    return match
+  }
+  const refuse = (problem: string): never => {
+    throw usageError(`--env-from ${path}:${text.slice(0, at).split('\n').length}: ${problem}`)
+  }
+  const expand = (value: string, known: Record<string, string>): string =>
+    value.replaceAll(/\\([^])|\$\{(\w+)(?::?-([^}]*))?\}/g, (whole, escaped?: string, name: string = '', otherwise?: string) => {
+      if (escaped !== undefined) return known[escaped] ?? whole
+      const found = variables.get(name) || (otherwise ?? variables.get(name))
+      return found ?? refuse('the value refers to a variable that no earlier line sets; set that one, or use single quotes')
+    })
+  for (take(blank); at < text.length; take(blank)) {
+    const name = take(assignment)?.[1] ?? refuse('expected NAME=VALUE, with a name of letters, digits and _')
+    if (/^(LEASEHOLD_|_lh_)/.test(name))
+      refuse(`${name} is one of Leasehold's own settings, which must not reach a box; move it to another file`)
+    const [whole, double, single, backtick] = take(quotedValue) ?? take(plainValue) ?? refuse('a quote is not closed, or text follows it')
+    const literal = single ?? backtick
+    variables.set(name, literal ?? (double === undefined ? expand(whole.replace(/\s#.*/, '').trim(), {}) : expand(double, escapes)))
+  }
+  return Array.from(variables, ([name, value]) => `${name}=${value}`)
+}
+
+/** Moves the files' variables into `env`, before those of `--env`, which win. */
+export const withEnvFiles = <T extends Readonly<Record<string, unknown>>>(flags: T, folder: string): T => {
+  const { envFrom = [], env = [] } = flags as { envFrom?: string[]; env?: string[] }
+  return envFrom.length === 0 ? flags : { ...flags, env: [...envFrom.flatMap((path) => readEnvFile(path, folder)), ...env] }
+}

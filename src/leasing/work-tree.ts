@@ -1,0 +1,89 @@
+/** One box for each work tree: turns the reuse name `.` into a name of this checkout, branch and request. */
+import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { invalidInput } from '../box/errors.ts'
+import { gitIn } from '../box/transfer/git.ts'
+import type { LeaseRequest } from '../client/create.ts'
+import { repositoryRoot } from '../lib/git-root.ts'
+import { hex } from '../lib/ids.ts'
+import { differingAspects, thisTree, treeName, treePrefix } from '../model/lease/tree-name.ts'
+import type { LeaseView } from '../model/wire/index.ts'
+import type { Holder } from './holder.ts'
+
+/** Of several callers that create the id at once, the first link wins. */
+const computerId = (data: string): string => {
+  const file = join(data, 'work-tree-key')
+  if (existsSync(file)) return readFileSync(file, 'utf8')
+  const draft = `${file}.${hex(4)}`
+  mkdirSync(data, { recursive: true, mode: 0o700 })
+  writeFileSync(draft, hex(16), { mode: 0o600, flush: true })
+  try {
+    linkSync(draft, file)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+  } finally {
+    rmSync(draft)
+  }
+  return readFileSync(file, 'utf8')
+}
+
+/** A work tree that is removed and added again must not inherit the box. Inodes are reused, so this adds a time that git sets only once. */
+const placeOf = ({ folder, settings }: Holder): string => {
+  const root = repositoryRoot(folder)
+  const git = statSync(join(root, '.git'), { throwIfNoEntry: false })
+  if (!git)
+    throw invalidInput(`the reuse name "." stands for a git work tree, and ${folder} is not in one. Change to a repository, or give a name`)
+  const created = git.isFile() ? git : statSync(join(root, '.git/description'), { throwIfNoEntry: false })
+  return JSON.stringify([computerId(settings.data.value), root, git.ino, created?.mtimeMs])
+}
+
+/** Any other request is returned as it is. All detached states count as one branch. */
+export const withTreeName = async (holder: Holder, request: LeaseRequest): Promise<LeaseRequest> => {
+  if (request.reuse !== thisTree) return request
+  const place = placeOf(holder)
+  const { provider, backend, fleet, withholdToken, labels, slug } = request
+  const { image, ...machine } = request.machine ?? {}
+  const reuse = treeName(place, {
+    branch: await gitIn(holder.folder, holder.environment)(['branch', '--show-current']),
+    backend: { provider, backend, fleet },
+    image,
+    machine,
+    services: 'services' in request ? request.services : undefined,
+    options: { withholdToken, labels, slug },
+  })
+  return { ...request, reuse }
+}
+
+const pageSize = 500
+
+/** A retained box belongs to an ended lease, so it is never among these. */
+export const myLiveLeases = async (client: Holder['client']): Promise<LeaseView[]> => {
+  const found = new Map<string, LeaseView>()
+  // In this order, a lease that becomes active meanwhile is not missed.
+  for (const state of ['provisioning', 'active'])
+    for (let before: string | undefined, isFull = true; isFull;) {
+      const { leases } = await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { mine: true, state, before, limit: pageSize } })
+      for (const lease of leases) found.set(lease.id, lease)
+      before = leases.at(-1)?.id
+      isFull = leases.length === pageSize
+    }
+  return [...found.values()]
+}
+
+/** The live leases of all this work tree's variants. */
+export const treeLeases = async (holder: Holder): Promise<LeaseView[]> => {
+  const prefix = treePrefix(placeOf(holder))
+  return (await myLiveLeases(holder.client)).filter(({ reuse }) => reuse?.startsWith(prefix))
+}
+
+/** Says why a work tree that had a box got a new one. */
+export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: LeaseView): Promise<void> => {
+  const others = (await treeLeases(holder)).filter((lease) => lease.id !== id)
+  const compared = others.map((lease) => ({ lease, differences: differingAspects(reuse, lease.reuse ?? '') }))
+  const [nearest] = compared.toSorted((a, b) => a.differences.length - b.differences.length)
+  // Under the same name, the create has already said why.
+  if (!nearest?.differences.length) return
+  const { lease, differences } = nearest
+  const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}${holder.commandFlags ?? ''}"` : 'expires as usual'
+  holder.reporter.notice(`this work tree has a new box, because its ${differences.join(' and ')} changed; ${lease.slug} ${end}`)
+}

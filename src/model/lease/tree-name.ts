@@ -1,0 +1,23 @@
+/** The reuse name of a work tree's box: `tree:PLACE:VARIANT`. The variant has a hash for each aspect, so two names show what differs. */
+import { sha256 } from '../../lib/sha256.ts'
+
+/** What a caller passes instead of a name. */
+export const thisTree = '.'
+
+const aspects = ['branch', 'backend', 'image', 'machine', 'services', 'options'] as const
+export type Variant = Record<(typeof aspects)[number], unknown>
+
+export const isTreeName = (name: string): boolean => /^tree:[\da-f]{16}:[\da-f]{8}(\.[\da-f]{8})+$/.test(name)
+
+/** @param place identifies the work tree, and contains a secret of this computer */
+export const treePrefix = (place: string): string => `tree:${sha256(place).slice(0, 16)}:`
+
+const withSortedKeys = (_key: string, value: unknown): unknown =>
+  typeof value === 'object' && value !== null ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1))) : value
+
+/** Each hash includes the place, so it reveals no service's password, and a stranger cannot choose a branch name that collides. */
+export const treeName = (place: string, variant: Variant): string =>
+  treePrefix(place) + aspects.map((aspect) => sha256(JSON.stringify([place, variant[aspect]], withSortedKeys)).slice(0, 8)).join('.')
+
+/** The aspects in which two names of one work tree differ. */
+export const differingAspects = (a: string, b: string): string[] => aspects.filter((_aspect, at) => a.split('.')[at] !== b.split('.')[at])
