@@ -21,6 +21,7 @@ need() { # need PACKAGE COMMAND...: the command succeeds if the package is insta
   "$@" >/dev/null 2>&1 || packages+=("$package")
 }
 need postgresql sh -c 'command -v initdb || ls /usr/lib/postgresql/*/bin/initdb'
+need redis-tools command -v redis-check-rdb
 need pgbouncer command -v pgbouncer
 need shellcheck command -v shellcheck
 need procps command -v ps

@@ -6,7 +6,7 @@ import type { Transport } from './transport.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-export type Step = 'connect' | 'sync' | 'install' | 'download'
+export type Step = 'connect' | 'services' | 'sync' | 'install' | 'download'
 
 export interface Reporter {
   /** Progress, which a quiet caller drops. */

@@ -13,6 +13,7 @@ export type BoxErrorCode =
   | 'box_dead'
   | 'login_failed'
   | 'setup_failed'
+  | 'service_failed'
   /** A script did not start, so it changed nothing. */
   | 'box_unreachable'
   /** A script or command may have started. */

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../lib/ids.ts'
 import { asksForSshKey, type MachineSpec } from '../model/provision/machine.ts'
+import type { Services } from '../model/provision/services.ts'
 import type { LeaseAnswer, LeaseView } from '../model/wire/index.ts'
 import { ApiError, ClientError, isTransient, LeaseEnded, NoAnswer } from './errors.ts'
 import { patiently, type Client } from './index.ts'
@@ -19,6 +20,8 @@ export interface LeaseRequest {
   keep?: boolean
   labels?: Record<string, string>
   machine?: MachineSpec
+  /** Containers beside a Docker box, such as a database, by name. */
+  services?: Services
   sshPublicKey?: string
   /** For untrusted code: commands get no lease token, and the box never returns to its fleet. */
   withholdToken?: boolean

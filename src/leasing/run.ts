@@ -7,6 +7,7 @@ import { type BoxError, hasCode } from '../box/errors.ts'
 import { explainEnd } from '../box/lease/explain-end.ts'
 import { checkAccess, isGone } from '../box/lease/get.ts'
 import { programName, recordRun } from '../box/lease/record-run.ts'
+import { ensureServices, warnOfStoppedServices } from '../box/services.ts'
 import type { Confinement } from '../box/transfer/confine.ts'
 import { download, hideFromGit } from '../box/transfer/download.ts'
 import { replacedWarning, reportTransfer } from '../box/transfer/report.ts'
@@ -73,6 +74,11 @@ const syncOrCheck = async (handle: LeaseHandle, connection: Connection, options:
   const preparing = setTimeout(() => connection.prepareCommand(), sync ? 30 : 0)
   try {
     if (!sync) await connection.check(signal)
+    if (!sharingOf(handle).isUnused)
+      await ensureServices(handle.holder, connection, signal).catch((error: unknown) => {
+        if (options.failedSetup !== 'warn' || signal.aborted) throw error
+        handle.holder.reporter.warn(messageOf(error))
+      })
     const tree = sync
       ? await takeTree(handle.holder, connection, { ...sharingOf(handle), sync, install, variables, isRun: true, signal })
       : undefined
@@ -194,6 +200,7 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     const exitStatus = end.failure ? null : end.status
     await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
     await leaseEnd.reported()
+    if (!end.failure) await warnOfStoppedServices(holder, connection)
 
     const saved = await saveResults(handle, connection, options, { end, subfolder, since, tree })
     const releasing = tree?.release(saved.syncedBack.state === 'saved' ? 'returned' : 'unreturned')

@@ -48,7 +48,7 @@ export const withTreeName = async (holder: Holder, request: LeaseRequest): Promi
     backend: { provider, backend, fleet },
     image,
     machine,
-    services: 'services' in request ? request.services : undefined,
+    services: request.services,
     options: { withholdToken, labels, slug },
   })
   return { ...request, reuse }

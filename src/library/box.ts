@@ -2,6 +2,7 @@
 import { posix } from 'node:path'
 import { BoxError } from '../box/errors.ts'
 import { runScript } from '../box/script.ts'
+import { ensureServices } from '../box/services.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { openTunnel } from '../box/tunnel/index.ts'
 import { type LeaseHandle, leaveIdle } from '../leasing/handle.ts'
@@ -65,6 +66,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
   }
   try {
     await use.call(opening.signal, 'login_failed', (signal) => (handle.isNew ? use.connection.check(signal) : requireFolder(use, signal)))
+    if (!handle.isOwn) await inUse.call(opening.signal, (signal) => ensureServices(use.context, use.connection, signal))
   } catch (error) {
     await inUse.end()
     throw error

@@ -86,6 +86,7 @@ export const requestTypes: Record<string, string> = {
   idleTimeoutSeconds: 'number',
   labels: 'object',
   machine: 'object',
+  services: 'object',
 }
 
 /** @returns the defined values that `types` names */

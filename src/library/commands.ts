@@ -1,6 +1,7 @@
 /** `exec` and `spawn`. */
 import { PassThrough, Readable, Writable } from 'node:stream'
 import { type CommandOptions, startCommand } from '../box/command.ts'
+import { warnOfStoppedServices } from '../box/services.ts'
 import { keepTail } from '../box/tail.ts'
 import { replacedWarning } from '../box/transfer/report.ts'
 import { wereFilesReplaced } from '../box/tree/index.ts'
@@ -39,6 +40,7 @@ const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal
   if (failure) throw failure
   if (problem !== null) use.context.reporter.warn(problem)
   if (endedBy === 'abort') signal.throwIfAborted()
+  await warnOfStoppedServices(use.context, use.connection)
   const exit = { exitCode: endedBy === 'timeout' ? timedOutStatus : status, timedOut: endedBy === 'timeout' }
   if (!synced || use.handle.isOwn) return exit
   const warnUnknown = (error: unknown): void =>

@@ -4,6 +4,7 @@ import { sql, type Selectable } from 'kysely'
 import { rowsIn } from './bulk.ts'
 import { instanceCondition, type ReportConditions } from './report-conditions.ts'
 import type { InstanceId, Ref } from '../model/ids.ts'
+import type { Services } from '../model/provision/services.ts'
 import type { InstanceState } from '../model/wire/index.ts'
 import type { InstancesTable } from './schema/index.ts'
 import type { Session, Tx } from './store.ts'
@@ -74,3 +75,5 @@ export const unleasedByName = async ({ db }: Session, name: string, project: str
     .execute()
   return rows.length === 1 ? rows[0] : undefined
 }
+
+export const servicesOf = ({ services }: Pick<InstanceRow, 'services'>): Services => JSON.parse(services ?? '{}') as Services

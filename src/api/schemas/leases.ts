@@ -1,5 +1,6 @@
 /** Leases on the wire: `LeaseView` of `model/wire/index.ts`, and what is asked of them. */
 import { Type, type Static } from 'typebox'
+import { type Services, servicesSchema } from '../../model/provision/services.ts'
 import { leaseStates, type Access as AccessView } from '../../model/wire/index.ts'
 import { price } from './cost.ts'
 import {
@@ -169,6 +170,11 @@ export const Access = Type.Unsafe<AccessView>({
     target: { type: 'object', additionalProperties: { type: 'string' }, description: "Names the box, in the provider's own terms." },
     token: { type: 'string', description: 'A credential for this box alone. Heartbeats renew it.' },
     expiresAt: { type: 'string', description: 'When `token` expires.' },
+    services: {
+      type: 'object',
+      additionalProperties: { type: 'string' },
+      description: "The container ids of the box's services, by name.",
+    },
     container: { type: 'string', description: 'The container id.' },
     user: { type: 'string', description: 'The user that commands run as; default: root.' },
   },
@@ -210,6 +216,12 @@ const createFields = {
     }),
   ),
   machine: may(Machine),
+  services: may(
+    Type.Unsafe<Services>({
+      ...servicesSchema,
+      description: 'Containers beside a Docker box, by name. No response shows their variables.',
+    }),
+  ),
   sshPublicKey: may(
     textOrNull({
       maxLength: 1000,

@@ -11,6 +11,7 @@ import type { Session } from '../../leasing/session.ts'
 
 const stepNames: Record<Step, string> = {
   connect: 'Connecting to the box',
+  services: 'Waiting for the services',
   sync: 'Syncing files',
   install: 'Installing dependencies',
   download: 'Downloading',

@@ -60,6 +60,7 @@ export const leaseRequest = (flags: Flags, settings: Settings): LeaseRequest => 
     ...given(flags, 'provider'),
     ...given(flags, 'backend'),
     ...given(flags, 'fleet'),
+    ...given(flags, 'services'),
     ...(settings.project.value === null ? {} : { project: settings.project.value }),
     ...(flags['ttl'] === undefined ? {} : { ttlSeconds: flags['ttl'] as number }),
     ...(idle === undefined ? {} : { idleTimeoutSeconds: idle }),

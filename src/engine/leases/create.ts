@@ -78,7 +78,8 @@ export const reserve = async (
       ? { ready: undefined, warning: null }
       : await takeFromFleet(tx, request.project, request.fleet, leaseId, request.ttlSeconds)
   const instance =
-    ready?.instance ?? (await insertPlaceholder(tx, place, { name: slug, leaseId, fleet: request.fleet, ...(ref ? { ref } : {}) }))
+    ready?.instance ??
+    (await insertPlaceholder(tx, place, { name: slug, leaseId, fleet: request.fleet, services: request.services, ...(ref ? { ref } : {}) }))
   const lease: LeaseRow = {
     id: leaseId,
     slug,
@@ -225,6 +226,8 @@ const placeFor = async (context: EngineContext, actor: Actor, request: Normalise
     bad(`backend: fleet "${fleet.name}" is on backend "${fleet.backend}", not on "${input.backend}"`)
   if (fleet !== null && Object.keys(request.machine).length > 0)
     bad(`machine: fleet "${fleet.name}" determines its machines; omit the machine options or the fleet`)
+  if (fleet !== null && request.services)
+    bad(`services: the boxes of fleet "${fleet.name}" cannot have any; omit the services or the fleet`)
   const where = fleet === null ? { machine: request.machine } : { backend: fleet.backend, machine: machineOf(fleet) }
   return chooseBackend(context, actor, request.project, { ...input, ...where })
 }
@@ -280,7 +283,7 @@ const create = async (
   const requestKey = input.createAttemptID ?? null
   const wantedId = (input.leaseID as LeaseId | undefined) ?? null
   const place = await placeFor(context, actor, asked, input)
-  requireAllowed(context, actor, place.backend, asked.machine, asked.labels)
+  requireAllowed(context, actor, place.backend, asked.machine, asked.labels, asked.services)
   const { sshPublicKey: _unused, ...keyless } = input
   const usesSsh = providerOf(context, place.backend.provider).ssh === true
   const request = usesSsh || asked.sshKey === null ? asked : normalise(asked.project, keyless)

@@ -6,6 +6,7 @@ import { checkUserLabels, tokenWithheld } from '../../model/labels/index.ts'
 import { defaultIdleSeconds, defaultTtlSeconds, normaliseSeconds } from '../../model/lease/clocks.ts'
 import { slugify } from '../../model/lease/slug.ts'
 import { type MachineSpec, normaliseMachine, parsePublicKey, publicKeyFormat } from '../../model/provision/machine.ts'
+import { parseServices, type Services } from '../../model/provision/services.ts'
 
 export interface CreateInput {
   leaseID?: string
@@ -21,6 +22,7 @@ export interface CreateInput {
   keep?: boolean
   labels?: Record<string, string>
   machine?: MachineSpec
+  services?: Services
   /** Required by providers whose boxes are entered over SSH, and ignored by others. */
   sshPublicKey?: string
   /** For untrusted code: commands get no lease token, and the box never returns to its fleet. */
@@ -38,6 +40,8 @@ export interface Normalised {
   keep: boolean
   labels: Record<string, string>
   machine: MachineSpec
+  /** Missing if there are none. */
+  services?: Services
   sshKey: string | null
   hash: string
   warnings: string[]
@@ -61,12 +65,15 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
   const machine = normaliseMachine(input.machine)
   const sshKey =
     input.sshPublicKey === undefined ? null : (parsePublicKey(input.sshPublicKey) ?? bad(`sshPublicKey: must be ${publicKeyFormat}`))
+  const parsed = parseServices(input.services)
+  const services = Object.keys(parsed).length > 0 ? { services: parsed } : undefined
   // Newer fields count only when they are given, so that a request stored by an older version still matches.
   const newer = [
     input.fleet,
     Object.keys(machine).length > 0 ? machine : undefined,
     sshKey === null ? undefined : { sshKey },
     input.reuse && { reuse: input.reuse },
+    services,
   ]
   const meaning = JSON.stringify([...plain, ...newer.filter((one) => one !== undefined)])
   return {
@@ -75,6 +82,7 @@ export const normalise = (project: string, input: CreateInput): Normalised => {
     keep,
     labels,
     machine,
+    ...services,
     sshKey,
     fleet: input.fleet ?? null,
     ttlSeconds: ttl.seconds,

@@ -13,7 +13,7 @@ import type { Config } from '../../providers/contract.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { fleetById, fleetId } from '../../store/fleets.ts'
-import { instancesByIds, machineOf } from '../../store/instances.ts'
+import { instancesByIds, machineOf, servicesOf } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Session, Tx } from '../../store/store.ts'
@@ -61,6 +61,7 @@ const namedLease = async (session: Session, { key, backend, scope }: Reuse, now:
     drift: [],
     backend: lease.backend,
     machine: machineOf(instance),
+    services: servicesOf(instance),
     withholdToken: withholdsToken(lease.labels),
     sshKey: lease.ssh_key,
     maxTtlSeconds: (await findProject(session, lease.project))?.max_ttl_seconds ?? null,

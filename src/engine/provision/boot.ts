@@ -75,7 +75,10 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
   const { operation: handle } = attempt
   const operation = handle === null ? undefined : await ask((call) => provider.poll?.(identity, handle, config, call))
   const pending = operationAs(operation)
-  const read = pending === null ? await ask((call) => provider.read(identity, config, { ...call, skipsDependents: true })) : undefined
+  const read =
+    pending === null
+      ? await ask((call) => provider.read(identity, config, { ...call, skipsDependents: true, bootAgeMs: ageMs }))
+      : undefined
   const seen = pending ?? readAs(provider, read)
   const verdict = classifyBoot(seen, ageMs, {
     visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,

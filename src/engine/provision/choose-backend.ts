@@ -4,6 +4,7 @@ import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { machineRefusal, type MachineSpec } from '../../model/provision/machine.ts'
+import { requireServicesAllowed, type Services } from '../../model/provision/services.ts'
 import type { Config, Provider } from '../../providers/contract.ts'
 import { listBackends, setBackendScope, type BackendRow } from '../../store/backends.ts'
 import { rememberScope } from '../../store/scopes.ts'
@@ -79,10 +80,17 @@ export const requireAllowed = (
   backend: BackendRow,
   machine: MachineSpec,
   labels: Record<string, string>,
+  services?: Services,
 ): void => {
   const provider = providerOf(context, backend.provider)
   const problem = provider.labelProblem?.(labels, configOf(backend)) ?? null
   if (problem !== null) throw new LeaseholdError('bad_request', `labels: ${problem}`)
+  if (services)
+    requireServicesAllowed(
+      services,
+      { name: backend.name, images: provider.machineChoices?.(configOf(backend)).serviceImages },
+      isAdmin(actor),
+    )
   if (Object.keys(machine).length === 0) return
   const offer = {
     name: backend.name,

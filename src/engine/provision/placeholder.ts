@@ -2,6 +2,7 @@
 import { letterFirst, uuidv7Hex } from '../../lib/ids.ts'
 import type { InstanceId, LeaseId, Ref, ScopeId } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
+import type { Services } from '../../model/provision/services.ts'
 import { fleetById, fleetId } from '../../store/fleets.ts'
 import { machineColumn } from '../../store/instances.ts'
 import { insertOpenAttempt } from '../../store/attempts.ts'
@@ -25,6 +26,7 @@ export interface PlaceholderFor {
   fleet: string | null
   /** The existing ref of an adopted box. */
   ref?: Ref
+  services?: Services | undefined
   /** Makes it a dedicated host. */
   hostZone?: string
 }
@@ -68,6 +70,7 @@ export const insertPlaceholder = async (
       fleet: wanted.fleet,
       machine: machineColumn(machine),
       setup: await setupFor(tx, backend, wanted),
+      services: wanted.services ? JSON.stringify(wanted.services) : null,
       host_zone: wanted.hostZone ?? null,
       served: wanted.leaseId === null ? 0 : 1,
       due_at: tx.now,

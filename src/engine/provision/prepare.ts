@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorText } from '../../lib/redact.ts'
 import type { PrepareOutcome, Provider } from '../../providers/contract.ts'
-import { machineOf } from '../../store/instances.ts'
+import { machineOf, servicesOf } from '../../store/instances.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import type { RowLock } from '../pipeline/index.ts'
@@ -52,7 +52,7 @@ export const prepareBox = async ({ store }: EngineContext, lock: RowLock, work: 
   }
   const watching = watch().catch(() => {})
   const outcome = await provider
-    .prepare(machineOf(instance), config, { signal, progress: (text) => (latest = text) })
+    .prepare(machineOf(instance), config, { signal, services: servicesOf(instance), progress: (text) => (latest = text) })
     .catch((error: unknown): PrepareOutcome => ({ kind: 'failed', code: 'create_failed', message: errorText(error) }))
   const { aborted } = signal
   stop.abort()

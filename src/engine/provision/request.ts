@@ -3,7 +3,7 @@ import { brokeredLabels, fleetLabels, withholdsToken } from '../../model/labels/
 import { setupOf } from '../../model/provision/setup.ts'
 import type { CreateRequest } from '../../providers/contract.ts'
 import { placementOf, type AttemptRow } from '../../store/attempts.ts'
-import { machineOf } from '../../store/instances.ts'
+import { machineOf, servicesOf } from '../../store/instances.ts'
 import { providerOf, type EngineContext } from '../context.ts'
 import { leaseToken } from '../identity/lease-token.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
@@ -57,6 +57,7 @@ export const requestOf = (
     ...(instance.host_zone === null ? {} : { isHost: true }),
     labels: provider.backstopReadsLabels ? { ...labels, ...requestedCountLabel(work.config, labels) } : labels,
     ...(instance.setup === null ? {} : { setup: setupOf(instance.setup, instance.ref) }),
+    ...(instance.services === null ? {} : { services: servicesOf(instance) }),
     secretEnvironment: hasToken ? { LEASEHOLD_LEASE_TOKEN: leaseToken(context.installation.secret, lease.id) } : {},
     ...(provider.ssh ? { ssh: { hostKey: hostKeyOf(context, attempt), authorizedKey: lease?.ssh_key ?? null } } : {}),
     maximumLifetimeSeconds: Math.max(1, Math.ceil(lifetimeMs(lease, calledAt) / 1000)) + backstopSeconds(provider),

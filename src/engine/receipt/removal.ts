@@ -246,6 +246,10 @@ const lostContainer = ([first]: readonly ReceiptCallView[]): string[] =>
     ? [`the container of ${first.resource.nativeID} was already gone; Leasehold's call was only for its network and volumes`]
     : []
 
+/** A provider can list what it deletes as part of one resource, such as a box's services. */
+const partsOf = (removal: RemovalRow): string[] =>
+  boundMembers(removal).flatMap(({ facts: { parts } }) => (parts === undefined ? [] : [`its parts included ${parts}`]))
+
 /** A call accounts for its own resource, and for those that were deleted with it: not for one that was already gone. */
 const absencesOf = (
   removal: RemovalRow,
@@ -343,7 +347,7 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
     removalID: removal.id,
     state: removal.state,
     verdict,
-    summary: [summaryOf(removal, verdict, what, counting, proofs), ...others, ...lostContainer(calls)].join('; '),
+    summary: [summaryOf(removal, verdict, what, counting, proofs), ...others, ...lostContainer(calls), ...partsOf(removal)].join('; '),
     name: removal.name,
     ref: removal.ref,
     project: removal.project,

@@ -4,6 +4,7 @@ import { isMapping } from '../../lib/mapping.ts'
 import { unsettable } from '../../lib/shell-variables.ts'
 import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
+import { parseServices, servicesSchema } from '../../model/provision/services.ts'
 import type { Install, RepoOptions } from '../../model/repo/defaults.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
 import { bytes, excludePattern, gigabytes, wholeSeconds } from '../settings/values.ts'
@@ -94,6 +95,11 @@ export const defaultKeys = {
     (value) => boolean(value, 'true or false (only --reuse can give a name)') && thisTree,
     'Keep one box for each work tree and branch. It is ignored in CI.',
     { type: 'boolean' },
+  ),
+  services: key(
+    (value) => (typeof value === 'string' && switchOf(value) === false ? false : parseServices(value)),
+    'Containers beside a Docker box, such as a database, by name. A job can replace them, or say false.',
+    { anyOf: [{ const: false }, servicesSchema] },
   ),
   ttl: key((value) => wholeSeconds(scalar(value)), 'The maximum lifetime, such as 2h.'),
   idle: key((value) => wholeSeconds(scalar(value)), 'The idle timeout, such as 10m.'),

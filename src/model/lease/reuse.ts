@@ -2,6 +2,7 @@
 import { sha256 } from '../../lib/sha256.ts'
 import type { Job } from '../oidc/job.ts'
 import type { MachineSpec } from '../provision/machine.ts'
+import type { Services } from '../provision/services.ts'
 import { capSeconds, type Clocks, hardEnd } from './clocks.ts'
 import type { Drift } from './drift.ts'
 import { isTreeName } from './tree-name.ts'
@@ -16,6 +17,7 @@ export const reuseKey = (project: string, owner: string, name: string, job: Job 
 export interface BoxSpec {
   backend: string
   machine: MachineSpec
+  services?: Services
   withholdToken: boolean
   /** Null in a request: the caller has a key already, or needs none. */
   sshKey: string | null
@@ -53,9 +55,13 @@ const differencesOf = (box: BoxSpec, request: BoxSpec): string[] => {
     withholdToken,
   })
   const [has, wanted] = [fields(box), fields(request)]
+  const services = Object.keys({ ...box.services, ...request.services }).filter(
+    (name) => JSON.stringify(box.services?.[name]) !== JSON.stringify(request.services?.[name]),
+  )
   return Object.keys({ ...has, ...wanted })
     .filter((name) => has[name] !== wanted[name])
     .map((name) => `its ${name} is ${has[name] ?? 'the default'}, not ${wanted[name] ?? 'the default'}`)
+    .concat(services.map((name) => `its service ${name} is not as requested`))
 }
 
 /** @param stage `before` the renewal, which may still add time, or `after` it */

@@ -28,6 +28,8 @@ export interface MachineChoices {
   spot?: true
   workdir?: true
   user?: true
+  /** The images that every user may run beside a box. */
+  serviceImages?: readonly string[]
 }
 
 /** One candidate for a create attempt. */

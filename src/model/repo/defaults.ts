@@ -1,4 +1,5 @@
 /** Decides which entries of a repository's `.leasehold.yml` apply, and which of them need the user's approval. */
+import type { Services } from '../provision/services.ts'
 
 export interface Install {
   /** A shell script, or a program and its arguments. */
@@ -19,6 +20,7 @@ export interface RepoOptions {
   spot?: boolean
   workdir?: string
   user?: string
+  services?: Services | false
   /** A file can only give `.`, the work tree's own name. */
   reuse?: string | false
   ttl?: number
@@ -39,7 +41,7 @@ export interface RepoOptions {
 
 const placeKeys = ['backend', 'provider', 'fleet'] as const
 const machineKeys = ['type', 'image', 'region', 'disk', 'spot', 'workdir', 'user'] as const
-export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle', 'reuse'] as const
+export const leaseKeys = [...placeKeys, ...machineKeys, 'ttl', 'idle', 'reuse', 'services'] as const
 /** The top-level keys of the file. */
 export const repoKeys: readonly string[] = [...leaseKeys, 'sync', 'syncLimit', 'exclude', 'env', 'download', 'install', 'jobs']
 

@@ -32,6 +32,7 @@ export const repoKeyTrust = {
   spot: 'harmless',
   workdir: 'harmless',
   user: 'harmless',
+  services: 'harmless',
   reuse: 'stays',
   ttl: 'harmless',
   idle: 'harmless',
@@ -88,6 +89,7 @@ export const toApprove = (applied: RepoOptions, runsIn: RunsIn, boxProvider?: st
   // Entries that are absent add nothing, so approvals of earlier versions stay valid.
   const optional = [
     install && install.run,
+    applied.services && { services: applied.services },
     applied.syncBack && { syncBack: true },
     applied.reuse && { reuse: [applied.ttl, applied.idle, boxProvider] },
   ]

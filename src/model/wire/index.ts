@@ -344,6 +344,8 @@ export type Access =
       folder: string
       /** The user that commands run as; root if missing. */
       user?: string
+      /** The container ids of the box's services, by name. */
+      services?: Record<string, string>
     }
   | {
       kind: 'ssh'

@@ -1,6 +1,7 @@
 /** Creating a box. */
 import type { InstallationId, LeaseId, Ref } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
+import type { Services } from '../../model/provision/services.ts'
 import type { Setup } from '../../model/provision/setup.ts'
 import type { BootFailure, CallContext, Config, Rated, ResourceIdentity } from './resource.ts'
 
@@ -33,6 +34,8 @@ export interface CreateRequest {
   }
   /** For a provider that `runsSetup`: run `program` with /bin/sh, as root if possible. The box is ready without waiting for it. */
   setup?: Setup
+  /** Only if `machineChoices` has `serviceImages`. The box is ready once they are. */
+  services?: Services
   /** Allocate a dedicated host of the `type` in the `zone` of `choice`, instead of a box. It is `ready` at once. */
   isHost?: true
   /** The backstop: the box ends itself this long after its creation, even if no coordinator is left. */
@@ -52,6 +55,7 @@ export interface DirectRequest {
 export interface PrepareContext extends CallContext {
   /** Shown to the user who waits for the lease. The part before the first ": " names the step. */
   progress: (text: string) => void
+  services?: Services
 }
 
 /** `failed` fails the lease with this code. */

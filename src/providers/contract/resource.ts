@@ -15,6 +15,8 @@ export interface CallContext {
   signal: AbortSignal
   /** Set on periodic reads and listings, which should not spend requests on `dependents`. */
   skipsDependents?: boolean
+  /** Set on the reads that wait for a new box: the time since its create was called. */
+  bootAgeMs?: number
   /** The caller excludes a removal, so the read may create what it needs to reach the labels in a box's remains. */
   readsRemains?: boolean
   /**

@@ -26,9 +26,10 @@ export interface Container {
   State: { Status: string; Running: boolean; Pid: number; ExitCode: number; OOMKilled: boolean }
   /** The image's id. */
   Image: string
-  Config: { Labels: Labels | null }
+  Config: { Labels: Labels | null; Env?: string[] | null }
   HostConfig: {
     NetworkMode: string
+    PidMode?: string
     IpcMode?: string
     Tmpfs?: Record<string, string> | null
     ReadonlyRootfs?: boolean
@@ -65,7 +66,7 @@ export interface Image {
   Os: string
   Architecture: string
   Variant?: string
-  Config: { User?: string; WorkingDir?: string; Env?: string[] | null } | null
+  Config: { User?: string; WorkingDir?: string; Env?: string[] | null; Volumes?: Record<string, unknown> | null } | null
 }
 
 const saysNotFound = /no such (container|volume|image|network)|(network|volume|image) .*not (found|known)/i
@@ -98,7 +99,7 @@ export interface Api {
   delete(path: string, signal: AbortSignal, query?: Record<string, string | boolean>): Promise<boolean>
 }
 
-const apiOf = (client: EngineClient): Api => {
+export const apiOf = (client: EngineClient): Api => {
   const get = async <T>(path: string, signal: AbortSignal, query: Record<string, string | boolean> = {}): Promise<T> =>
     (await client.call<T>({ method: 'GET', path, query, signal })).body
   return {

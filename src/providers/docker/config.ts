@@ -13,6 +13,8 @@ export interface DockerConfig {
   image: string
   /** Other images that every user may choose. */
   allowedImages?: string[]
+  /** Images that every user may run as a service. */
+  serviceImages?: string[]
   /** Default: `missing`. */
   pull?: 'missing' | 'never'
   /** Where a box's volume is mounted, and where commands begin. */
@@ -47,6 +49,7 @@ const keys = [
   'tlsKey',
   'image',
   'allowedImages',
+  'serviceImages',
   'pull',
   'folder',
   'network',
@@ -82,10 +85,10 @@ const numberOr = <T extends number | null>(given: Given, key: keyof DockerConfig
   return value as number | T
 }
 
-const imagesOf = (given: unknown): string[] => {
+const imagesOf = (given: unknown, key: string): string[] => {
   const images: unknown = typeof given === 'string' ? given.split(/\s*,\s*/) : given
   if (Array.isArray(images) && images.every((one): one is string => typeof one === 'string' && one !== '')) return images
-  throw new ConfigError('allowedImages must be a list of image names')
+  throw new ConfigError(`${key} must be a list of image names`)
 }
 
 const folderOf = (given: Given): string => {
@@ -123,7 +126,8 @@ export const parseDockerConfig = (config: unknown, environment = process.env): D
     tlsKey: textOr(given, 'tlsKey', null),
     image: textOr(given, 'image', defaults.image),
     // Stored only when given, so that an older version can still read the backend.
-    ...(given.allowedImages == null ? {} : { allowedImages: imagesOf(given.allowedImages) }),
+    ...(given.allowedImages == null ? {} : { allowedImages: imagesOf(given.allowedImages, 'allowedImages') }),
+    ...(given.serviceImages == null ? {} : { serviceImages: imagesOf(given.serviceImages, 'serviceImages') }),
     ...(given.pull == null ? {} : { pull: oneOf(given, 'pull', ['missing', 'never']) }),
     ...(given.runtime == null ? {} : { runtime: textOr(given, 'runtime', '') }),
     ...(given.platform == null ? {} : { platform: textOr(given, 'platform', '') }),

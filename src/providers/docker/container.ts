@@ -9,6 +9,7 @@ import { guardedScript } from './direct-scripts.ts'
 import { guardVolumeOf, labelsOf, partName } from './identity.ts'
 import type { ProxyVariables } from './proxies.ts'
 import { clockScript } from './scripts.ts'
+import type { PlannedService } from './services/plan.ts'
 import { guardFolder, privateFolder } from './words.ts'
 
 const bytes = 2 ** 20
@@ -22,6 +23,7 @@ export interface ContainerPlan {
   /** The id of the box's network. */
   network: string
   proxies: ProxyVariables
+  services?: readonly PlannedService[]
 }
 
 /** A sync reads these. An image that was committed from a box has that box's values, which must not apply. */
@@ -34,14 +36,22 @@ const workdirVariables = ({ machine }: CreateRequest, { Config }: Image): string
 const homeVariables = ({ machine: { user } }: CreateRequest, { root }: DockerConfig): string[] => {
   if (user === undefined || isRootUser(user)) return []
   const home = root === 'readonly' ? '/tmp/home' : `/home/${user.split(':')[0]}`
-  return [`HOME=${home}`, `LEASEHOLD_HOME=${home}`]
+  return [`HOME=${home}`, `LEASEHOLD_USER=${user}`]
 }
 
+/** They apply to each container of a box. */
+export const limitsOf = (config: DockerConfig): object => ({
+  ...(config.shmMb === undefined ? {} : { ShmSize: Math.round(config.shmMb * bytes) }),
+  ...(config.runtime === undefined ? {} : { Runtime: config.runtime }),
+  ...(config.memoryMb === null ? {} : { Memory: config.memoryMb * bytes, MemorySwap: config.memoryMb * bytes }),
+  ...(config.cpus === null ? {} : { NanoCpus: Math.round(config.cpus * 1e9) }),
+})
+
 /** What the Engine is asked for. */
-export const containerBody = ({ request, config, user, image, network, proxies }: ContainerPlan): unknown => {
+export const containerBody = ({ request, config, user, image, network, proxies, services = [] }: ContainerPlan): unknown => {
   const lifetime = Math.max(1, Math.ceil(request.maximumLifetimeSeconds))
   const grace = String(Math.ceil(config.graceSeconds))
-  const labels = labelsOf(request, { network, folder: config.folder, user })
+  const labels = labelsOf(request, { network, folder: config.folder, user, services })
   const { direct } = request
   const memory = { [privateFolder]: 'rw,nosuid,nodev,noexec,size=1m,mode=1777' }
   const loose = 'rw,nosuid,nodev,exec,mode=1777'
@@ -87,10 +97,8 @@ export const containerBody = ({ request, config, user, image, network, proxies }
       AutoRemove: false,
       // Older Engines forward an internal network's look-ups through the host. Nothing answers at the box's own loopback address.
       ...(config.network === 'internal' ? { Dns: ['127.0.0.1'] } : {}),
-      ...(config.shmMb === undefined ? {} : { ShmSize: Math.round(config.shmMb * bytes) }),
-      ...(config.runtime === undefined ? {} : { Runtime: config.runtime }),
-      ...(config.memoryMb === null ? {} : { Memory: config.memoryMb * bytes, MemorySwap: config.memoryMb * bytes }),
-      ...(config.cpus === null ? {} : { NanoCpus: Math.round(config.cpus * 1e9) }),
+      ...(services.length > 0 && { ExtraHosts: services.map(({ name }) => `${name}:127.0.0.1`) }),
+      ...limitsOf(config),
     },
   }
 }

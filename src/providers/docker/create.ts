@@ -22,6 +22,9 @@ import { findImage } from './image.ts'
 import { type Box, lookAt, madeWith, resourceOf } from './look.ts'
 import { createNetwork, lacksAddresses } from './network.ts'
 import type { ProxyVariables } from './proxies.ts'
+import { removeBox } from './remove.ts'
+import { createService, type WantedService, wantedService } from './services/create.ts'
+import { awaitServices } from './services/state.ts'
 import { note, tag } from './words.ts'
 
 const stepMs = 25_000
@@ -52,6 +55,7 @@ interface Making {
   image: Image
   user: string
   proxies: ProxyVariables
+  services: WantedService[]
   made: Made
   signal: AbortSignal
 }
@@ -60,8 +64,8 @@ const goOn = ({ signal }: Making): void => {
   if (signal.aborted) throw new Refusal('aborted', 'the call was aborted before the box was created')
 }
 
-const labels = ({ request, config, user }: Making, network: string | null): Record<string, string> =>
-  labelsOf(request, { network, folder: config.folder, user })
+const labels = ({ request, config, user, services }: Making, network: string | null): Record<string, string> =>
+  labelsOf(request, { network, folder: config.folder, user, services })
 
 const makeNetwork = async (making: Making): Promise<string> => {
   const { api, request, config, made } = making
@@ -164,11 +168,39 @@ const startContainer = async (making: Making, container: string): Promise<void> 
   if (now?.State.Running !== true) throw new Refusal('box_start_failed', `the box exited immediately after starting; ${needs}`)
 }
 
+/** Most services are ready by then. The engine polls the others, because a create has a deadline. */
+const serviceWaitMs = 15_000
+
+/** @returns whether they are ready */
+const startServices = async (making: Making, container: string, network: string, before: Box | undefined): Promise<boolean> => {
+  const { api, request, config, signal } = making
+  const box = { container, config, part: partName(request), labels: labels(making, network) }
+  const services: Record<string, string> = {}
+  const next = (): AbortSignal => {
+    goOn(making)
+    return step()
+  }
+  for (const wanted of making.services) {
+    const id =
+      before?.services.find(({ Labels }) => Labels?.[note.service] === wanted.name)?.Id ?? (await createService(api, wanted, box, next))
+    await api.post(`/containers/${id}/start`, undefined, next()).catch((error: unknown) => {
+      throw new Refusal('service_failed', `service ${wanted.name} did not start: ${errorText(error)}`)
+    })
+    services[wanted.name] = id
+  }
+  const state = await awaitServices(api, { container, services }, serviceWaitMs, signal)
+  if (state.kind === 'failed') throw new Refusal('service_failed', state.why)
+  return state.kind === 'ready'
+}
+
 /** Deletes what this call created, and reports whether nothing of the attempt is left. */
-const takeBack = async ({ api, request, made }: Making, scope: ScopeId, why: Refusal | Error): Promise<CreateOutcome> => {
+const takeBack = async ({ api, request, made, services }: Making, scope: ScopeId, why: Refusal | Error): Promise<CreateOutcome> => {
   const message = why.message
   let box: Box | undefined
   try {
+    // A service's create may have succeeded without an answer, so the box is read again.
+    const whole = services.length > 0 ? await ownBox({ api, request }) : undefined
+    if (whole && whole.container?.Id === made.container) await removeBox(api, whole, 0, step())
     if (made.container !== null) await api.delete(`/containers/${made.container}`, step(), { force: true, v: true })
     for (const network of made.networks) await api.delete(`/networks/${network}`, step())
     if (made.volume !== null) await api.delete(`/volumes/${guardVolumeOf(made.volume)}`, step())
@@ -224,9 +256,12 @@ export const createBox = async (
     }
   let image: Image
   let before: Box | undefined
+  const services: WantedService[] = []
   try {
     image = await imageFor(api, config, signal)
     requireUserAllowed(request, image)
+    for (const [name, service] of Object.entries(request.services ?? {}))
+      services.push(wantedService(name, service, await imageFor(api, { ...config, image: service.image }, signal)))
     before = await ownBox({ api, request })
   } catch (error) {
     // This call has changed nothing yet, but an earlier call with this token may have created something.
@@ -240,6 +275,7 @@ export const createBox = async (
     config,
     image,
     proxies,
+    services,
     user: request.machine.user ?? image.Config?.User ?? '',
     made: { networks: [], volume: null, container: null },
     signal,
@@ -259,12 +295,13 @@ export const createBox = async (
     const container = before?.container?.Id ?? (await makeContainer(making, network))
     goOn(making)
     await startContainer(making, container)
+    const ready = services.length === 0 || (await startServices(making, container, network, before))
     const box = await ownBox(making)
     if (box?.container?.Id !== container)
       return { kind: 'uncertain', message: 'the box was created but is not listed', resource: box ? resourceOf(box, scope) : null }
     const resource = resourceOf(box, scope)
     if (making.made.warning) resource.facts['warning'] = making.made.warning
-    return { kind: 'created', resource, ready: true }
+    return { kind: 'created', resource, ready }
   } catch (error) {
     return takeBack(making, scope, error instanceof Error ? error : new Error(errorText(error)))
   }

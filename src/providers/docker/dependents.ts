@@ -3,12 +3,14 @@ import type { Dependent } from '../contract.ts'
 import type { Api, ListedContainer, Network, Volume } from './api.ts'
 import { nameOf, volumesOf, type Box, madeWith } from './look.ts'
 
-const volumesIn = ({ volume, guardVolume }: Box): Volume[] => [volume, guardVolume].filter((one) => one !== null)
+const volumesIn = ({ volume, guardVolume, dataVolumes }: Box): Volume[] =>
+  [volume, guardVolume, ...dataVolumes].filter((one) => one !== null)
 
 const isOn = ({ NetworkSettings: settings }: ListedContainer, { Id, Name }: Network): boolean =>
   Object.entries(settings?.Networks ?? {}).some(([key, { NetworkID }]) => NetworkID === Id || key === Id || key === Name)
 
-const isPart = ({ container, readers }: Box, { Id }: ListedContainer): boolean => [container, ...readers].some((one) => one?.Id === Id)
+const isPart = ({ container, readers, services }: Box, { Id }: ListedContainer): boolean =>
+  [container, ...readers, ...services].some((one) => one?.Id === Id)
 
 /** Whether a mode such as `--network` or `--pid` names the other container. */
 const joins = ({ HostConfig: modes = {} }: ListedContainer, other: ListedContainer): boolean =>
@@ -24,7 +26,7 @@ export const dependentsOf = (box: Box, containers: readonly ListedContainer[]): 
     return [...new Set(others.map((one) => `container ${nameOf(one)}`))].toSorted()
   }
   const { container } = box
-  const guests = container ? usersOf((one) => joins(one, container)) : []
+  const guests = container ? usersOf((one) => [container, ...box.services].some((part) => joins(one, part))) : []
   return [
     ...(guests.length > 0 ? [{ kind: 'container', nativeId: box.nativeId, usedBy: guests }] : []),
     ...volumesIn(box).map(({ Name }) => ({ kind: 'volume', nativeId: Name, usedBy: usersOf((one) => volumesOf(one).includes(Name)) })),

@@ -5,6 +5,8 @@ import type { ResourceIdentity } from '../contract.ts'
 import type { Api } from './api.ts'
 import type { DockerConfig } from './config.ts'
 import { findImage } from './image.ts'
+import { recordedServices } from './services/plan.ts'
+import { notesOf } from './services/state.ts'
 
 const mebibyte = 2 ** 20
 
@@ -12,6 +14,16 @@ const shortId = (id: string): string => id.replace('sha256:', '').slice(0, 12)
 
 const compare = (setting: string, has: string | number, wanted: string | number, isLessIsolated = false): Drift[] =>
   has === wanted ? [] : [{ setting, text: `its ${setting} is ${has}, not ${wanted}`, isLessIsolated }]
+
+const serviceDrift = async (api: Api, [name, id]: [string, string], signal: AbortSignal): Promise<Drift[]> => {
+  const service = await api.container(id, signal)
+  if (service === null) return compare(`service ${name}`, 'missing', 'running')
+  const wanted = notesOf(service).image
+  const image = await api.image(wanted, signal)
+  return image && shortId(image.Id) === shortId(service.Image)
+    ? []
+    : compare(`service ${name}`, shortId(service.Image), `the current ${wanted}`)
+}
 
 /** A box that lacks its container or network has none. */
 export const driftOf = async (
@@ -31,7 +43,9 @@ export const driftOf = async (
   const { ReadonlyRootfs, Runtime = '', Memory = 0, NanoCpus = 0, ShmSize = 0 } = container.HostConfig
   const isInternal = network.Internal === true && Object.keys(container.NetworkSettings.Networks ?? {}).length <= 1
   const imageId = shortId(container.Image)
+  const services = await Promise.all(Object.entries(recordedServices(facts)).map((entry) => serviceDrift(api, entry, signal)))
   return [
+    ...services.flat(),
     ...(image && shortId(image.Id) === imageId ? [] : compare('image', imageId, `the current ${imageName}`)),
     ...compare('network', isInternal ? 'internal' : 'own', config.network, config.network === 'internal'),
     ...compare('root', ReadonlyRootfs ? 'readonly' : 'writable', config.root, config.root === 'readonly'),

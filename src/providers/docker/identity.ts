@@ -10,6 +10,7 @@
 import type { ScopeId } from '../../model/ids.ts'
 import type { CreateRequest, ResourceIdentity } from '../contract.ts'
 import type { Labels } from './api.ts'
+import { dataSuffix, planLabel, type PlannedService } from './services/plan.ts'
 import { engineLocation, guardFolder, note, ownerKind, tag } from './words.ts'
 
 /** `leasehold-<ref>-<attempt number>`: the container's name, and the box's. */
@@ -22,8 +23,9 @@ export const partName = (request: Pick<CreateRequest, 'ref' | 'attemptNumber' | 
 const guardSuffix = '.guard'
 /** The second volume of a direct box is named after its first. */
 export const guardVolumeOf = (volume: string): string => `${volume}${guardSuffix}`
-/** The name of a box's first volume, from that of either. */
-export const firstVolumeOf = (volume: string): string => (volume.endsWith(guardSuffix) ? volume.slice(0, -guardSuffix.length) : volume)
+/** The name of a box's first volume, from that of any. */
+export const firstVolumeOf = (volume: string): string =>
+  volume.endsWith(guardSuffix) ? volume.slice(0, -guardSuffix.length) : volume.replace(dataSuffix, '')
 
 export interface PartName {
   nativeId: string
@@ -75,7 +77,7 @@ export const identityOf = (scope: ScopeId, nativeId: string, network: string, fa
 /** The labels of every object of one create. Objects created after the network also get its id. */
 export const labelsOf = (
   request: CreateRequest,
-  made: { network: string | null; folder: string; user: string },
+  made: { network: string | null; folder: string; user: string; services?: readonly PlannedService[] },
 ): Record<string, string> => ({
   ...request.labels,
   [tag.ref]: request.ref,
@@ -85,6 +87,7 @@ export const labelsOf = (
   [note.name]: request.name,
   [note.folder]: made.folder,
   [note.user]: made.user,
+  ...(made.services?.length ? { [note.services]: planLabel(made.services) } : {}),
   ...(request.direct ? { [note.guard]: guardFolder } : {}),
   ...(made.network === null ? {} : { [note.network]: made.network }),
 })

@@ -33,6 +33,8 @@ import { pullIfMissing } from './pull.ts'
 import { createReader } from './reader.ts'
 import { removeBox } from './remove.ts'
 import { scopeNow } from './scope.ts'
+import { recordedDataVolumes, recordedServices } from './services/plan.ts'
+import { readinessOf } from './services/readiness.ts'
 import { startBox } from './start.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
 import { engineLocation, ownerKind, providerName } from './words.ts'
@@ -55,15 +57,19 @@ const access = ({ nativeId, facts }: ResourceIdentity, config: DockerConfig): Ac
     container,
     folder,
     ...(user === '' ? {} : { user }),
+    ...(facts['services'] === undefined ? {} : { services: recordedServices(facts) }),
   }
 }
 
 const manualRemoval = ({ immutableId, facts }: ResourceIdentity, config: DockerConfig): string => {
   const docker = `docker --host ${addressText(addressOf(config))}`
   return [
+    ...Object.values(recordedServices(facts)).map((id) => `${docker} rm --force ${id}`),
     ...(facts['container'] === undefined ? [] : [`${docker} rm --force --volumes ${facts['container']}`]),
     `${docker} network rm ${immutableId}`,
-    ...[facts['guardVolume'], facts['volume']].flatMap((volume) => (volume === undefined ? [] : [`${docker} volume rm ${volume}`])),
+    ...[...recordedDataVolumes(facts), facts['guardVolume'], facts['volume']].flatMap((volume) =>
+      volume === undefined ? [] : [`${docker} volume rm ${volume}`],
+    ),
   ].join('; ')
 }
 
@@ -125,17 +131,21 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     // Like a host that was given, one that was found stays.
     keptSettings: ({ host, tlsCa }) => (variables()['LEASEHOLD_DOCKER_HOST'] || tlsCa ? {} : { host }),
     machineChoices(given) {
-      const { image, allowedImages = [] } = parseDockerConfig(given)
-      return { images: [image, ...allowedImages], workdir: true, user: true }
+      const { image, allowedImages = [], serviceImages = [], runtime } = parseDockerConfig(given)
+      // A sandboxed runtime cannot share a box's namespaces.
+      return { images: [image, ...allowedImages], workdir: true, user: true, ...(runtime === undefined && { serviceImages }) }
     },
 
     async prepare(machine, given, context) {
       const { api, config } = open(given)
       if (config.pull === 'never') return { kind: 'ready' }
-      const image = machine.image ?? config.image
-      const isUsers = [config.image, ...(config.allowedImages ?? [])].includes(image) || usersImages?.has(image) === true
-      const platform = platformOf(config)
-      return pullIfMissing(api, { image, platform, logins: loginsFrom(variables(), undefined, isUsers ? 'any' : 'listed') }, context)
+      const listed = [config.image, ...(config.allowedImages ?? []), ...(config.serviceImages ?? []), ...(usersImages ?? [])]
+      for (const image of [machine.image ?? config.image, ...Object.values(context.services ?? {}).map((service) => service.image)]) {
+        const logins = loginsFrom(variables(), undefined, listed.includes(image) ? 'any' : 'listed')
+        const outcome = await pullIfMissing(api, { image, platform: platformOf(config), logins }, context)
+        if (outcome.kind === 'failed') return outcome
+      }
+      return { kind: 'ready' }
     },
     async create(request, context) {
       if (context.signal.aborted) return { kind: 'rejected', code: 'aborted', message: 'the call was aborted before anything was created' }
@@ -163,7 +173,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         return { kind: 'incomplete', why: errorText(error) }
       }
     },
-    async read(resource, given, { signal, skipsDependents, readsRemains = false }) {
+    async read(resource, given, { signal, skipsDependents, readsRemains = false, bootAgeMs }) {
       try {
         const { api } = open(given)
         const located = await locate(api, resource, signal)
@@ -174,6 +184,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         const found = {
           ...foundOf(located.box, resource.scope),
           dependents,
+          ...(bootAgeMs !== undefined && (await readinessOf(api, located.box, { bootAgeMs, signal }))),
           ...(await directSight(api, located.box, signal, { readsRemains })),
         }
         // Returns the requested identity, because a box without its container is known only by its record.

@@ -10,6 +10,7 @@ import { dependentsOf } from './dependents.ts'
 import { directSight } from './direct.ts'
 import { type Look, type Stray, contradictionOf, foundOf, listedOf, lookAt } from './look.ts'
 import { scopeNow } from './scope.ts'
+import { readinessOf } from './services/readiness.ts'
 import { engineLocation, ownerKind, tag } from './words.ts'
 
 const pageSize = 100
@@ -68,7 +69,13 @@ export const findBoxes = async (api: Api, ref: string, signal: AbortSignal): Pro
   const { look, scope } = await lookWhole(api, ref, signal)
   return {
     kind: 'complete',
-    found: await Promise.all(look.boxes.map(async (box) => ({ ...foundOf(box, scope), ...(await directSight(api, box, signal)) }))),
+    found: await Promise.all(
+      look.boxes.map(async (box) => ({
+        ...foundOf(box, scope),
+        ...(await readinessOf(api, box, { signal })),
+        ...(await directSight(api, box, signal)),
+      })),
+    ),
     contradictions: look.strays.map(contradictionOf),
   }
 }

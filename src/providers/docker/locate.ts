@@ -5,6 +5,7 @@ import type { Api } from './api.ts'
 import { guardVolumeOf, isEngineId, parsePartName, refOfNativeId } from './identity.ts'
 import { type Box, contradictionOf, lookAt } from './look.ts'
 import { scopeNow } from './scope.ts'
+import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { engineLocation, ownerKind } from './words.ts'
 
 export type Located =
@@ -19,6 +20,8 @@ interface Named {
   network: string
   volume: string | undefined
   container: string | undefined
+  services: string[]
+  dataVolumes: string[]
 }
 
 /** Null for an identity that this provider would not write. */
@@ -28,11 +31,24 @@ const named = ({ location, kind, nativeId, immutableId, facts }: ResourceIdentit
   if (location !== engineLocation || kind !== ownerKind || ref === null || !isEngineId(immutableId)) return null
   if (volume !== undefined && parsePartName(volume)?.nativeId !== nativeId) return null
   if (container !== undefined && !isEngineId(container)) return null
-  return { ref, network: immutableId, volume, container }
+  return {
+    ref,
+    network: immutableId,
+    volume,
+    container,
+    services: Object.values(recordedServices(facts)),
+    dataVolumes: recordedDataVolumes(facts),
+  }
 }
 
 /** Reads each recorded part by id, because a listing by label can miss one. */
-const leftOf = async (api: Api, { network, volume, container }: Named, signal: AbortSignal): Promise<string | null> => {
+const leftOf = async (
+  api: Api,
+  { network, volume, container, services, dataVolumes }: Named,
+  signal: AbortSignal,
+): Promise<string | null> => {
+  for (const id of services) if (await api.container(id, signal)) return `container ${id}`
+  for (const name of dataVolumes) if (await api.volume(name, signal)) return `volume ${name}`
   const [net, vol, guard, con] = await Promise.all([
     api.network(network, signal),
     volume === undefined ? null : api.volume(volume, signal),
@@ -50,7 +66,7 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
   const name = named(resource)
   if (name === null) return { kind: 'replaced', why: `${resource.nativeId} (${resource.immutableId}) is not a valid box identity` }
   const known = name.container === undefined ? [] : [name.container]
-  const { boxes, strays } = await lookAt(api, name.ref, signal, known)
+  const { boxes, strays } = await lookAt(api, name.ref, signal, known, name.services)
   const box = boxes.find((one) => one.network === name.network)
   const contradictions = strays.map(contradictionOf)
   const scope = await sameEngine(api, resource.scope, signal)

@@ -6,6 +6,7 @@ import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FoundResource, ListedResource, OwnershipTags } from '../contract.ts'
 import type { Api, Labels, ListedContainer, Network, Volume } from './api.ts'
 import { type PartName, agree, firstVolumeOf, guardVolumeOf, identityOf, isEngineId, parsePartName } from './identity.ts'
+import { dataVolumeNames, planIn, serviceContainerName } from './services/plan.ts'
 import { type BoxState, engineLocation, isBoxState, note, states, tag, isUnstarted } from './words.ts'
 
 export interface Box {
@@ -23,6 +24,8 @@ export interface Box {
   container: ListedContainer | null
   /** Containers that were made to read its volumes. */
   readers: ListedContainer[]
+  services: ListedContainer[]
+  dataVolumes: Volume[]
 }
 
 export interface Stray {
@@ -67,6 +70,35 @@ const readerOf = (container: ListedContainer): PartName | null => {
   return name && agree(name, container.Labels) && isUnstarted(container.State) ? name : null
 }
 
+/** The box of a service: it has that box's volume and tags, and its recorded id or, if none is recorded, its planned name. */
+const serviceOf = (container: ListedContainer, recorded: readonly string[]): PartName | null => {
+  const planned = planIn(container.Labels).find(({ name }) => name === container.Labels?.[note.service])
+  if (planned === undefined) return null
+  for (const volume of volumesOf(container)) {
+    const name = parsePartName(volume)
+    const isOwn = recorded.length > 0 ? recorded.includes(container.Id) : nameOf(container) === serviceContainerName(volume, planned.name)
+    if (name && agree(name, container.Labels) && isOwn) return name
+  }
+  return null
+}
+
+/** The container ids of a box's services, by name. Null unless all that were planned exist. */
+export const serviceIds = (box: Box): Record<string, string> | null => {
+  const ids = new Map(box.services.map(({ Id, Labels: labels }) => [labels?.[note.service] ?? '', Id]))
+  return planIn(labelsIn(box)).every(({ name }) => ids.has(name))
+    ? Object.fromEntries([...ids].toSorted(([a], [b]) => (a < b ? -1 : 1)))
+    : null
+}
+
+/** `parts` is for the receipt. */
+const serviceFacts = (box: Box): Record<string, string> => {
+  const volumes = dataVolumeNames(box.volumeName, planIn(labelsIn(box)))
+  const services = Object.entries(serviceIds(box) ?? {}).map((entry) => entry.join('='))
+  const parts = [...box.services.map((one) => `container ${nameOf(one)}`), ...box.dataVolumes.map(({ Name }) => `volume ${Name}`)]
+  const facts = { services: services.join(','), dataVolumes: volumes.join(','), parts: parts.toSorted().join(', ') }
+  return Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== ''))
+}
+
 const idText = (id: string): string => id.slice(0, 12)
 export const nameOf = (container: ListedContainer): string => container.Names?.[0]?.replace(/^\//, '') ?? idText(container.Id)
 
@@ -78,14 +110,16 @@ interface Parts {
   guardVolume: Volume | null
   containers: ListedContainer[]
   readers: ListedContainer[]
+  services: ListedContainer[]
+  dataVolumes: Volume[]
 }
 
 /**
  * The network that identifies the box: the one on its volume, which only one create can have made, else on its container, else the only
  * one.
  */
-const anchorOf = ({ volume, guardVolume, containers, networks }: Parts): string | null => {
-  const said = (volume ?? guardVolume)?.Labels?.[note.network] ?? containers[0]?.Labels?.[note.network]
+const anchorOf = ({ volume, guardVolume, dataVolumes, containers, networks }: Parts): string | null => {
+  const said = (volume ?? guardVolume ?? dataVolumes[0])?.Labels?.[note.network] ?? containers[0]?.Labels?.[note.network]
   return said ?? networks.map((one) => one.Id).toSorted()[0] ?? null
 }
 
@@ -98,12 +132,23 @@ const strayContainer = (one: ListedContainer): Stray => ({
 export const assemble = (
   listed: { containers: readonly ListedContainer[]; networks: readonly Network[]; volumes: readonly Volume[] },
   known: readonly string[] = [],
+  knownServices: readonly string[] = [],
 ): Look => {
   const parts = new Map<string, Parts>()
   const strays: Stray[] = []
   const partsOf = (name: PartName): Parts => {
     const volumeName = `${name.nativeId}-${name.token}`
-    const own = parts.get(volumeName) ?? { name, volumeName, networks: [], volume: null, guardVolume: null, containers: [], readers: [] }
+    const own = parts.get(volumeName) ?? {
+      name,
+      volumeName,
+      networks: [],
+      volume: null,
+      guardVolume: null,
+      containers: [],
+      readers: [],
+      services: [],
+      dataVolumes: [],
+    }
     parts.set(volumeName, own)
     return own
   }
@@ -115,14 +160,17 @@ export const assemble = (
   for (const one of listed.volumes) {
     const first = firstVolumeOf(one.Name)
     const name = parsePartName(first)
-    if (name && agree(name, one.Labels) && isEngineId(one.Labels?.[note.network] ?? ''))
-      partsOf(name)[first === one.Name ? 'volume' : 'guardVolume'] = one
+    const isTagged = name !== null && agree(name, one.Labels) && isEngineId(one.Labels?.[note.network] ?? '')
+    if (isTagged && one.Name === first) partsOf(name).volume = one
+    else if (isTagged && one.Name === guardVolumeOf(first)) partsOf(name).guardVolume = one
+    else if (isTagged && dataVolumeNames(first, planIn(one.Labels)).includes(one.Name)) partsOf(name).dataVolumes.push(one)
     else strays.push({ nativeId: `volume:${one.Name}`, what: `volume ${one.Name}`, labels: one.Labels ?? {} })
   }
   // Oldest first: a copy of a container, with the same network and volume, is always newer.
   for (const one of listed.containers.toSorted((a, b) => a.Created - b.Created || (a.Id < b.Id ? -1 : 1))) {
-    const [name, read] = [madeWith(one, known), readerOf(one)]
+    const [name, read, served] = [madeWith(one, known), readerOf(one), serviceOf(one, knownServices)]
     if (read) partsOf(read).readers.push(one)
+    else if (served) partsOf(served).services.push(one)
     else if (name) partsOf(name).containers.push(one)
     else strays.push(strayContainer(one))
   }
@@ -132,8 +180,8 @@ export const assemble = (
     const fitting = own.containers.filter((one) => one.Labels?.[note.network] === network)
     const container = fitting.find((one) => known.includes(one.Id)) ?? fitting[0] ?? null
     strays.push(...own.containers.filter((one) => one !== container).map(strayContainer))
-    const { name, volumeName, networks, volume, guardVolume, readers } = own
-    return [{ ...name, network, networks, volume, guardVolume, volumeName, container, readers }]
+    const { name, volumeName, networks, volume, guardVolume, readers, services, dataVolumes } = own
+    return [{ ...name, network, networks, volume, guardVolume, volumeName, container, readers, services, dataVolumes }]
   })
   return { boxes, strays }
 }
@@ -142,19 +190,25 @@ export const assemble = (
  * @param ref null for every ref @param known ids of containers recorded for a box @throws if any call fails, since a partial result proves
  * nothing
  */
-export const lookAt = async (api: Api, ref: string | null, signal: AbortSignal, known: readonly string[] = []): Promise<Look> => {
+export const lookAt = async (
+  api: Api,
+  ref: string | null,
+  signal: AbortSignal,
+  known: readonly string[] = [],
+  knownServices: readonly string[] = [],
+): Promise<Look> => {
   const label = ref === null ? tag.ref : `${tag.ref}=${ref}`
   const [containers, networks, volumes] = await Promise.all([
     api.containers({ label: [label] }, signal),
     api.networks(label, signal),
     api.volumes(label, signal),
   ])
-  return assemble({ containers, networks, volumes }, known)
+  return assemble({ containers, networks, volumes }, known, knownServices)
 }
 
 /** The labels that it was created with. */
 export const labelsIn = (box: Box): Labels =>
-  box.container?.Labels ?? box.volume?.Labels ?? box.networks[0]?.Labels ?? box.guardVolume?.Labels ?? {}
+  box.container?.Labels ?? box.volume?.Labels ?? box.networks[0]?.Labels ?? box.guardVolume?.Labels ?? box.dataVolumes[0]?.Labels ?? {}
 
 export const stateOf = ({ container }: Box): BoxState => {
   if (container === null) return 'remains'
@@ -176,7 +230,7 @@ const tagsOf = (labels: Labels): OwnershipTags => ({
 
 export const resourceOf = (box: Box, scope: ScopeId) => {
   const labels = labelsIn(box)
-  return identityOf(scope, box.nativeId, box.network, {
+  const identity = identityOf(scope, box.nativeId, box.network, {
     token: box.token,
     volume: box.volumeName,
     guardVolume: labels[note.guard] === undefined && box.guardVolume === null ? null : guardVolumeOf(box.volumeName),
@@ -184,6 +238,7 @@ export const resourceOf = (box: Box, scope: ScopeId) => {
     folder: labels[note.folder] ?? null,
     user: labels[note.user] ?? null,
   })
+  return { ...identity, facts: { ...identity.facts, ...serviceFacts(box) } }
 }
 
 export const foundOf = (box: Box, scope: ScopeId): FoundResource => {

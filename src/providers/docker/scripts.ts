@@ -20,7 +20,7 @@ chmod 1777 ${privateFolder} || exit 1
 printf %s "$_lh_env" > "${privateFolder}/env.$$" || exit 1
 mv "${privateFolder}/env.$$" ${privateFolder}/env || exit 1
 [ -z "$2" ] || chown -Rh "$2" "$1" || exit 1
-[ -z "$2" ] || [ -z "$LEASEHOLD_HOME" ] || { mkdir -p "$LEASEHOLD_HOME" && chown -h "$2" "$LEASEHOLD_HOME"; } || exit 1
+[ -z "$LEASEHOLD_USER" ] || { mkdir -p "$HOME" && chown -h "$LEASEHOLD_USER" "$HOME"; } || exit 1
 `
 
 /** Moves the deadline to `$1` seconds from now. `$2` is a sequence number: a request with a lower one than the last is refused. */

@@ -28,6 +28,11 @@ export const note = {
   guard: 'leasehold.guard',
   /** On a network: the address range of which it has a part. */
   range: 'leasehold.range',
+  /** The planned services, on every part of their box. */
+  services: 'leasehold.services',
+  /** On a service: its name, and the id of the box's container. */
+  service: 'leasehold.service',
+  box: 'leasehold.box',
   /** On a container that is never started, and exists only so that the box's volumes can be read. */
   reader: 'leasehold.reader',
 } as const

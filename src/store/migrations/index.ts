@@ -43,6 +43,7 @@ import { charts } from './0038-charts.ts'
 import { reuse } from './0039-reuse.ts'
 import { approvalWaits } from './0040-approval-waits.ts'
 import { madeFrom } from './0041-made-from.ts'
+import { services } from './0042-services.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -87,4 +88,5 @@ export const migrations: readonly Migration[] = [
   reuse,
   approvalWaits,
   madeFrom,
+  services,
 ]

@@ -185,6 +185,8 @@ export interface InstancesTable extends Due {
   machine: Generated<string | null>
   /** The setup script of its fleet or backend when it was reserved. */
   setup: Generated<string | null>
+  /** JSON. Their variables are secrets, so no view shows it. */
+  services: Generated<string | null>
   /** Set if the instance is a dedicated host. */
   host_zone: Generated<string | null>
   /** Since when every read has shown the host empty. */

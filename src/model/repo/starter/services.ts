@@ -1,20 +1,13 @@
 /** Translates a workflow job's services, and the variables that point its tests at them. */
+import { mostServices, type Services } from '../../provision/services.ts'
 import { listOf, type Mapping, mappingOf, type TestJob, textOf } from './workflow.ts'
 
-export interface StarterService {
-  image: string
-  port: number
-  env?: Record<string, string>
-}
-
 export interface Translated {
-  services: Record<string, StarterService>
+  services: Services
   env: Record<string, string>
   /** What could not be translated. */
   gaps: string[]
 }
-
-const mostServices = 5
 
 /** For a service that publishes no port, as in a job that runs in a container. */
 const usualPorts = [

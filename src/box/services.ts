@@ -1,0 +1,48 @@
+/** The services beside a Docker box, as its commands need them. */
+import { messageOf } from '../client/errors.ts'
+import type { Access } from '../model/wire/index.ts'
+import type { Connection } from './connection.ts'
+import type { BoxContext } from './context.ts'
+import { BoxError, invalidInput } from './errors.ts'
+
+const docker = () => import('../providers/docker/enter.ts')
+const hasServices = (access: Access): access is Access & { kind: 'docker'; services: Record<string, string> } =>
+  access.kind === 'docker' && access.services !== undefined
+
+/** In a box that existed before, a service may have died or been stopped by a reboot. @throws BoxError service_failed */
+export const ensureServices = async (
+  { reporter, commandFlags = '' }: BoxContext,
+  { access, lease }: Connection,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (!hasServices(access)) return
+  try {
+    const onStart = (name: string): void => reporter.notice(`service ${name} had stopped; starting it again`)
+    await reporter.during('services', (await docker()).startServices(access, onStart, signal))
+  } catch (error) {
+    signal.throwIfAborted()
+    const why = messageOf(error)
+    throw new BoxError('service_failed', `${why}. For a new box, delete this one with "leasehold stop ${lease.id}${commandFlags}"`, { why })
+  }
+}
+
+const checkMs = 10_000
+
+/** Never throws, so that the command's result is kept. */
+export const warnOfStoppedServices = async ({ reporter }: BoxContext, { access }: Connection): Promise<void> => {
+  if (!hasServices(access)) return
+  const checking = (await docker()).stoppedServices(access, AbortSignal.timeout(checkMs))
+  for (const text of await checking.catch((error: unknown) => [`could not check the services: ${messageOf(error)}`])) reporter.warn(text)
+}
+
+/** It also works while the box is stopped. */
+export const readServiceLog = async (
+  access: Access,
+  name: string,
+  options: { tail?: number | undefined; follow?: boolean | undefined; onLine: (line: string) => void; signal: AbortSignal },
+): Promise<void> => {
+  if (!hasServices(access)) throw invalidInput(access.kind === 'none' ? access.why : 'this box has no services; omit --service')
+  const id = new Map(Object.entries(access.services)).get(name)
+  if (id === undefined) throw invalidInput(`this box has no service "${name}"; it has ${Object.keys(access.services).join(', ')}`)
+  await (await docker()).readServiceLog(access, id, options)
+}
