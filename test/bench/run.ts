@@ -20,6 +20,7 @@ import { obsolete } from './obsolete.ts'
 import { pickup } from './pickup.ts'
 import { replicas } from './replicas.ts'
 import { runners } from './runners.ts'
+import { services } from './services.ts'
 import { databases, table, type BenchDatabase, type Row } from './shared.ts'
 import { slow } from './slow.ts'
 import { start } from './start.ts'
@@ -35,6 +36,7 @@ const benches: Record<string, Bench> = {
   tunnel,
   exec,
   box,
+  services,
   heartbeats,
   'heartbeats-apart': heartbeatsApart,
   drain,

@@ -65,4 +65,4 @@ fi
 exec "$@"
 END
 chmod +x postgres/bin/entrypoint
-import postgres --change 'ENTRYPOINT ["entrypoint"]' --change 'CMD ["postgres"]' --change 'VOLUME /data' --change 'STOPSIGNAL SIGINT'
+import postgres --change 'ENTRYPOINT ["entrypoint"]' --change 'CMD ["postgres"]' --change 'VOLUME /data'
