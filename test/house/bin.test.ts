@@ -163,7 +163,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     write(path('dist', 'bundle', 'main.js'), program)
     fakeNode('v24.1.0')
     expect((await run(path('bin', 'leasehold'), ['list'])).stdout).toBe(
-      `${memory} --require ${path('bin', 'cache.cjs')} ${path('dist', 'bundle', 'main.js')} list\n`,
+      `${memory} --require ${path('bin', 'cache.cjs')} -- ${path('dist', 'bundle', 'main.js')} list\n`,
     )
   })
 
@@ -175,7 +175,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     write(path('dist', 'bundle', 'main.js'), program)
     fakeNode(version)
     expect((await run(path('bin', 'leasehold'), [])).stdout.trim()).toBe(
-      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} ${path('dist', 'bundle', 'main.js')}`,
+      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} -- ${path('dist', 'bundle', 'main.js')}`,
     )
   })
 
@@ -188,7 +188,7 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     rmSync(path('node_modules', '.bin', 'node'))
     fakeNode(version)
     expect((await run(path('bin', 'leasehold'), [])).stdout.trim()).toBe(
-      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} ${path('src', 'main.ts')}`,
+      `${`${memory} ${flags}`.trim()} --require ${path('bin', 'cache.cjs')} -- ${path('src', 'main.ts')}`,
     )
   })
 
@@ -231,13 +231,15 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     expect(readdirSync(path())).toEqual(['bin', 'package.json'])
   })
 
-  it('says to install when a checkout has no dependencies yet', async () => {
-    write(path('src', 'main.ts'), program)
-    fakeNode('v24.0.0')
-    const { code, stderr } = await run(path('bin', 'leasehold'), ['list'])
-    expect(code).toBe(1)
-    expect(stderr).toMatch(/^leasehold: dependencies are missing in .*npm start.*npm install.*\n$/)
-  })
+  it.each([0, 1])(
+    'runs the set-up of a checkout without dependencies, and the command only if that succeeds (status %i)',
+    async (status) => {
+      write(path('src', 'main.ts'), program)
+      write(path('scripts', 'setup.cjs'), `console.error('installing'); process.exit(${status})`)
+      const { code, stdout, stderr } = await run(process.execPath, [path('bin', 'leasehold'), 'list'])
+      expect([code, stdout.includes('"list"'), stderr]).toEqual([status, status === 0, expect.stringMatching(/^installing/)])
+    },
+  )
 
   it('leaves NODE_OPTIONS to Node', async () => {
     checkout()

@@ -15,7 +15,7 @@ export const treePrefix = (place: string): string => `tree:${sha256(place).slice
 const withSortedKeys = (_key: string, value: unknown): unknown =>
   typeof value === 'object' && value !== null ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1))) : value
 
-/** Each hash includes the place, so it reveals no service's password, and a stranger cannot choose a branch name that collides. */
+/** Each hash includes the place, so it reveals no service's password, and an attacker cannot choose a branch name that collides. */
 export const treeName = (place: string, variant: Variant): string =>
   treePrefix(place) + aspects.map((aspect) => sha256(JSON.stringify([place, variant[aspect]], withSortedKeys)).slice(0, 8)).join('.')
 
