@@ -85,6 +85,8 @@ export const planStarter = (read: ReadFile, workflows: ReadonlyMap<string, unkno
       `nothing installs the dependencies of ${other.manifests.find((file) => read(file) !== null)}; that needs an image with both languages`,
     )
   if (job === null) gaps.push('no GitHub workflow that runs the tests was found, so add any services yourself')
+  if (skipped.some((script) => /docker|systemctl|\bservice /.test(script)))
+    gaps.push('the workflow may start services in its own steps; add those under services')
   const source = job?.source ?? ''
   const run = [...preparation.map(usable), test ?? tooling.test].join('\n')
   const choices = [

@@ -176,7 +176,8 @@ export const languages: Language[] = [
       ['package.json', /"volta":[^}]*"node":\s*"(\d[\d.]*)/],
     ],
     input: 'node-version',
-    minimums: [['package.json', /"engines":[^}]*"node":\s*"[>=~^v ]*(\d+)/]],
+    // An open range such as >=8 is better served by the current release.
+    minimums: [['package.json', /"engines":[^}]*"node":\s*"(?!>=? *v?1?\d\b[^<"]*")[>=~^v ]*(\d+)/]],
     image: (version = 'lts') => `node:${version.replace('lts/', '')}`,
     tooling: nodeTooling,
   },

@@ -102,6 +102,7 @@ const scoreOf = ({ source, services, test }: TestJob): number =>
   (test === '' ? 0 : 4) +
   (Object.keys(services).length > 0 ? 5 : 0) +
   (/test|spec/i.test(source) ? 1 : 0) +
+  (/\s(test|rspec)$/m.test(test) ? 1.5 : 0) +
   (/postg/.test(JSON.stringify(services)) ? 0.5 : 0) -
   (/e2e|playwright|cypress|browser|system|bench|soak|migrat|release|deploy|nightly|lint/i.test(source) ? 6 : 0)
 
