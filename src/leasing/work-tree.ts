@@ -42,11 +42,13 @@ export const withTreeName = async (holder: Holder, request: LeaseRequest): Promi
   if (request.reuse !== thisTree) return request
   const place = placeOf(holder)
   const { provider, backend, fleet, withholdToken, labels, slug } = request
-  const { image, ...machine } = request.machine ?? {}
+  const { image, user, workdir, ...machine } = request.machine ?? {}
   const reuse = treeName(place, {
     branch: await gitIn(holder.folder, holder.environment)(['branch', '--show-current']),
     backend: { provider, backend, fleet },
     image,
+    user,
+    workdir,
     machine,
     services: request.services,
     options: { withholdToken, labels, slug },

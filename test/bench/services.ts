@@ -23,7 +23,8 @@ const composeFile = {
 
 export const services = async (database: BenchDatabase): Promise<Row[]> => {
   if (database.name !== 'sqlite') return []
-  const { host, stop } = await startDocker('own')
+  const engine = await startDocker('own')
+  const { host } = engine
   const world = await openWorld('direct', () => ({ provider: 'docker', settings: { host, image: clientImage, pull: 'never' } }))
   try {
     importServiceImages(host)
@@ -51,6 +52,6 @@ export const services = async (database: BenchDatabase): Promise<Row[]> => {
     return [row('fresh', 'the first query and a verified deletion', '1.3'), row('reused', 'the first query in a reused box', '0.25')]
   } finally {
     await world.close()
-    await stop()
+    await engine.stop()
   }
 }

@@ -7,7 +7,6 @@ import { isCovered } from '../../model/repo/sync.ts'
 import { checkDestination, confinedAdvice, isInGitFolder, isInWorkTree, type Confinement } from './confine.ts'
 import { findOnBox, type Found, packOnBox } from './download-steps.ts'
 import type { Shell } from '../script.ts'
-import { stateFolder } from '../tree/box-list.ts'
 import { type Delivery, protectDestination, type Protection } from '../tree/protect.ts'
 import { isStaged } from './merge.ts'
 import { relativePath } from './paths.ts'
@@ -41,7 +40,7 @@ const checked = (found: readonly Found[], requests: readonly string[]): Found[] 
   })
 }
 
-const isInState = (path: string): boolean => path.split('/').includes(stateFolder)
+const isInState = (path: string): boolean => /(^|\/)\.leasehold-(tree|install)(\/|$)/.test(path)
 
 interface Saved {
   files: Set<string>

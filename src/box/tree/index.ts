@@ -89,13 +89,14 @@ const returnEarlierEdits = async (context: BoxContext, connection: Connection, o
     else if (returned.conflicts.length > 0) throw new Error(returned.summary)
   } catch (error) {
     if (hasCode(error, 'invalid_input', 'box_dead', 'login_failed', 'setup_failed')) throw error
-    const why = `the box's earlier edits could not be synced back: ${messageOf(error)}. ${retryAdvice(lease.name + lease.flags)}`
+    const why =
+      `the box's earlier edits could not be synced back: ${messageOf(error)}. ${retryAdvice(lease.name + lease.flags)}, ` +
+      "or send your files over the box's by adding --no-sync-back --sync to your command"
     throw new Error(why, { cause: error })
   }
 }
 
-export const retryAdvice = (lease: string): string =>
-  `Retry with "leasehold run --id ${lease} --sync-back", or send your files over the box's with "leasehold run --id ${lease} --sync -- true"`
+export const retryAdvice = (lease: string): string => `Retry with "leasehold run --id ${lease} --sync-back"`
 
 const send = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Synced> => {
   const { sync, signal } = options

@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, realpathSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { repositoryRoot } from '../../lib/git-root.ts'
-import { compareFile } from '../../model/repo/compare.ts'
+import { compareFile, isSameFile } from '../../model/repo/compare.ts'
 import { isCovered, type Sent } from '../../model/repo/sync.ts'
 import type { Environment } from '../context.ts'
 import { hashOf } from '../transfer/archive.ts'
@@ -83,11 +83,12 @@ const protectEdits = async (delivery: Delivery, tops: string[], start: string, p
     const exists = statOf(folder, path) !== undefined
     if (!exists && !before) continue
     const local = exists ? hashOf(join(folder, path)) : null
-    const changed = compareFile({ sent: before?.hash ?? null, box: hashOf(join(stage, path)), local })
+    const box = hashOf(join(stage, path))
+    const changed = compareFile({ sent: before?.hash ?? null, box, local })
     if (changed === 'equal') continue
     // A download follows links, which would turn a synced link into a file.
     const isSyncedLink = before?.hash.startsWith('link:') === true && delivery.links.has(path)
-    if (!named.has(path) && (changed === 'local' || isSyncedLink)) {
+    if (!named.has(path) && (changed === 'local' || isSyncedLink || isSameFile(box, before?.installed ?? ''))) {
       files.delete(path)
       if (!isSyncedLink) kept.push(inTree(path))
     } else if (local !== null) replaced.push(inTree(path))
@@ -99,7 +100,7 @@ const protectEdits = async (delivery: Delivery, tops: string[], start: string, p
   const overwritable = new Set(ignored.map((path) => path.replace(/\/$/, '')))
   const valuable = replaced.filter((path) => sent.has(path) || !isCovered(path, overwritable))
   const saved = await backUp({ root, environment }, valuable, protection.backups)
-  return kept.length === 0 ? saved : [`kept your changes to ${someOf(kept)}, which the box did not change`, ...saved]
+  return kept.length === 0 ? saved : [`kept your version of ${someOf(kept)}, which no command in the box has changed`, ...saved]
 }
 
 /** @returns warnings. @throws if something could not be saved, so nothing may be delivered */

@@ -2,7 +2,7 @@
 import { chmodSync, cpSync, lstatSync, mkdirSync, renameSync, rmdirSync, unlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { counted } from '../../lib/counted.ts'
-import { decideReturn, type Hash, isSameFile, type ReturnAction } from '../../model/repo/compare.ts'
+import { decideReturn, type Hash, isRegularOrAbsent, isSameFile, type ReturnAction } from '../../model/repo/compare.ts'
 import { foldersOf, type Sent, type Signature, sizeOf } from '../../model/repo/sync.ts'
 import { hashOf } from '../transfer/archive.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
@@ -125,6 +125,9 @@ const rowOf = (root: string, { path, signature, box }: Change): Sent | null => {
   return { version: '', hash: local, signature, modifiedMs: stat.isFile() ? stat.mtimeMs : null }
 }
 
+const causeOf = ({ box, local }: Change): string =>
+  isRegularOrAbsent(box) && isRegularOrAbsent(local) ? 'changed on both sides' : 'a link, or of another type on one side'
+
 const pathsOf = (changes: Change[]): string[] => changes.map(({ path }) => path).toSorted()
 
 /**
@@ -148,9 +151,10 @@ export const returnFiles = (
       cpSync(stage, join(savedTo, 'changed'), { recursive: true })
       const deletions = pathsOf([...remove, ...conflict.filter(({ box }) => box === null)])
       writeFileSync(join(savedTo, 'deleted.txt'), deletions.map((path) => `${path}\n`).join(''))
+      const causes = new Map(conflict.map((change) => [change.path, causeOf(change)]))
       const summary =
-        `${someOf(conflicts)} changed both here and in the box, or is not a regular file on both sides, so nothing was changed here. ` +
-        `The box's files are in ${savedTo}/changed, and its deletions in deleted.txt beside that`
+        `nothing was changed here, because of a conflict in ${someOf(conflicts.map((path) => `${path} (${causes.get(path) ?? 'just changed here'})`))}. ` +
+        `The box's files are in ${savedTo}/changed, and its deletions in deleted.txt beside that. Undo one side's change, or merge by hand`
       return { written: [], deleted: [], conflicts, savedTo, rows: new Map(), summary, warnings: [] }
     }
     applyLocally(sides, stage, write, remove)
@@ -158,6 +162,9 @@ export const returnFiles = (
     const names = [...written, ...deleted.map((path) => `${path} (deleted)`)]
     const summary =
       names.length === 0 ? 'the box has no edits to sync back' : `synced back ${counted(names.length, 'file')}: ${someOf(names)}`
+    const patched = written.filter((path) => sides.base.sent.get(path)?.installed !== undefined)
+    if (patched.length > 0)
+      saved.push(`the install had also changed ${someOf(patched)}, and that change came back too; review it before you commit`)
     const rows = new Map(changes.map((change) => [change.path, rowOf(root, change)]))
     return { written, deleted, conflicts, savedTo: null, rows, summary, warnings: saved }
   })

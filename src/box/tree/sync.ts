@@ -192,6 +192,7 @@ const attempt = async (
   if (!isUpToDate || isRecordOld) writeRecord(pairing.record, record)
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
   await deleteEndedCopies(pairing.record)
+  if (remove.includes('.git/HEAD')) notes.push("deleted the box's git repository, which only --sync-git sends")
   for (const note of notes) pairing.info(note)
   const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
   return {

@@ -39,7 +39,7 @@ export const findReused = async (session: Session, reuse: string): Promise<Lease
   const [lease] = (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query })).leases
   if (lease?.reuse !== reuse)
     throw new CliError(
-      `you have no lease ${isTreeName(reuse) ? 'for this work tree with these options' : `with the reuse name "${reuse}"`}; see "leasehold list"`,
+      `you have no lease ${isTreeName(reuse) ? 'for this work tree with this branch and these options, so name one with --id' : `with the reuse name "${reuse}"`}; see "leasehold list"`,
       exitCodes.notFound,
     )
   return lease

@@ -16,7 +16,7 @@ import type {
   ReceiptResourceView,
   ReceiptVerdict,
 } from '../../model/wire/audit.ts'
-import type { AttemptRow } from '../../store/attempts.ts'
+import { type AttemptRow, identityOf } from '../../store/attempts.ts'
 import { bodyOf, type AuditRecord } from '../../store/audit.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import type { SweepRow } from '../../store/sweeps.ts'
@@ -247,8 +247,10 @@ const lostContainer = ([first]: readonly ReceiptCallView[]): string[] =>
     : []
 
 /** A provider can list what it deletes as part of one resource, such as a box's services. */
-const partsOf = (removal: RemovalRow): string[] =>
-  boundMembers(removal).flatMap(({ facts: { parts } }) => (parts === undefined ? [] : [`its parts included ${parts}`]))
+const partsOf = ({ attempt }: ReceiptInput): string[] => {
+  const parts = attempt && identityOf(attempt)?.facts['parts']
+  return parts ? [`its parts included ${parts}`] : []
+}
 
 /** A call accounts for its own resource, and for those that were deleted with it: not for one that was already gone. */
 const absencesOf = (
@@ -347,7 +349,7 @@ export const receiptOf = (input: ReceiptInput): ReceiptRemovalView => {
     removalID: removal.id,
     state: removal.state,
     verdict,
-    summary: [summaryOf(removal, verdict, what, counting, proofs), ...others, ...lostContainer(calls), ...partsOf(removal)].join('; '),
+    summary: [summaryOf(removal, verdict, what, counting, proofs), ...others, ...lostContainer(calls), ...partsOf(input)].join('; '),
     name: removal.name,
     ref: removal.ref,
     project: removal.project,

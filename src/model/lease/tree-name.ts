@@ -4,7 +4,7 @@ import { sha256 } from '../../lib/sha256.ts'
 /** What a caller passes instead of a name. */
 export const thisTree = '.'
 
-const aspects = ['branch', 'backend', 'image', 'machine', 'services', 'options'] as const
+const aspects = ['branch', 'backend', 'image', 'user', 'workdir', 'machine', 'services', 'options'] as const
 export type Variant = Record<(typeof aspects)[number], unknown>
 
 export const isTreeName = (name: string): boolean => /^tree:[\da-f]{16}:[\da-f]{8}(\.[\da-f]{8})+$/.test(name)

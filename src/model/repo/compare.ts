@@ -22,7 +22,7 @@ export const compareFile = ({ sent, box, local }: { sent: Hash; box: Hash; local
   return isSameFile(local, sent) ? 'box' : 'both'
 }
 
-const isRegularOrAbsent = (hash: Hash): boolean => hash === null || (hash !== '' && !hash.startsWith('link:'))
+export const isRegularOrAbsent = (hash: Hash): boolean => hash === null || (hash !== '' && !hash.startsWith('link:'))
 
 export type ReturnAction = 'nothing' | 'write' | 'delete' | 'conflict'
 

@@ -147,7 +147,7 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
 
 const startContainer = async (making: Making, container: string): Promise<void> => {
   const { api, request, config, user } = making
-  const needs = `a box image needs /bin/sh, sleep, mv${request.direct ? ', rm' : ''} and chmod`
+  const needs = `a box image needs /bin/sh, sleep, mv${request.direct ? ', rm' : ''} and chmod${user === '' ? '' : `, and here chown and the user ${user}`}`
   try {
     const env = exportLines({ ...making.proxies.secret, ...request.secretEnvironment })
     const start = (): Promise<unknown> => api.post(`/containers/${container}/start`, undefined, step())

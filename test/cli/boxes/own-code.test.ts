@@ -71,5 +71,7 @@ withDocker('checkouts and a Docker box', () => {
     expect(await state()).toBe('A+b+ii')
     one.write({ more: 'changed' })
     expect(await state()).toBe('A+b+iii')
+    const { err } = await reused(one, 'printf edit >> b', '--sync-back --download . --download-to .')
+    expect([read('a'), read('b'), err]).toEqual(['A', 'b+edit', expect.stringContaining('the install had also changed b')])
   })
 })

@@ -38,7 +38,7 @@ withEachEngine('services beside a box', () => {
       const ran = await world.cli(['run', ...flags, '--', 'sh', '-ec', script], { cwd })
       return { ...ran, id: /(?:^leasehold: (?:reusing )?lease )(lh_\w+)/m.exec(ran.err)?.[1] ?? /lh_\w{12}/.exec(ran.err)?.[0] }
     }
-    const inDirectOrRelease = it.runIf(mode === 'direct' || tier === 'release')
+    const runsAll = mode === 'direct' || tier === 'release'
     beforeAll(async () => {
       const settings = { host, image: clientImage, pull: 'never', network: mode === 'direct' ? 'own' : 'internal' }
       world = await openWorld(mode, () => ({ provider: 'docker', settings }))
@@ -70,7 +70,7 @@ withEachEngine('services beside a box', () => {
       await expect.poll(() => leftOf(id)).toEqual([])
     })
 
-    inDirectOrRelease("belong to one work tree, keep their data, and start again after their own end or the box's", async () => {
+    it.runIf(runsAll)("belong to one work tree, keep their data, and start again after their own end or the box's", async () => {
       const other = join(world.root, 'other')
       world.git('commit', '-qm', 'one', '--allow-empty')
       world.git('worktree', 'add', '-q', '--detach', other)
@@ -91,7 +91,7 @@ withEachEngine('services beside a box', () => {
       expect([await leftOf(first.id), (await partsOf(second.id)).length]).toEqual([[], 2])
     })
 
-    inDirectOrRelease('stay while another container uses their data or copies one, and are deleted after a prune', async () => {
+    it.runIf(runsAll)('stay while another container uses their data or copies one, and are deleted after a prune', async () => {
       configure({ services: { cache } })
       const { id } = await world.json('warmup')
       const [parts, service] = [await leftOf(id), await serviceOf(id)]
@@ -112,7 +112,7 @@ withEachEngine('services beside a box', () => {
       expect(await leftOf(id)).toEqual([])
     })
 
-    inDirectOrRelease(
+    it.runIf(runsAll)(
       'work from the library, for another user, and report a service that listens only on loopback or has died',
       async () => {
         const warnings = []

@@ -53,7 +53,11 @@ export const planStarter = (read: ReadFile, workflows: ReadonlyMap<string, unkno
     before.flatMap(linesOf).flatMap((line) => usable(line) ?? []),
   )
   // An application in another language may need npm for its assets.
-  const usesNpm = !tooling.gap && !language.manifests.includes('package.json') && before.includes('npm ci')
+  const usesNpm =
+    !tooling.gap &&
+    !language.manifests.includes('package.json') &&
+    read('package-lock.json') !== null &&
+    before.some((script) => /^npm (ci|install)$/.test(script))
   const packages = tooling.gap ? [] : [...new Set([...packagesIn(before.flatMap(linesOf)), ...(usesNpm ? ['npm'] : [])])]
   const install = [
     ...(packages.length > 0 ? [`apt-get update\nDEBIAN_FRONTEND=noninteractive apt-get install --yes ${packages.join(' ')}`] : []),
