@@ -9,7 +9,7 @@ import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { placesOf } from '../detached/index.ts'
 import type { Protection } from './protect.ts'
-import { readRecord } from './record.ts'
+import { readRecord, runCopies } from './record.ts'
 import type { Pairing } from './sync.ts'
 
 /** A folder of the checkout's own, below the lease's private one. */
@@ -32,6 +32,10 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
     info: (text) => context.reporter.info(text),
   }
 }
+
+/** Whether a `--sync-back` of the caller's checkout has not finished. */
+export const hasUnreturnedEdits = (context: BoxContext, lease: LeaseView): boolean =>
+  runCopies(recordFiles(context, lease, repositoryRoot(context.folder)).record).length > 0
 
 export const newDownloadFolder = (parent: string, { slug }: LeaseView): string => join(parent, `leasehold-${slug}-${hex(3)}`)
 

@@ -126,7 +126,9 @@ const rowOf = (root: string, { path, signature, box }: Change): Sent | null => {
 }
 
 const causeOf = ({ box, local }: Change): string =>
-  isRegularOrAbsent(box) && isRegularOrAbsent(local) ? 'changed on both sides' : 'a link, or of another type on one side'
+  isRegularOrAbsent(box) && isRegularOrAbsent(local)
+    ? 'changed on both sides'
+    : 'a link, or of another type on one side; delete it in the box, or exclude it'
 
 const pathsOf = (changes: Change[]): string[] => changes.map(({ path }) => path).toSorted()
 

@@ -1,13 +1,24 @@
 /** `stop --reuse .` */
+import { hasUnreturnedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { treeLeases, withTreeName } from '../../leasing/work-tree.ts'
+import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
 import type { Cli } from '../support/cli.ts'
 import { CliError, exitCodes } from '../support/errors.ts'
 import { leaseRequest } from './request.ts'
 
-/** All the work tree's boxes, except other variants than the current one that are kept or in use. */
+const whySpared = async (holder: Holder, lease: LeaseView): Promise<string | null> => {
+  if (lease.keep) return 'is kept'
+  if (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) return 'is in use'
+  const read = holder.claims.read(lease.id)
+  const isUnsaved = read.kind === 'claim' && notesOf(read.claim).unsavedAt !== undefined
+  return isUnsaved || hasUnreturnedEdits(holder, lease) ? 'may have results that were not saved' : null
+}
+
+/** All the work tree's boxes, except other variants than the current one that are still wanted. */
 export const treeLeasesToStop = async (cli: Cli, holder: Holder): Promise<string[]> => {
   const leases = await treeLeases(holder)
   if (leases.length === 0) throw new CliError('this work tree has no box; see "leasehold list"', exitCodes.notFound)
@@ -16,11 +27,10 @@ export const treeLeasesToStop = async (cli: Cli, holder: Holder): Promise<string
   const current = defaulted && (await withTreeName(holder, leaseRequest(defaulted.flags, holder.settings))).reuse
   const currentId = leases.find(({ reuse }) => reuse === current)?.id
   const ids: string[] = []
-  for (const { id, slug, keep } of leases) {
-    const isSpared = id !== currentId && (keep || (await holder.keeper.locked(id, async (file) => file?.isInUse())))
-    if (isSpared)
-      cli.warn(`skipped ${slug}, which is ${keep ? 'kept' : 'in use'}; "leasehold stop ${id}${holder.commandFlags ?? ''}" deletes it`)
-    else ids.push(id)
+  for (const lease of leases) {
+    const why = lease.id === currentId ? null : await whySpared(holder, lease)
+    if (why === null) ids.push(lease.id)
+    else cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}${holder.commandFlags ?? ''}" deletes it`)
   }
   return ids
 }

@@ -49,12 +49,17 @@ withDocker('checkouts and a Docker box', () => {
     await one.cli(['kill', 'shared'])
   })
 
-  it('keeps the lease after an interrupt, and its advice brings the edits', async () => {
-    const run = one.start([executable, ...words('--sync-back', 'echo edited > code; echo started; sleep 600')])
+  it.each([
+    ['--sync-back', 'has no box'],
+    ['--sync-back --reuse .', 'results that were not saved'],
+  ])('keeps the lease of %s after an interrupt, and its advice brings the edits', async (flags, notStopped) => {
+    one.write({ code: 'one\n' })
+    const run = one.start([executable, ...words(flags, 'echo edited > code; echo started; sleep 600')])
     await run.printed('started')
     run.child.kill('SIGINT')
     const { err } = await run.ended
     expect(read('code')).toBe('one\n')
+    expect((await one.cli(['stop', '--reuse', '.'])).err).toContain(notStopped)
     expect(await one.cli(/Retry with "leasehold ([^"]+)"/.exec(err)[1].split(' '))).toMatchObject({ status: 0 })
     expect(read('code')).toBe('edited\n')
   })
