@@ -3,7 +3,7 @@
  * through a local shell. A process box has this machine's files.
  */
 import { spawn } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, readdirSync, renameSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, posix } from 'node:path'
 import type { ReadEntry } from 'tar'
@@ -35,24 +35,37 @@ const mirror = async ({ access, signal }: StoppedCopy, root: string, top: string
   const links = new Map<string, string>()
   const fetched: string[] = []
   const queue = [{ path: top, isRequested: true }]
+  const addLink = (path: string, target: string, isRequested: boolean): void => {
+    if (!links.has(path)) queue.push({ path: target, isRequested })
+    links.set(path, target)
+  }
   for (const { path, isRequested } of queue) {
     if (fetched.some((one) => isWithin(path, one))) continue
+    const local = join(root, path)
     const filter = (name: string, entry: ReadEntry): boolean => {
-      const own = posix.join(posix.dirname(path), name)
+      const own = posix.join(path, name)
       entry.mode = ((entry.mode ?? 0) & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
-      if (entry.type !== 'SymbolicLink') return ['File', 'Link', 'Directory'].includes(entry.type)
-      const target = posix.resolve(posix.dirname(own), entry.linkpath ?? '')
-      links.set(own, target)
-      queue.push({ path: target, isRequested: isRequested && own === path })
-      return false
+      if (entry.type === 'SymbolicLink') addLink(own, posix.resolve(posix.dirname(own), entry.linkpath ?? ''), false)
+      return ['File', 'Link', 'Directory'].includes(entry.type)
     }
-    await readArchive(access, path, signal, async (input, isFolder) => {
-      mkdirSync(join(root, isFolder ? path : posix.dirname(path)), { recursive: true })
-      // The copy does not follow such a link.
-      if (isFolder && !isRequested && !isWithin(path, workFolder)) return
+    const unpack = async (input: AsyncIterable<Uint8Array>, cwd: string): Promise<void> => {
+      await extract({ input, cwd, filter, strict: true, preserveOwner: false })
       fetched.push(path)
-      await extract({ input, cwd: join(root, posix.dirname(path)), filter, strict: true, preserveOwner: false })
+    }
+    // Podman follows a link, and names the archive's top entry after its target, so that name is never used.
+    await readArchive(access, path, signal, async (input, { isFolder, target }) => {
+      const real = posix.resolve(posix.dirname(path), target)
+      mkdirSync(isFolder && real === path ? local : dirname(local), { recursive: true })
+      if (real !== path) return addLink(path, real, isRequested)
+      if (isFolder) return
+      const stage = mkdtempSync(join(root, '.file-'))
+      await unpack(input, stage)
+      for (const name of readdirSync(stage)) renameSync(join(stage, name), local)
+      rmSync(stage, { recursive: true })
     })
+    // The copy follows no other link to a folder.
+    if (lstatSync(local, { throwIfNoEntry: false })?.isDirectory() && (isRequested || isWithin(path, workFolder)))
+      await readArchive(access, `${path}/.`, signal, (input) => unpack(input, local))
   }
   for (const [path, target] of links) {
     const link = join(root, path)
@@ -70,7 +83,7 @@ export const copyOutOfStopped = async (copy: StoppedCopy, source: string, destin
   try {
     const path = posix.resolve(access.folder, source)
     const beforePattern = path.replace(/\/[^/]*[*?[].*/s, '') || '/'
-    mkdirSync(join(root, access.folder), { recursive: true })
+    mkdirSync(join(root, posix.dirname(beforePattern)), { recursive: true })
     await mirror(copy, root, beforePattern, access.folder)
     const contents = ['', '.', '..'].includes(posix.basename(source)) ? '/.' : ''
     const copied = await copyOut({ ...copy, box: localShell(copy, root), sharesFiles: false }, `${root}${path}${contents}`, destination)

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { attachBox } from '../../src/library/index.ts'
+import { makeBusybox } from '../library/world.ts'
 import { dockerEngine, withEachEngine } from '../support/services/docker-suite.ts'
 import { modes, openComputer, slow } from './world.ts'
 
@@ -42,9 +43,14 @@ withEachEngine('both modes', () =>
       await ok('run --reuse dev --slug one -- mkdir out; echo 1 > out/a.log')
       const { id, cloudID } = await json('status dev')
       await docker('cp', '--follow-link', '/bin/ln', `${cloudID}:/bin/ln`)
-      await ok(`ssh dev -- ln -s ${root}/secret out/host; ln -s /etc/notes out/notes; ln -s out linked`)
+      await ok(
+        `ssh dev -- ln -s ${root}/secret out/host; ln -s /etc/notes out/notes; ln -s out linked; ln -s linked/a.log latest; ln out/a.log hard`,
+      )
       await reboot()
       await ok('cp dev:linked whole')
+      expect(await read('dev', 'latest')).toBe('1\n')
+      await ok('cp dev: everything')
+      expect(readFileSync(join(root, 'a/everything/out/a.log'), 'utf8')).toBe('1\n')
       await ok('cp dev:/work/out/*.log logs')
       expect(['whole', 'logs'].map((name) => readdirSync(join(root, 'a', name)))).toEqual([['a.log', 'notes'], ['a.log']])
       expect(readFileSync(join(root, 'a/whole/notes'), 'utf8')).toBe('of the image\n')
@@ -71,7 +77,7 @@ withEachEngine('both modes', () =>
     })
 
     it('applies or reports each option of a reuse, and compares what the box was made from', async () => {
-      const { cli, ok, json, docker } = await open()
+      const { root, cli, ok, json, docker } = await open()
       const image = `leasehold-moving:${process.pid}`
       await docker('tag', (await dockerEngine()).image, image)
       onTestFinished(() => docker('rmi', '--force', image))
@@ -79,7 +85,7 @@ withEachEngine('both modes', () =>
       const { id, cloudID } = await json('warmup --reuse dev')
       expect((await ok('warmup --reuse dev --keep --json')).err).toBe('')
       expect(await json('status dev')).toMatchObject({ id, keep: true })
-      await docker('commit', '--pause=false', cloudID, image)
+      makeBusybox(root, (await dockerEngine()).host, image)
       await docker('pause', cloudID)
       const { err } = await ok('warmup --reuse dev --slug other --label a=b --idle 1m')
       expect(err).toMatch(/resumed\n.*its image is \w{12}, not the current .*its slug .*a=b.*longer idle timeout/)

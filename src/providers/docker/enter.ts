@@ -66,17 +66,18 @@ export const readArchive = async (
   access: Access,
   path: string,
   signal: AbortSignal,
-  read: (archive: AsyncIterable<Uint8Array>, isFolder: boolean) => Promise<void>,
+  read: (archive: AsyncIterable<Uint8Array>, stat: { isFolder: boolean; target: string }) => Promise<void>,
 ): Promise<void> => {
   const container = containerOf(access)
   const client = clientOf(container)
   try {
     const answer = await client.stream({ method: 'GET', path: `/containers/${container.container}/archive`, query: { path }, signal })
-    const { mode } = JSON.parse(Buffer.from(String(answer.headers['x-docker-container-path-stat']), 'base64').toString()) as {
+    const { mode, linkTarget } = JSON.parse(Buffer.from(String(answer.headers['x-docker-container-path-stat']), 'base64').toString()) as {
       mode: number
+      linkTarget?: string
     }
     // The highest bit of Go's file mode marks a folder.
-    await read(answer, mode >= 2 ** 31).finally(() => answer.destroy())
+    await read(answer, { isFolder: mode >= 2 ** 31, target: linkTarget || path }).finally(() => answer.destroy())
   } catch (error) {
     if (!isStatus(error, 404)) throw error
     // A missing container is not a missing file.

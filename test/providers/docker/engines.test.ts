@@ -39,7 +39,7 @@ withDocker('an Engine', () => {
     const { id } = await world.json('warmup')
     point(world.root, second)
     const refused = await world.cli(['run', '--', 'true'])
-    const [, command] = /was reset or replaced.* run "leasehold (.*)"/.exec(refused.err)
+    const [, command] = /was reset or replaced.* run "leasehold (.*?)"/.exec(refused.err)
     expect(await world.start(sh(`${executable} ${command}`)).ended).toMatchObject({ status: 0 })
     expect(await world.cli(['run', '--', 'true'])).toMatchObject({ status: 0 })
     expect((await world.cli(['stop', id])).status).not.toBe(0)
