@@ -37,6 +37,17 @@ withEachEngine('both modes', () =>
       expect(await boxes()).toEqual({})
     })
 
+    it.runIf(mode === 'direct')('labels a box that is retained while it is stopped', async () => {
+      const { ok, json, docker, reboot } = await open()
+      const { cloudID } = await json('warmup --slug one')
+      const labels = () => docker('cp', `${cloudID}:/.leasehold-guard/labels`, '-')
+      await reboot()
+      expect(await labels()).not.toContain('keep=true')
+      await ok('stop one --retain')
+      expect(await labels()).toContain('keep=true')
+      await ok('ssh one -- true')
+    })
+
     it('reads a stopped box as it is, and starts it for a new command unless it is held', async () => {
       const { root, cli, ok, boxes, json, docker, reboot, read, environment } = await open()
       writeFileSync(join(root, 'secret'), 'of the host')

@@ -36,6 +36,7 @@ withDocker('direct mode', () =>
       await pass(120)
       await work('afternoon')
       expect(await names()).toBe('afternoon kept monday retained unsaved')
+      expect((await cli('cleanup --dry-run')).out).toContain('reason=unsaved')
       expect(await read('monday', 'result')).toBe('monday\n')
       await (await begin('--slug killed')).kill()
 

@@ -48,7 +48,13 @@ export const findReused = async (session: Session, reuse: string): Promise<Lease
 const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOne): Promise<void> => {
   const session = await cli.session(flags)
   const lease = await findReused(session, reuse)
-  return stopOne({ ...cli, session: () => Promise.resolve(session) }, flags, lease.id)
+  await stopOne({ ...cli, session: () => Promise.resolve(session) }, flags, lease.id)
+  // This is only a reminder, so it must not fail the stop.
+  for (const other of await myLiveLeases(session.client).catch(() => []))
+    if (other.keep && other.reuse === reuse && other.project === lease.project)
+      cli.warn(
+        `${other.id} also had this name, and is kept; delete it with "leasehold stop ${other.id}${flags['direct'] ? ' --direct' : ''}"`,
+      )
 }
 
 /** One failure does not keep the other leases from being stopped. */

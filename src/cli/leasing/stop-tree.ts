@@ -2,7 +2,7 @@
 import { hasUnreturnedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { treeLeases, withTreeName } from '../../leasing/work-tree.ts'
-import { notesOf } from '../../model/direct/auto-cleanup.ts'
+import { hasUnsavedResults } from '../../model/direct/auto-cleanup.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
@@ -14,7 +14,7 @@ const whySpared = async (holder: Holder, lease: LeaseView): Promise<string | nul
   if (lease.keep) return 'is kept'
   if (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) return 'is in use'
   const read = holder.claims.read(lease.id)
-  const isUnsaved = read.kind === 'claim' && notesOf(read.claim).unsavedAt !== undefined
+  const isUnsaved = read.kind === 'claim' && hasUnsavedResults(read.claim, Date.now())
   return isUnsaved || hasUnreturnedEdits(holder, lease) ? 'may have results that were not saved' : null
 }
 

@@ -5,7 +5,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { forgetAdvice } from '../../model/account.ts'
-import { notesOf, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
+import { hasUnsavedResults, notesOf, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
@@ -103,6 +103,7 @@ const classify = async (
     sight: isRemains ? { kind: 'remains' } : observed,
     removal: removalOf(record),
     isKept: isKeptOnRecord(leaseFacts(record.lease)),
+    isUnsaved: hasUnsavedResults(known.claim, known.nowMs),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
     blockedBy,
   })

@@ -1,13 +1,14 @@
 /** Ends a direct lease through the normal removal path. The claim is deleted under its lock, after the deletion is verified. */
 import { claimTime, claimUse, isReady, type Claim, releaseRefusals } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import { movingLabels } from '../../model/direct/labels.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { DirectEvidence } from '../../model/removal/evidence.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { setCause } from '../../store/removal-writes.ts'
-import { readStopped } from '../leases/stopped.ts'
+import { callOnBox, readStopped } from '../leases/stopped.ts'
 import { evidenceOf } from '../remove/request.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
@@ -73,10 +74,13 @@ const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<bool
   return observed.kind === 'present' && decideDirect(observed.labels, 0).reason === 'keep'
 }
 
-/** The labels of a stopped box cannot be written. The ledger keeps it, and a restart writes them first. */
+/** A stopped box gets the label too, because another data folder's `cleanup --adopt-expired` has no other record of it. */
 const markRetained = async (runtime: DirectRuntime, record: LeaseRecord): Promise<void> => {
   const hasStopped = (await readStopped(runtime.context, record)) !== null && (await readBox(runtime, record)).kind === 'present'
-  if (!hasStopped) await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'released', keep: true })
+  const retained = { ...leaseFacts(record.lease), state: 'released', keep: true } as const
+  if (!hasStopped) return void (await updateLabels(runtime, record, retained))
+  const request = { labels: movingLabels(retained), nowMs: await runtime.context.store.now() }
+  await callOnBox(runtime.context, record, ({ stopped }, identity, call) => stopped?.relabel?.(identity, request, record.config, call))
 }
 
 const claimedHere = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim, intent: 'use' | 'reclaim'): Promise<Claim> => {

@@ -61,7 +61,7 @@ export const leaseOfRef = async ({ context }: DirectRuntime, ref: string | null)
 const notFound = (key: string): LeaseholdError =>
   new LeaseholdError(
     'not_found',
-    `no direct lease "${key}" exists on this machine; use an id or slug from "leasehold list", or "stop --reuse" for a reuse name. "leasehold cleanup --dry-run" shows all direct boxes`,
+    `no direct lease "${key}" exists on this machine; use an id or slug from "leasehold list", which also shows deleted ones with --all. "leasehold cleanup --dry-run" shows all direct boxes`,
   )
 
 /** @throws LeaseholdError not_found */

@@ -25,6 +25,7 @@ export const cleanupReasons = {
   engine_reset: { action: 'forget', text: 'its Docker Engine was reset or replaced, so its deletion cannot be verified' },
   busy: { action: 'skip', text: 'another command is operating on it' },
   claim_changed: { action: 'skip', text: 'its claim changed during cleanup' },
+  unsaved: { action: 'skip', text: 'a run could not save its results, so its files stay for a week' },
   held: { action: 'skip', text: 'its deletion is blocked' },
   absence_unproved: { action: 'skip', text: 'it was not found, but its deletion is not verified yet' },
   not_stopped: { action: 'report', text: 'it has expired, but has not stopped' },
@@ -132,10 +133,15 @@ export interface CleanupFacts {
   liveRun: boolean
   /** By the ledger. */
   isKept: boolean
+  /** Within the last week, a run could not save its results. */
+  isUnsaved: boolean
   nowMs: number
 }
 
-const byLabels = ({ labels, guard }: BoxRead & { kind: 'present' }, { claim, liveRun, isKept, nowMs }: CleanupFacts): CleanupVerdict => {
+const byLabels = (
+  { labels, guard }: BoxRead & { kind: 'present' },
+  { claim, liveRun, isKept, isUnsaved, nowMs }: CleanupFacts,
+): CleanupVerdict => {
   const decision = decideExpiry({ labels, guard, isKept }, nowMs)
   // The creating command keeps the lock until the claim is ready. This process has the lock, so that command has exited without handing out
   // the box. The exception is `running`, which no create writes: then the claim is outdated, or the box was adopted elsewhere.
@@ -145,6 +151,7 @@ const byLabels = ({ labels, guard }: BoxRead & { kind: 'present' }, { claim, liv
   const wrong = whyNotLabelled(labels, claim)
   if (wrong !== null) return verdictOf('not_ours', wrong)
   if (liveRun) return verdictOf('busy', 'a "leasehold run" on this machine is still running a command in it')
+  if (isUnsaved) return verdictOf('unsaved', `"leasehold stop ${claim.leaseID}" deletes it now`)
   return verdictOf(decision.reason, `state=${labels['state'] ?? ''}, expires_at=${labels['expires_at'] ?? ''}`)
 }
 

@@ -16,7 +16,7 @@ export interface RestartFacts {
 /** For a box that is kept or has not expired. Null if it is started again. */
 export const whyNotRestarted = ({ state, isOnHold }: RestartFacts): string | null => {
   if (state === 'lost') return 'it is no longer running, and its container was removed'
-  return isOnHold ? 'it is no longer running, and a hold or freeze prevents its restart' : null
+  return isOnHold ? 'it is no longer running, and a hold or freeze prevents its restart until you lift that' : null
 }
 
 export const restartText = (leaseID: string, outcome: 'restarted' | 'resumed'): string =>

@@ -100,4 +100,6 @@ export interface StoppedBoxes {
   files(resource: ResourceIdentity, config: Config, context: CallContext): Promise<Access>
   /** `resumed`: the box was paused, and still has its processes. */
   start?: (resource: ResourceIdentity, request: StartRequest, config: Config, context: CallContext) => Promise<'restarted' | 'resumed'>
+  /** Writes a direct box's labels without starting it. */
+  relabel?(resource: ResourceIdentity, request: RelabelRequest, config: Config, context: CallContext): Promise<void>
 }

@@ -35,7 +35,7 @@ import { removeBox } from './remove.ts'
 import { scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { readinessOf } from './services/readiness.ts'
-import { startBox } from './start.ts'
+import { relabelStopped, startBox } from './start.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
 import { engineLocation, ownerKind, providerName } from './words.ts'
 
@@ -261,6 +261,10 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         if (box.volume === null) throw new Error('its container and volume were removed')
         const container = (box.container ?? box.readers[0])?.Id ?? (await createReader(api, box, signal))
         return access({ ...resource, facts: { ...resource.facts, container } }, config)
+      },
+      async relabel(resource, request, given, { signal }) {
+        const { api } = open(given)
+        await relabelStopped(api, await requireBox(api, resource, signal), request, signal)
       },
       async start(resource, request, given, { signal }) {
         const { api, config } = open(given)

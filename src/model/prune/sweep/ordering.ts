@@ -63,11 +63,11 @@ export const volumeWait = (application: string, services: readonly Pick<ServiceR
   const names = services.flatMap((one) => (one.blocksVolumes ? [one.service] : []))
   return names.length === 0
     ? null
-    : `service ${names.join(', ')} may be an unfinished migration; if it is a server, add ${roleLabel}: server to its deploy.labels; ${overrideText(application)}`
+    : `service ${names.join(', ')} may be an unfinished migration, so the volumes stay until it completes; if it is a server, add ${roleLabel}: server to its deploy.labels; ${overrideText(application)}`
 }
 
 export const outageText = (release: string, { application, why }: Outage): string =>
-  `${application} failed after prune stopped services of ${release} (${why}); they were restored, and stay until a new commit or an approval`
+  `${application} failed after prune stopped services of ${release} (${why}); they were restored, and stay until a new commit or an approval; to keep them, declare them again`
 
 export type RolloutWait = Pick<Unit, 'stoppedBy' | 'waitsFor' | 'settling'>
 export const noWait: RolloutWait = { stoppedBy: null, waitsFor: null, settling: null }
