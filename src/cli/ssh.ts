@@ -25,7 +25,7 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, id = '', ...words) => {
     cli.exitCode = await run(
       cli,
-      { flags: { ...withEnvFiles(flags, cli.io.folder), id }, words: words.length > 0 ? words : shell },
+      { flags: { ...withEnvFiles(flags, cli.io), id }, words: words.length > 0 ? words : shell },
       'inspect',
     )
   })

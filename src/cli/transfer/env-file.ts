@@ -55,7 +55,7 @@ export const readEnvFile = (path: string, folder: string): string[] => {
 }
 
 /** Moves the files' variables into `env`, before those of `--env`, which win. */
-export const withEnvFiles = <T extends Readonly<Record<string, unknown>>>(flags: T, folder: string): T => {
+export const withEnvFiles = <T extends Readonly<Record<string, unknown>>>(flags: T, io: { folder: string }): T => {
   const { envFrom = [], env = [] } = flags as { envFrom?: string[]; env?: string[] }
-  return envFrom.length === 0 ? flags : { ...flags, env: [...envFrom.flatMap((path) => readEnvFile(path, folder)), ...env] }
+  return envFrom.length === 0 ? flags : { ...flags, env: [...envFrom.flatMap((path) => readEnvFile(path, io.folder)), ...env] }
 }
