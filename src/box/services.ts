@@ -1,4 +1,6 @@
 /** The services beside a Docker box, as its commands need them. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { messageOf } from '../client/errors.ts'
 import type { Access } from '../model/wire/index.ts'
 import type { Connection } from './connection.ts'
@@ -11,14 +13,19 @@ const hasServices = (access: Access): access is Access & { kind: 'docker'; servi
 
 /** In a box that existed before, a service may have died or been stopped by a reboot. @throws BoxError service_failed */
 export const ensureServices = async (
-  { reporter, commandFlags = '' }: BoxContext,
+  { claims, reporter, commandFlags = '' }: BoxContext,
   { access, lease }: Connection,
   signal: AbortSignal,
 ): Promise<void> => {
   if (!hasServices(access)) return
   try {
     const onStart = (name: string): void => reporter.notice(`service ${name} had stopped; starting it again`)
-    await reporter.during('services', (await docker()).startServices(access, onStart, signal))
+    const { folder } = claims.privateFiles(lease.id)
+    const note = join(folder, 'services-ready')
+    const checked = existsSync(note) ? readFileSync(note, 'utf8') : ''
+    const startTimes = await reporter.during('services', (await docker()).startServices(access, { checked, onStart, signal }))
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    writeFileSync(note, startTimes)
   } catch (error) {
     signal.throwIfAborted()
     const why = messageOf(error)

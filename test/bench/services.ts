@@ -1,6 +1,7 @@
 /** A box with PostgreSQL and Redis, beside Docker Compose on the same Engine and images. */
-import { execFileSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { openWorld } from '../library/world.ts'
 import { startDocker } from '../support/services/docker.ts'
 import { cache, clientImage, db, importServiceImages } from '../support/services/service-images.ts'
@@ -30,18 +31,23 @@ export const services = async (database: BenchDatabase): Promise<Row[]> => {
     importServiceImages(host)
     const program = installedProgram()
     world.write({ 'compose.yaml': JSON.stringify(composeFile), '.leasehold.yml': JSON.stringify({ env, services: { db, cache } }) })
-    const options = { cwd: world.folder, env: { ...world.options.environment, DOCKER_HOST: host }, stdio: 'pipe', encoding: 'utf8' }
-    const compose = (...words) => execFileSync(join(root, '.tmp/deploy/bin/docker-compose'), words, options)
+    const options = { cwd: world.folder, env: { ...world.options.environment, DOCKER_HOST: host } }
+    const output = async (file, words) => {
+      const running = promisify(execFile)(file, words, options)
+      running.child.stdin.end()
+      return (await running).stdout
+    }
+    const compose = (...words) => output(join(root, '.tmp/deploy/bin/docker-compose'), words)
     const contenders = {
-      compose: () => compose('run', '--rm', '-T', 'test', ...query) + compose('down', '-v'),
-      fresh: () => execFileSync(program, ['run', '--', ...query], options),
-      reused: () => execFileSync(program, ['run', '--reuse', '.', '--', ...query], options),
+      compose: async () => (await compose('run', '--rm', '-T', 'test', ...query)) + (await compose('down', '-v')),
+      fresh: () => output(program, ['run', '--', ...query]),
+      reused: () => output(program, ['run', '--reuse', '.', '--', ...query]),
     }
     const times = { compose: [], fresh: [], reused: [] }
     for (let round = 0; round <= rounds; round++)
       for (const [name, run] of Object.entries(contenders)) {
         const start = performance.now()
-        if (run().trim() !== '7') throw new Error(`the query of ${name} failed`)
+        if ((await run()).trim() !== '7') throw new Error(`the query of ${name} failed`)
         // The first round creates the reused box.
         if (round > 0) times[name].push(performance.now() - start)
       }

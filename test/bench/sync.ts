@@ -57,7 +57,7 @@ export const sync = async (database: BenchDatabase): Promise<Row[]> => {
       rsyncMs.push(reference)
       ms.push(measured)
     }
-    await timed(`diff -rq --no-dereference ${folder} ${copy}`)
+    await timed(`diff -rq --no-dereference -x .leasehold-tree ${folder} ${copy}`)
     const figures = { ms: Math.round(median(ms)), rsyncMs: Math.round(median(rsyncMs)), ratioToRsync: ratio(ms, rsyncMs) }
     return { bench: 'sync', database: '-', what, target, figures }
   }

@@ -23,7 +23,7 @@ export interface ListedContainer {
 export interface Container {
   Id: string
   Name: string
-  State: { Status: string; Running: boolean; Pid: number; ExitCode: number; OOMKilled: boolean }
+  State: { Status: string; Running: boolean; Pid: number; ExitCode: number; OOMKilled: boolean; StartedAt: string }
   /** The image's id. */
   Image: string
   Config: { Labels: Labels | null; Env?: string[] | null }

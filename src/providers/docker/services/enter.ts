@@ -12,18 +12,29 @@ const withApi = async <T>(access: ContainerAccess, work: (api: Api) => Promise<T
   }
 }
 
-/** Starts the services that have stopped, and waits until all are ready. @throws with the end of a failed service's log */
-export const startServices = (access: ContainerAccess, onStart: (name: string) => void, signal: AbortSignal): Promise<void> =>
+/**
+ * Starts the services that have stopped, and waits until all are ready.
+ * @param checked the result of an earlier call. Services that have run since then are not checked again, which saves a command
+ * @returns their start times. @throws with the end of a failed service's log
+ */
+export const startServices = (
+  access: ContainerAccess,
+  { checked, onStart, signal }: { checked: string; onStart: (name: string) => void; signal: AbortSignal },
+): Promise<string> =>
   withApi(access, async (api) => {
     const { container, services = {} } = access
-    for (const [name, id] of Object.entries(services)) {
-      const status = (await api.container(id, signal))?.State.Status
-      if (status === undefined || status === 'running') continue
+    const start = async ([name, id]: [string, string]): Promise<string> => {
+      const before = (await api.container(id, signal))?.State
+      if (before === undefined || before.Status === 'running') return before?.StartedAt ?? 'missing'
       onStart(name)
-      await api.post(`/containers/${id}/${status === 'paused' ? 'unpause' : 'start'}`, undefined, signal)
+      await api.post(`/containers/${id}/${before.Status === 'paused' ? 'unpause' : 'start'}`, undefined, signal)
+      return `after ${before.StartedAt}`
     }
+    const startTimes = (await Promise.all(Object.entries(services).map(start))).join()
+    if (startTimes === checked) return startTimes
     const state = await awaitServices(api, { container, services }, Infinity, signal)
     if (state.kind !== 'ready') throw new Error(state.why)
+    return startTimes
   })
 
 /** How each service that no longer runs has ended. */
