@@ -14,6 +14,7 @@ import { BoxError, invalidInput } from './errors.ts'
 import { channelOf } from './local-command.ts'
 import type { Shell } from './script.ts'
 import { type Copied, type Copy, copyOut } from './transfer/copy.ts'
+import { isWithin } from './transfer/paths.ts'
 
 export interface StoppedCopy extends Pick<BoxContext, 'environment' | 'folder'>, Omit<Copy, 'box' | 'sharesFiles'> {
   access: Access
@@ -26,8 +27,6 @@ const localShell = ({ environment, signal }: StoppedCopy, cwd: string): Shell =>
   isLocal: true,
   signal,
 })
-
-const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(posix.join(folder, '/'))
 
 /** Fetches `top` and what its links lead to. Links are created last and point into the mirror, so none reaches this machine's files. */
 const mirror = async ({ access, signal }: StoppedCopy, root: string, top: string, workFolder: string): Promise<void> => {

@@ -31,3 +31,6 @@ export const mostVariableBytes = 131_000
 
 /** The variables that Leasehold sets itself. */
 export const ownVariable = /^(LEASEHOLD_(LEASE_ID|LEASE_TOKEN|REF|INSTALLATION|ATTEMPT)$|_lh_)/
+
+/** Quotes a word of a suggested command only if a shell would otherwise change it. */
+export const shellWord = (word: string): string => (/^[\w./:-]+$/.test(word) ? word : quote(word))

@@ -67,6 +67,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
   try {
     await use.call(opening.signal, 'login_failed', (signal) => (handle.isNew ? use.connection.check(signal) : requireFolder(use, signal)))
     if (!handle.isOwn) await inUse.call(opening.signal, (signal) => ensureServices(use.context, use.connection, signal))
+    use.calls = 0
   } catch (error) {
     await inUse.end()
     throw error

@@ -64,8 +64,7 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
       sync: settings,
       install: install || undefined,
       variables: { ...use.variables, ...variables },
-      // Opening the box was the first call.
-      isUnused: isUnused && use.calls === 2,
+      isUnused: isUnused && use.calls === 1,
       waits,
       isRun: false,
       signal,

@@ -18,7 +18,7 @@ export interface Use {
   variables: Record<string, string>
   /** The last sync to a remote box. */
   synced?: { folder: string; settings: SyncOptions; record: SyncRecord }
-  /** How many calls have started. */
+  /** How many of the caller's calls have started, the current one included. */
   calls: number
   /** `BoxUse.call` with public errors. @param code for a failure that has none */
   call<T>(signal: AbortSignal | undefined, code: BoxErrorCode, work: (signal: AbortSignal) => Promise<T>): Promise<T>

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { storeRunCopy } from '../../src/box/tree/record.ts'
 import { archivesToDelete } from '../../src/model/repo/archives.ts'
-import { othersSince, runToWaitFor } from '../../src/model/repo/sharing.ts'
+import { runToWaitFor, wereReplacedSince } from '../../src/model/repo/sharing.ts'
 import { scratchFolder } from '../support/git.ts'
 import { checkoutAt, filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
@@ -150,7 +150,16 @@ describe('a run that has the tree', () => {
     const other = secondCheckout()
     other.sh('echo other > a; sed -i "s/^[0-9]*/1/" ../job-run.*/about')
     await other.sync({ waits: true })
-    expect(othersSince(record, (await session.release()).history)).toBe('replaced')
+    expect(wereReplacedSince(record, (await session.release()).history)).toBe(true)
+  })
+
+  it.each([
+    ['true', false],
+    ['rm -r .leasehold-tree', null],
+  ])('and runs "%s" learns that its files were replaced: %s', async (script, wereReplaced) => {
+    const { session, record } = await home.sync({ run })
+    inBox(script)
+    expect(wereReplacedSince(record, (await session.release()).history)).toBe(wereReplaced)
   })
 
   it.each([
@@ -245,6 +254,18 @@ describe('--sync-back', () => {
     await home.sync()
     inBox('echo mine > own')
     expect(await home.back()).toMatchObject({ written: ['own'] })
+  })
+
+  it("is refused until a sync has listed another checkout's files", async () => {
+    await secondCheckout().sync()
+    inBox('echo theirs > made')
+    wrap('find', `[ -e ${root}/readable ] || { echo Permission denied >&2; exit 1; }`)
+    await expect(home.sync({ run: { kind: 'returning', label: 'home' } })).rejects.toThrow('Permission denied')
+    await home.sync()
+    inBox(`touch ${root}/readable`)
+    expect(await home.back()).toHaveProperty('refusal')
+    await home.sync()
+    expect(await home.back()).toMatchObject({ written: [] })
   })
 })
 

@@ -9,11 +9,9 @@ import { findOnBox, type Found, packOnBox } from './download-steps.ts'
 import type { Shell } from '../script.ts'
 import { type Delivery, protectDestination, type Protection } from '../tree/protect.ts'
 import { isStaged } from './merge.ts'
-import { relativePath } from './paths.ts'
+import { isWithin, relativePath } from './paths.ts'
 import { someOf, type Transferred } from './report.ts'
 import { moveIntoPlace, nameChecker, withStage } from './stage.ts'
-
-const isWithin = (path: string, folder: string): boolean => path === folder || path.startsWith(folder.replace(/\/?$/, '/'))
 
 export const isSame = (a: string, b: string): boolean => existsSync(a) && existsSync(b) && realpathSync(a) === realpathSync(b)
 

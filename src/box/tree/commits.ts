@@ -1,7 +1,7 @@
 /** Finds commits that were made in a box, and keeps them apart from the checkout's own repository. */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { quote } from '../../lib/shell-variables.ts'
+import { shellWord } from '../../lib/shell-variables.ts'
 import { isFolder, isRegular, type Sent } from '../../model/repo/sync.ts'
 import type { Environment } from '../context.ts'
 import { gitIn, withoutRepository } from '../transfer/git.ts'
@@ -49,8 +49,6 @@ export const commitsInCopy = (copy: string, repository: string, environment: Env
   const files = names.filter((name) => isRefPath(name) && statSync(join(copy, name)).isFile())
   return missingIn(repository, environment, files.map((name) => readFileSync(join(copy, name), 'utf8')).join('\n'))
 }
-
-export const shellWord = (word: string): string => (/^[\w./:-]+$/.test(word) ? word : quote(word))
 
 /** @param from already quoted */
 export const fetchCommand = (from: string): string => `git fetch ${from} '+refs/*:refs/box/*' +HEAD:refs/box/HEAD`

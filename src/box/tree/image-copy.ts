@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import { isRegular, type Signature } from '../../model/repo/sync.ts'
 import { someOf } from '../transfer/report.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
-import { shellWord } from './commits.ts'
+import { shellWord } from '../../lib/shell-variables.ts'
 import type { SyncSession } from './session.ts'
 
 /** An image that only installs dependencies has these too. */

@@ -7,7 +7,7 @@ import { messageOf } from '../../client/errors.ts'
 import { unlessAborted } from '../../lib/deadline.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import type { Install } from '../../model/repo/defaults.ts'
-import { othersSince, type TreeUser } from '../../model/repo/sharing.ts'
+import { type TreeUser, wereReplacedSince } from '../../model/repo/sharing.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
@@ -46,16 +46,19 @@ export interface Tree {
   record?: SyncRecord
   /**
    * Never rejects, and can be called again. `unreturned` keeps the record for a retry of `--sync-back`.
-   * @returns whether another checkout has replaced files; null if the box did not answer
+   * @returns whether another checkout has replaced files; null if the box did not answer or has lost its history
    */
   release(edits?: 'returned' | 'unreturned'): Promise<boolean | null>
   /** Releases without waiting for the box. */
   abandon(): void
 }
 
+/** @throws if that is unknown */
 export const wereFilesReplaced = async (connection: Connection, record: SyncRecord, signal: AbortSignal): Promise<boolean> => {
   const history = await runScript(connection.shell(signal), '[ ! -f "$1" ] || cat "$1"', [`${stateFolder}/history`])
-  return othersSince(record, parseHistory(history)) === 'replaced'
+  const wereReplaced = wereReplacedSince(record, parseHistory(history))
+  if (wereReplaced === null) throw new Error('the box has lost its list of sent files, as after "git clean -x"')
+  return wereReplaced
 }
 
 /** A process box already edits the checkout. */
@@ -128,7 +131,7 @@ const keepRunAlive = ({ session, record }: Synced): (() => Promise<boolean | nul
     clearInterval(renewing)
     const use = await unlessAborted(session.release(), AbortSignal.timeout(releaseMs)).catch(() => null)
     session.cancel()
-    return use && othersSince(record, use.history) === 'replaced'
+    return use && wereReplacedSince(record, use.history)
   }
 }
 

@@ -18,10 +18,12 @@ export const recordInstall = async (shell: Shell, pairing: Pairing, base: SyncRe
     const isAsSent = (path: string): boolean =>
       [listed ?? record.sent, record.sent].every((sent) => sent.get(path)?.hash === base.sent.get(path)?.hash)
     const changed = [...onBox].filter(([path]) => !isInGitFolder(path) && isAsSent(path))
-    const { hashes } = await readFiles(
+    const { hashes, problem } = await readFiles(
       session,
       changed.filter((entry): entry is [string, Signature] => entry[1] !== null),
     )
+    // Such a file still counts as the install's while it keeps its signature, and is archived before a sync replaces it.
+    if (problem !== null) pairing.info(`could not read all files that the install changed: ${problem}`)
     const rows = new Map<string, Sent>()
     for (const [path, signature] of changed) {
       const sent = base.sent.get(path) as Sent

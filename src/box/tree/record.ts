@@ -16,7 +16,7 @@ export interface SyncRecord {
   /** How many rows the box's list has, including outdated ones. */
   listRows: number
   excludes: readonly string[]
-  /** The unsent files that the box had when this checkout took it over. Null: another checkout's command was still running. */
+  /** The unsent files that the box had when this checkout took it over. Null if they are unknown. */
   foreign: [string, Signature][] | null
   /** Commits of the box that have been saved on this machine. */
   savedCommits: string[]

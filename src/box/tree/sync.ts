@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { counted } from '../../lib/counted.ts'
 import { othersSince, runToWaitFor, type TreeUser } from '../../model/repo/sharing.ts'
-import { foldersOf, modifiedMsOf, planSync, type SyncSteps } from '../../model/repo/sync.ts'
+import { foldersOf, installedToRestore, modifiedMsOf, planSync, type SyncSteps } from '../../model/repo/sync.ts'
 import type { Shell } from '../script.ts'
 import { fileEntry, folderEntry } from '../transfer/archive.ts'
 import { staged } from '../transfer/merge.ts'
@@ -99,13 +99,12 @@ const surveyBox = async (session: SyncSession, record: SyncRecord, reading: Prom
   return { ...latest, imageFiles, isListLost: listed === null && (wasSynced || looksSynced) }
 }
 
-/** If the sync replaces one of the install's changes, it restores them all, because the next install may not work on patched files. */
 const plan = async (session: SyncSession, { sent }: SyncRecord, found: Survey): Promise<SyncSteps & { reinstalls: boolean }> => {
   const { time, isInstalled } = await session.facts
   const { tree, changed, touched, onBox } = found
-  const installed = [...sent.keys()].filter((path) => sent.get(path)?.installed !== undefined)
-  const reinstalls = installed.some((path) => !isInstalled || changed.has(path) || onBox.has(path) || !tree.files.has(path))
-  if (reinstalls) for (const path of installed) changed.add(path)
+  const restored = installedToRestore({ local: tree.files, changed, sent, onBox }, { isInstalled })
+  const reinstalls = restored.length > 0
+  for (const path of restored) changed.add(path)
   const steps = planSync({ local: tree.files, changed, touched, sent, onBox, boxTime: time })
   if (steps.kind === 'go') return { ...steps, reinstalls: reinstalls || steps.send.some((path) => sent.get(path)?.installed !== undefined) }
   await session.endTurn('leave')
@@ -113,14 +112,25 @@ const plan = async (session: SyncSession, { sent }: SyncRecord, found: Survey): 
   throw new Error(`${steps.by} is ${here} here, but ${there} on the box; move or delete it there. Nothing was changed`)
 }
 
-/** When a checkout takes the box over, this notes the files that others have made, so that `--sync-back` leaves them. */
-const noteForeignFiles = async (session: SyncSession, tree: WorkTree, record: SyncRecord, { isUnused }: Pairing): Promise<void> => {
+/**
+ * When a checkout takes the box over, this notes the files that others have made, so that `--sync-back` leaves them.
+ * @returns why they could not be listed; `--sync-back` is then refused until a later sync lists them
+ */
+const noteForeignFiles = async (
+  session: SyncSession,
+  tree: WorkTree,
+  record: SyncRecord,
+  { isUnused }: Pairing,
+): Promise<string | null> => {
   const { history, others } = await session.facts
   if (others.length > 0) record.foreign = null
+  else if (isUnused && history.length === 0) record.foreign = []
   else if (record.foreign === null || othersSince(record, history) !== 'nothing') {
-    const files = isUnused && history.length === 0 ? [] : (await listTree(session, tree, record.sent)).files
-    record.foreign = [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path))
+    const { files, problem } = await listTree(session, tree, record.sent)
+    record.foreign = problem === null ? [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)) : null
+    return problem
   }
+  return null
 }
 
 /** Also brings the rows of `sent` up to date, with the hash of exactly what is sent. */
@@ -169,7 +179,8 @@ const attempt = async (
   if (fromImage.length > 0) warnings.push(`deleted the image's files that your tree lacks: ${someOf(fromImage)}`)
   warnings.push(...(await imageCopyWarning(session, tree)))
   const { foreign, excludes } = record
-  await noteForeignFiles(session, tree, record, pairing)
+  const problem = await noteForeignFiles(session, tree, record, pairing)
+  if (problem !== null && wishes.returns) throw new Error(`cannot list all files in the box, which --sync-back needs: ${problem}`)
   record.excludes = tree.excludes
 
   const { files, prefix } = tree

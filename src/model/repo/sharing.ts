@@ -26,9 +26,15 @@ export const othersSince = (
   return events.length > 0 ? 'synced' : 'nothing'
 }
 
+/** Whether another checkout has replaced files since. Null: the box has lost its history, so that is unknown. */
+export const wereReplacedSince = (...known: Parameters<typeof othersSince>): boolean | null => {
+  const others = othersSince(...known)
+  return others === 'unknown' ? null : others === 'replaced'
+}
+
 /**
  * Whose edits the box has, for `--sync-back`.
- * @param known `foreign` is null if another checkout's command was running during the sync
+ * @param known `foreign` is null if another checkout's command was running during the sync, or the box could not be listed
  * @param wasAlone no other checkout can have synced, whatever became of the history
  */
 export const editsBelongTo = (

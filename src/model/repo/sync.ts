@@ -161,3 +161,13 @@ export const planSync = ({ local, changed, touched = [], sent, onBox, boxTime }:
   const emptied = [...wereFolders].filter((folder) => !needed.has(folder) && isReachable(folder))
   return { kind: 'go', ...steps, timeGroups: groupByTime([...steps.send, ...touch], local), emptied: emptied.toSorted().toReversed() }
 }
+
+/** If a sync replaces one of the install's changes, it restores them all, because the next install may not work on patched files. */
+export const installedToRestore = (
+  { local, changed, sent, onBox }: Pick<Parameters<typeof planSync>[0], 'local' | 'changed' | 'sent' | 'onBox'>,
+  { isInstalled }: { isInstalled: boolean },
+): string[] => {
+  const installed = [...sent.keys()].filter((path) => sent.get(path)?.installed !== undefined)
+  const isReplaced = (path: string): boolean => changed.has(path) || onBox.has(path) || !local.has(path)
+  return !isInstalled || installed.some(isReplaced) ? installed : []
+}
