@@ -5,6 +5,7 @@ import { checkSync, type SyncOptions } from '../box/transfer/sync-options.ts'
 import { newDownloadFolder } from '../box/tree/pairing.ts'
 import { hasEnded } from '../client/leases.ts'
 import { leaveIdle } from '../leasing/handle.ts'
+import { reportMode } from '../leasing/mode.ts'
 import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run.ts'
 import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
@@ -86,12 +87,7 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   if (options.id === undefined && options.sync) await checkSync({ folder, environment: cli.io.environment }, options.sync)
   const session = await cli.session(flags).catch(ownFailure)
   const holder = holderOf(cli, session, flags, folder)
-  const { token, url } = session.settings
-  if (session.direct && token.value !== null && !flags['direct'] && url.value !== 'none')
-    cli.warn(
-      `running from this machine in direct mode: a token is set (${token.origin}), but no coordinator is; set LEASEHOLD_URL, or pass --direct`,
-    )
-  else if (session.direct) holder.reporter.info('running in direct mode (no coordinator)')
+  reportMode(holder, { isChosen: flags['direct'] === true })
   if (options.id === undefined && options.job === undefined) await hintAtFirstWord(cli, holder, options.words)
   await options.approve?.(session)
   const interrupts = catchInterrupts()
@@ -154,12 +150,12 @@ const runInLease = async (context: Run): Promise<number> => {
 }
 
 const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> => {
-  const { handle, options, interrupts, flags } = context
+  const { handle, options, interrupts } = context
   const syncedBack = await syncBackOnly(handle, { ...prepareOptions(options), sync, signal: interrupts.abortOnNext() })
   await leaveIdle(handle)
   reportSyncBack(context, { syncedBack, lease: handle.lease })
   if (syncedBack.state !== 'saved') return exitCodes.runFailed
-  handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${named(flags, handle.lease)}"`)
+  handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${handle.lease.id}"`)
   return exitCodes.ok
 }
 

@@ -35,6 +35,10 @@ export const startIfStopped = async (
   if (stopped && stopped.outcome !== 'readable') holder.notify({ code: 'box_restarted', lease, outcome: stopped.outcome })
 }
 
+/** Whether the box is known to have stopped, with its files still readable. */
+export const hasStopped = async (holder: Holder, lease: LeaseView): Promise<boolean> =>
+  keepsFiles(lease) && (await askAccess(holder, lease, { query: { ifStopped: 'read' } }))?.stopped?.outcome === 'readable'
+
 /** The box counts as in use meanwhile. @returns false, without calling `read`, unless the box has stopped and still has its files */
 export const readIfStopped = async (holder: Holder, lease: LeaseView, read: (access: Access) => Promise<void>): Promise<boolean> => {
   if (!keepsFiles(lease)) return false

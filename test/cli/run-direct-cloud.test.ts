@@ -22,7 +22,7 @@ it('says that an unguarded box is billed until stop, and writes its labels twice
   const run = world(cloud.env)
   await run(addBackend('hetzner', cloud.settings))
   const { status, err } = await run('run --provider hetzner --slug box --download absent -- true')
-  expect([status, err]).toEqual([125, expect.stringContaining('Nothing will end its box, which is billed until "leasehold stop box"')])
+  expect([status, err]).toEqual([125, expect.stringContaining('Nothing will end its box, which is billed until "leasehold stop lh_')])
   cloud.calls.length = 0
   expect((await run('run --id box -- true')).status).toBe(0)
   expect(cloud.calls.filter(({ method }) => method === 'PUT').map(({ body }) => body.labels.state)).toEqual(['running', 'ready'])

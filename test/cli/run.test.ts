@@ -78,7 +78,7 @@ describe('run', () => {
   it('--keep releases nothing and says how to reach and end it', async () => {
     const { status, err } = await box.run(['run', '--keep', '--', 'true'])
     expect(status).toBe(0)
-    expect(err).toMatch(/kept lh_\w+: use it with "leasehold run --id brave-otter -- COMMAND".*"leasehold stop brave-otter"/)
+    expect(err).toMatch(/kept lh_\w+: use it with "leasehold run --id brave-otter -- COMMAND".*"leasehold stop lh_\w+"/)
     expect(releases()).toEqual([])
     expect(coordinator.calls('POST', /^\/v1\/leases$/)[0]?.body).toMatchObject({ keep: true })
     expect(claims()).toHaveLength(1)

@@ -11,6 +11,8 @@ const hold = 'hold add one --reason evidence'
 const reboot = (computer) => computer.reboot()
 const expire = (computer) => computer.pass(40)
 const addBusybox = async ({ root }) => makeBusybox(root, (await dockerEngine()).host, 'leasehold-advice:1')
+const tryTo = (line) => (computer) => computer.cli(line)
+const detach = 'run --image leasehold-advice:1 --slug one --detach -- sleep 600'
 const removeRepository = ({ root }) => rmSync(join(root, 'a'), { recursive: true })
 
 /** The situation, its steps, the command that gives the advice, the commands that it suggests, and the repository. */
@@ -25,7 +27,25 @@ const situations = [
   ["another repository's box", [make], 'run --reuse dev -- true', 'run', 'b'],
   ['a removed repository', [make, removeRepository], 'stop --reuse dev', 'stop', 'b'],
   ['a less isolated box', [make, 'backend update boxes --set root=readonly'], make, 'stop'],
-  ['a retained box after a reboot', [make, reboot, 'stop one --retain'], 'run --id one -- true', 'ssh'],
+  ['a retained box after a reboot', [make, reboot, 'stop one --retain'], 'run --id one -- true', 'cp'],
+  ['a retained box', [make, 'stop one --retain'], 'run --id one -- true', 'ssh'],
+  ['a held, retained box after a reboot', [make, 'stop one --retain', hold, reboot], 'run --id one -- true', 'cp'],
+  ['a released, held box', [make, hold, tryTo('stop one')], 'run --id one -- true', 'stop'],
+  ['a released, held box after a reboot', [make, hold, tryTo('stop one'), reboot], 'run --id one -- true', 'cp'],
+  ["a retained box's slug", [make, 'stop one --retain'], 'warmup --slug one', 'run stop'],
+  ['a retention', [make], 'stop one --retain', 'stop'],
+  ['a command in a retained box', [make, 'stop one --retain'], 'ssh one -- true', 'stop'],
+  ['a command in an existing box', [make], 'run --id one -- true', 'stop'],
+  ['a failure that keeps its box', [], 'run --keep-on-failure -- false', 'ssh stop'],
+  ['--keep for an existing box', [make], 'run --id one --keep -- true', 'extend stop'],
+  ['an idle timeout after the TTL', [make], 'heartbeat one --idle 20h', 'extend'],
+  ['a heartbeat after a reboot', [make, reboot], 'heartbeat one', { direct: 'cp stop', coordinator: '' }],
+  ['a second detached command', [addBusybox, detach], 'run --id one --detach -- true', 'kill'],
+  ['a box in use', [make, (computer) => computer.begin('--id one')], 'stop --reuse dev', 'stop'],
+  ['an unknown reuse name', [make], 'stop --reuse other', 'list'],
+  ['an unknown lease', [make], 'status other', { direct: 'list cleanup', coordinator: 'list' }],
+  ['no leases', [], 'list', 'warmup run'],
+  ['a kept box', [make, 'run --reuse dev --keep -- true'], 'status one', { direct: 'stop', coordinator: '' }],
   ['a held box after a reboot', [make, hold, reboot], 'ssh one -- true', 'cp'],
   ['a name that has moved on', [make, hold, reboot], 'warmup --reuse dev --json', 'cp'],
   ['a late heartbeat', [make, hold, expire], 'heartbeat one', { direct: 'cp', coordinator: 'stop' }],

@@ -1,7 +1,8 @@
 /** Automatic cleanup, on `process` boxes. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { startCleaning } from '../../src/leasing/direct/auto-cleanup.ts'
 import { directWorld } from '../cli/direct-world.ts'
 import { until } from '../support/until.ts'
 import { cleaningEnds, slow } from './world.ts'
@@ -51,4 +52,16 @@ it('finishes an abandoned create and an abandoned removal', slow, async () => {
   const { out } = await run('warmup --json')
   await cleaningEnds(data)
   expect(claims.ids()).toEqual([JSON.parse(out).id])
+})
+
+it('lets the command exit within two seconds, while the cleanup continues', slow, async () => {
+  const { data, environment } = directWorld()
+  const finish = startCleaning({ leaseIDs: ['lh_0123456789ab'], graceMs: 1000, data, environment })
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const line = finish()
+  vi.advanceTimersByTime(2000)
+  vi.useRealTimers()
+  expect(await line).toContain('continues in the background')
+  await cleaningEnds(data)
 })

@@ -8,7 +8,7 @@ import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import type { RunResult } from '../../leasing/run.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
-import { quote } from '../../lib/shell-variables.ts'
+import { shellWord } from '../../lib/shell-variables.ts'
 import { copyAdvice } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
 import { named } from '../output/lease-text.ts'
@@ -52,8 +52,8 @@ export const leaveRunning = async (context: Run, result: RunResult): Promise<num
   cli.show(flags, lease, () => `${lease.id}\n`)
   if (handle.endsByItself())
     reporter.info(`lease ${lease.id} (${lease.slug}) lives until its TTL at ${lease.expiresAt}, even after the command ends`)
-  else cli.warn(endlessText(handle, name))
-  reporter.info(`read the output with "leasehold logs ${name} --follow", release the lease with "leasehold stop ${name}"`)
+  else cli.warn(endlessText(handle))
+  reporter.info(`read the output with "leasehold logs ${name} --follow", release the lease with "leasehold stop ${lease.id}"`)
   if (options.skippedDownloads?.length)
     cli.warn(
       `--detach does not download the job's files; after it ends, fetch them with "${copyCommand(context, result, options.skippedDownloads)}"`,
@@ -80,7 +80,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
   if (handle.isUnrenewed)
     cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
-  else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${name}"`)
+  else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${lease.id}"`)
   else if (options.keep && !unfinished) info(keptText(handle, name))
   else cli.say(notReleasedText(context, result))
 }
@@ -92,19 +92,17 @@ const spareResults = async ({ cli, handle }: Run): Promise<void> => {
 }
 
 const keptText = (handle: LeaseHandle, name: string): string =>
-  `kept ${handle.lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${name}"; ` +
+  `kept ${handle.lease.id}: use it with "leasehold run --id ${name} -- COMMAND", release it with "leasehold stop ${handle.lease.id}"; ` +
   (handle.endsByItself() ? `without a heartbeat it expires at ${handle.lease.expiresAt}` : 'it is not deleted automatically')
 
-const endlessText = ({ lease }: LeaseHandle, name: string): string =>
-  `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${name}"`
+const endlessText = ({ lease }: LeaseHandle): string =>
+  `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${lease.id}"`
 
 /** The command that copies paths, relative to where the run started, out of its box. */
 const copyCommand = ({ cli, handle, options, flags }: Run, { lease, subfolder }: RunResult, paths: readonly string[]): string => {
   const start = lease.provider === 'process' ? relative(cli.io.folder, handle.holder.folder) : subfolder
   const sources = paths.map((path) => `${lease.slug}:${posix.join(start, path)}`)
-  const words = [...sources, `${options.downloadTo ?? `leasehold-${lease.slug}`}/`].map((word) =>
-    /^[\w./:-]+$/.test(word) ? word : quote(word),
-  )
+  const words = [...sources, `${options.downloadTo ?? `leasehold-${lease.slug}`}/`].map(shellWord)
   return `leasehold cp ${words.join(' ')}${flags['direct'] ? ' --direct' : ''}`
 }
 
@@ -114,13 +112,13 @@ const notReleasedText = (context: Run, result: RunResult): string => {
   const name = named(flags, lease)
   const canIdleOut = lease.idleTimeoutSeconds < lease.ttlSeconds
   const idle = canIdleOut ? `after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or ` : ''
-  const end = handle.endsByItself() ? `It expires ${idle}at its TTL` : endlessText(handle, name)
+  const end = handle.endsByItself() ? `It expires ${idle}at its TTL` : endlessText(handle)
   const next = keepsFiles(lease) ? `${copyAdvice(lease.id)}, or delete` : 'Delete'
   if (hasCode(result.failure, 'box_dead', 'lease_ended'))
-    return `lease ${lease.id} was not released. ${end}. ${next} it with "leasehold stop ${name}"`
+    return `lease ${lease.id} was not released. ${end}. ${next} it with "leasehold stop ${lease.id}"`
   const missing = result.downloaded.state === 'failed' ? result.downloaded.missing : []
   const present = options.downloads.filter((path) => !missing.includes(path))
   const again =
     options.downloads.length === 0 ? '' : `download with "${copyCommand(context, result, present.length > 0 ? present : ['PATH'])}", `
-  return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with "leasehold stop ${name}"`
+  return `lease ${lease.id} was not released. ${end}. Inspect the box with "leasehold ssh ${name}", ${again}or delete it with "leasehold stop ${lease.id}"`
 }

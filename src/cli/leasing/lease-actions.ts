@@ -2,8 +2,7 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { beat } from '../../client/heartbeat.ts'
-import { autoCleanupMs } from '../../leasing/session.ts'
-import { isDirectClaim } from '../../model/direct/claim-file.ts'
+import { listReminder } from '../../leasing/mode.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
@@ -50,7 +49,7 @@ export const defineCreate = (
       )
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
-      if (!flags.json) cli.say(`${use}release it with "leasehold stop ${named(flags, lease)}"`)
+      if (!flags.json) cli.say(`${use}release it with "leasehold stop ${lease.id}"`)
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error
       cli.exitCode = signalStatus(error.signal)
@@ -123,10 +122,8 @@ export const defineList = (command: Command, cli: Cli): void => {
     sayUnknown(cli, shown)
     if (hidden > 0) cli.say(`${isFull ? 'at least ' : ''}${notShown.join(', ')}, not shown (--all)`)
     if (isFull && !flags.json) cli.say('the limit was reached, so older leases may be missing (--limit)')
-    if (!flags.json && !session.direct && keeper.store.list().claims.some(isDirectClaim))
-      cli.say('this machine also has direct leases: "leasehold list --direct"')
-    if (!flags.json && (await session.direct?.countExpired(autoCleanupMs(session))))
-      cli.say('some leases have expired; delete them with "leasehold cleanup"')
+    const reminder = flags.json ? null : await listReminder(holderOf(cli, session, flags))
+    if (reminder !== null) cli.say(reminder)
     await settleAll(keeper, leases)
   })
 }

@@ -3,19 +3,18 @@ import { hasUnreturnedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { treeLeases, withTreeName } from '../../leasing/work-tree.ts'
 import { hasUnsavedResults } from '../../model/direct/auto-cleanup.ts'
-import { thisTree } from '../../model/lease/tree-name.ts'
+import { thisTree, type VariantFacts, whyVariantStays } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
 import type { Cli } from '../support/cli.ts'
 import { CliError, exitCodes } from '../support/errors.ts'
 import { leaseRequest } from './request.ts'
 
-const whySpared = async (holder: Holder, lease: LeaseView): Promise<string | null> => {
-  if (lease.keep) return 'is kept'
-  if (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) return 'is in use'
+const variantFacts = async (holder: Holder, lease: LeaseView): Promise<VariantFacts> => {
+  const isInUse = (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) === true
   const read = holder.claims.read(lease.id)
   const isUnsaved = read.kind === 'claim' && hasUnsavedResults(read.claim, Date.now())
-  return isUnsaved || hasUnreturnedEdits(holder, lease) ? 'may have results that were not saved' : null
+  return { isKept: lease.keep, isInUse, isUnsaved: isUnsaved || hasUnreturnedEdits(holder, lease) }
 }
 
 /** All the work tree's boxes, except other variants than the current one that are still wanted. */
@@ -28,7 +27,7 @@ export const treeLeasesToStop = async (cli: Cli, holder: Holder): Promise<string
   const currentId = leases.find(({ reuse }) => reuse === current)?.id
   const ids: string[] = []
   for (const lease of leases) {
-    const why = lease.id === currentId ? null : await whySpared(holder, lease)
+    const why = lease.id === currentId ? null : whyVariantStays(await variantFacts(holder, lease))
     if (why === null) ids.push(lease.id)
     else cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}${holder.commandFlags ?? ''}" deletes it`)
   }

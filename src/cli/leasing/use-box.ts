@@ -4,8 +4,9 @@ import type { BoxContext } from '../../box/context.ts'
 import { hasCode } from '../../box/errors.ts'
 import { attachLease, type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import type { Holder } from '../../leasing/holder.ts'
-import { readIfStopped } from '../../leasing/stopped.ts'
+import { hasStopped, readIfStopped } from '../../leasing/stopped.ts'
 import type { BoxUse } from '../../leasing/use.ts'
+import { copyAdvice } from '../../model/lease/stopped.ts'
 import type { LeaseView, Access } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, exitCodes } from '../support/errors.ts'
@@ -17,14 +18,22 @@ export const findLease = async (holder: Holder, identifier: string, purpose: 'ru
   return requireUsable(await attachLease(holder, identifier), purpose)
 }
 
+/** How to reach the files of an ended lease's box, if it is kept. A copy reads a stopped box even under a hold. */
+const wayIn = async (handle: LeaseHandle): Promise<string> => {
+  const { holder, lease } = handle
+  const isRetained = usability(handle) === 'retained'
+  if (!isRetained && lease.cleanup.state !== 'held') return ''
+  if (await hasStopped(holder, lease)) return `, and its box has stopped. ${copyAdvice(lease.id)}`
+  return isRetained ? `; "leasehold ssh ${lease.id}" enters its retained box` : `; "leasehold stop ${lease.id} --retain" opens its held box`
+}
+
 const requireUsable = async (handle: LeaseHandle, purpose: 'run' | 'inspect'): Promise<LeaseHandle> => {
   const { id, slug, state, failureError } = handle.lease
   const found = usability(handle)
   if (found === 'active' || (found === 'retained' && purpose === 'inspect')) return handle
   if (found === 'not_ready') throw new CliError(`lease ${id} is not ready yet; wait with "leasehold status ${id} --wait"`)
   await handle.holder.keeper.settle(handle.lease)
-  const reopen = handle.lease.cleanup.state === 'held' ? `; "leasehold stop ${id} --retain" opens its held box` : ''
-  const next = found === 'retained' ? `; "leasehold ssh ${id}" enters its retained box` : reopen
+  const next = await wayIn(handle)
   throw new CliError(`lease ${id} (${slug}) has ended (state ${state})${failureError === null ? '' : `: ${failureError}`}${next}`)
 }
 

@@ -88,7 +88,7 @@ const boxStopped = (leaseID: string, why: string, { stopped }: Provider): Leaseh
   const files = stopped ? copyAdvice(leaseID) : 'If it still has a disk, save its files at the provider'
   return new LeaseholdError(
     'lease_ended',
-    `${leaseID} has ended: ${why}. ${restart}${files}; then "leasehold stop ${leaseID}" deletes its remaining resources`,
+    `${leaseID} ${stopped?.start ? 'was not renewed' : 'has ended'}: ${why}. ${restart}${files}; then "leasehold stop ${leaseID}" deletes its remaining resources`,
   )
 }
 

@@ -64,8 +64,10 @@ const manualRemoval = (dataFolder: string, resource: ResourceIdentity): string =
 export const createProcessProvider = ({ dataFolder, installation, environment }: ProcessProviderOptions): Provider => {
   const namespaces = createNamespaceProbe()
   const scopeHere = (): ScopeId => `machine:${ensureMachineId(dataFolder)}` as ScopeId
+  /** @throws if that is unknown */
   const isRunning = async (resource: ResourceIdentity): Promise<boolean> => {
     const located = await locate(dataFolder, { scope: scopeHere() }, resource)
+    if (located.kind === 'unknown') throw new Error(located.error)
     return located.kind === 'box' && located.box.init !== null && initStateOf(located.box) === 'alive'
   }
   return {

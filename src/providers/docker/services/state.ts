@@ -118,8 +118,14 @@ const readyProblem = async (api: Api, service: Container, signal: AbortSignal): 
   const { ready } = notesOf(service)
   if (ready === undefined) return null
   const command = typeof ready === 'string' ? ['/bin/sh', '-c', ready] : ready
-  const ran = await runExec(api.client, service.Id, { command }, AbortSignal.any([signal, AbortSignal.timeout(readyMs)])).catch(() => null)
-  return ran?.status === 0 ? null : `has not passed its ready check (${ran ? `status ${ran.status}` : 'no answer'})`
+  const deadline = AbortSignal.timeout(readyMs)
+  try {
+    const { status } = await runExec(api.client, service.Id, { command }, AbortSignal.any([signal, deadline]))
+    return status === 0 ? null : `has not passed its ready check (status ${status})`
+  } catch (error) {
+    signal.throwIfAborted()
+    return `has not passed its ready check (${deadline.aborted ? 'no answer' : errorText(error)})`
+  }
 }
 
 export type ServicesState = { kind: 'ready' } | { kind: 'starting' | 'failed'; why: string }

@@ -1,0 +1,22 @@
+/** What a caller is told about its mode, so that commands need not ask which one it is. */
+import { isDirectClaim } from '../model/direct/claim-file.ts'
+import type { Holder } from './holder.ts'
+import { autoCleanupMs } from './session.ts'
+
+/** @param isChosen the caller asked for direct mode */
+export const reportMode = ({ direct, settings, reporter }: Holder, { isChosen }: { isChosen: boolean }): void => {
+  if (!direct) return
+  const { token, url } = settings
+  if (token.value === null || isChosen || url.value === 'none') return reporter.info('running in direct mode (no coordinator)')
+  reporter.warn(
+    `running from this machine in direct mode: a token is set (${token.origin}), but no coordinator is; set LEASEHOLD_URL, or pass --direct`,
+  )
+}
+
+/** What a list of leases does not show, and the user may have to delete. */
+export const listReminder = async (holder: Holder): Promise<string | null> => {
+  const { direct, claims } = holder
+  if (!direct) return claims.list().claims.some(isDirectClaim) ? 'this machine also has direct leases: "leasehold list --direct"' : null
+  const expired = await direct.countExpired(autoCleanupMs(holder))
+  return expired > 0 ? 'some leases have expired; delete them with "leasehold cleanup"' : null
+}
