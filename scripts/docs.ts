@@ -1,6 +1,6 @@
 /**
- * Writes the generated pages of `docs/reference/` from `src/model/` and the CLI's help: `node scripts/docs.ts`. With `--check` it
- * writes nothing and fails when a page differs. `test/house/docs.test.ts` does the same check.
+ * Writes the generated pages of `docs/reference/` from `src/model/` and the CLI's help, and the API's types from its schemas:
+ * `node scripts/docs.ts`. With `--check` it writes nothing and fails when a file differs. `test/house/docs.test.ts` does the same check.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,6 +15,7 @@ import { commandReference } from './command-reference.ts'
 import { format } from 'oxfmt'
 import { configSchema } from './config-schema.ts'
 import { samples } from './event-samples.ts'
+import { wireTypes } from './wire-types.ts'
 
 /** What each setting is, in a sentence. */
 const settings: Record<SettingName, { flag: string | null; text: string }> = {
@@ -321,6 +322,7 @@ const { code: repoSchemaText } = await format('schema.json', JSON.stringify(repo
 
 /** The generated pages: path from the root of the checkout to text. */
 export const pages = (): Record<string, string> => ({
+  ...wireTypes,
   'docs/reference/commands.md': commandsPage,
   'docs/reference/errors.md': errorsPage(),
   'docs/reference/events.md': eventsPage(),

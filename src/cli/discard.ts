@@ -1,6 +1,7 @@
 /** `leasehold discard ID`: deletes a box, disk or address although a label or flag at the provider keeps it. */
 import type { Command } from 'commander'
-import { discardRefusal, type KeepingView } from '../model/wire/keeping.ts'
+import { discardRefusal } from '../model/keeping/discard-refusal.ts'
+import type { KeepingView } from '../model/wire/keeping.ts'
 import { printable } from './output/text.ts'
 import { act, type Cli } from './support/cli.ts'
 import { confirm } from './support/confirm.ts'

@@ -2,7 +2,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { allHelp, helpOf, subcommandsIn } from '../../scripts/command-reference.ts'
-import { flagOf, readPage, stalePages } from '../../scripts/docs.ts'
+import { flagOf, pages, readPage, stalePages } from '../../scripts/docs.ts'
 import { resolveConfig, settingNames } from '../../src/model/settings/config.ts'
 
 const root = join(import.meta.dirname, '..', '..')
@@ -15,8 +15,8 @@ describe('the generated pages', () => {
   })
 
   it('would be found stale after any change, and when they are missing', () => {
-    expect(stalePages((path) => `${readPage(path)} `)).toHaveLength(6)
-    expect(stalePages(() => null)).toHaveLength(6)
+    expect(stalePages((path) => `${readPage(path)} `)).toEqual(Object.keys(pages()))
+    expect(stalePages(() => null)).toEqual(expect.arrayContaining(['docs/reference/errors.md', 'src/model/wire/leases.ts']))
   })
 
   it('name the flag of each setting, and none for a secret', async () => {

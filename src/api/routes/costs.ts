@@ -13,6 +13,7 @@ import {
   answer,
   closed,
   defaultLimit,
+  described,
   flag,
   limit,
   may,
@@ -30,20 +31,24 @@ import { Project } from '../schemas/views.ts'
 
 const tags = ['projects']
 const listWarnings = may(Type.Array(text(), { description: 'Why rows may be missing, such as an unknown owner in the filter.' }))
-const row = closed({
+export const row = closed({
   day: may(text({ description: 'Only with `per=day`.' })),
   project: text(),
-  owner: textOrNull(),
+  owner: textOrNull({ description: "`fleet:NAME` for the time that a fleet's machines had no lease; null for machines without an owner." }),
   ownerName: ownerName(),
   label: may(textOrNull({ description: 'Only with `by`: the value of that label, or null for time without it.' })),
-  hours: Type.Number(),
+  hours: Type.Number({ description: 'Includes `unpricedHours`.' }),
   unpricedHours: Type.Number(),
   cost: sums,
 })
-const machine = closed({
+export const machine = closed({
   kind: machineKind,
-  name: text({ description: 'Resolves to this machine: an unambiguous slug, or else an id.' }),
-  title: Type.Optional(text({ description: 'Its slug or box name, which may mean another machine by now.' })),
+  name: text({ description: 'Resolves to this machine: the slug of a live lease, if no other machine has had it, or else an id.' }),
+  title: Type.Optional(
+    text({
+      description: 'Its slug or box name, which may mean another machine by now. Older coordinators send neither this nor `endedBy`.',
+    }),
+  ),
   endedBy: Type.Optional(text()),
   project: text(),
   owner: textOrNull(),
@@ -51,10 +56,17 @@ const machine = closed({
   backend: text(),
   location: text(),
   cloudID: text(),
-  subject: closed({ type: oneOf(['lease', 'instance', 'resource']), id: text() }),
+  subject: described(closed({ type: oneOf(['lease', 'instance', 'resource']), id: text() }), 'What to pass to `explain`.'),
   createdAt: time(),
   price: price(),
 })
+export const machineSort = oneOf(['cost', 'name', 'kind', 'owner', 'backend', 'created'])
+export const costs = closed({
+  leases: described(closed(total), 'Live leases.'),
+  orphans: described(closed(total), 'Open orphans.'),
+  running,
+})
+export const usageReport = closed({ from: time(), to: time(), rows: Type.Array(row) })
 
 export const costRoutes = (app: Api, { context }: Wiring): void => {
   app.get(
@@ -66,7 +78,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
         tags,
         querystring: nothing,
         response: answers({
-          200: answer("In the token's projects.", { costs: closed({ leases: closed(total), orphans: closed(total), running }) }),
+          200: answer("In the token's projects.", { costs }),
         }),
       },
     },
@@ -85,7 +97,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           owner: may(text({ minLength: 1 })),
           kind: may(machineKind),
           search: may(text({ minLength: 1, maxLength: 100, description: "Part of the name, owner, lease id or the cloud's resource id." })),
-          sort: may(oneOf(['cost', 'name', 'kind', 'owner', 'backend', 'created'])),
+          sort: may(machineSort),
           order: may(oneOf(['asc', 'desc'])),
           limit: limit(),
           offset: may(whole({ minimum: 0, maximum: 10_000_000 })),
@@ -119,7 +131,7 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
         }),
         response: answers({
           200: answer('Sorted by project and owner.', {
-            usage: closed({ from: time(), to: time(), rows: Type.Array(row) }),
+            usage: usageReport,
             warnings: listWarnings,
           }),
         }),

@@ -1,23 +1,25 @@
 /** Mac dedicated hosts. */
 import { Type } from 'typebox'
 import { allocateHost, listHosts, releaseHost } from '../../engine/hosts/requests.ts'
-import { hostStates } from '../../model/wire/hosts.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { answer, closed, flag, may, nothing, oneOf, text, textOrNull, time, timeOrNull } from '../schemas/kinds.ts'
 
-const Host = closed({
-  id: text({ description: 'The id of its instance record.' }),
-  cloudID: textOrNull(),
-  project: text(),
-  backend: text(),
-  type: text(),
-  zone: text(),
-  state: oneOf(hostStates),
-  createdAt: time(),
-  releasableAt: time(),
-  releaseAt: timeOrNull(),
-  detail: textOrNull({ description: 'Why the host is kept, or why its allocation or release has not succeeded.' }),
-})
+export const Host = closed(
+  {
+    id: text({ description: 'The id of its instance record, for `explain`, `receipt` and holds.' }),
+    cloudID: textOrNull(),
+    project: text(),
+    backend: text(),
+    type: text(),
+    zone: text(),
+    state: oneOf(['allocating', 'available', 'in-use', 'releasing', 'released', 'failed']),
+    createdAt: time(),
+    releasableAt: time({ description: 'The end of its minimum allocation period.' }),
+    releaseAt: timeOrNull({ description: 'When it will be released automatically; null if it will not, and `detail` says why.' }),
+    detail: textOrNull({ description: 'Why the host is kept, or why its allocation or release has not succeeded.' }),
+  },
+  { description: 'A dedicated host that Leasehold allocated.' },
+)
 
 const name = () => text({ minLength: 1, maxLength: 100 })
 

@@ -5,16 +5,28 @@ import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { answer, closed, nothing, text } from '../schemas/kinds.ts'
 import { explainKey as params } from '../schemas/sweeps.ts'
 
-const sign = Type.Object({ code: text(), text: text(), remedy: text(), discardable: Type.Boolean() })
-const keeping = Type.Object({
-  instanceID: text(),
+const sign = Type.Object({
+  code: text(),
+  text: text(),
+  remedy: text({ description: 'How to lift it.' }),
+  discardable: Type.Boolean({ description: 'A discard overrides it.' }),
+})
+export const keeping = Type.Object({
+  instanceID: text({ description: "The box record's id." }),
   name: text(),
-  members: Type.Array(text()),
+  members: Type.Array(text(), { description: 'Each existing member, as `KIND NATIVE-ID`.' }),
   signs: Type.Array(sign),
-  remaining: Type.Optional(Type.Array(sign, { description: 'The signs that stay in force after a discard by this key.' })),
+  remaining: Type.Optional(
+    Type.Array(sign, {
+      description:
+        'If a single resource was named: the signs of the others, which stay in force. Older coordinators send neither this nor `deletes`.',
+    }),
+  ),
   deletes: Type.Optional(Type.Array(text(), { description: 'What a discard deletes, once no remaining sign keeps the group.' })),
   fingerprint: text({ description: 'Identifies exactly these members and signs.' }),
-  isOrphan: Type.Boolean({ description: 'A sweep deletes the group after a discard, in `delete` mode and after a quarantine.' }),
+  isOrphan: Type.Boolean({
+    description: 'A sweep deletes the group, in `delete` mode and after a quarantine. Otherwise its removal does, at once.',
+  }),
 })
 const body = closed({
   fingerprint: text({ minLength: 64, maxLength: 64, description: 'From the read of the same group.' }),

@@ -44,11 +44,11 @@ import {
   withoutNulls,
 } from '../schemas/kinds.ts'
 import {
-  Access,
+  accessAnswer,
+  capped,
   cancelBody,
   createBody,
   heartbeatBody,
-  Holder,
   Lease,
   leaseId,
   leaseKey,
@@ -69,17 +69,7 @@ const created = (description: string) =>
     leaseToken: text({ description: 'Can only read, renew and release this lease, and read its connection details.' }),
     reused: may(flag({ description: '`reuse` named this existing lease.' })),
     warnings: may(Type.Array(text())),
-    capped: may(
-      Type.Array(
-        Type.Object({
-          field: Type.Enum(['ttlSeconds', 'idleTimeoutSeconds']),
-          requestedSeconds: Type.Number(),
-          capSeconds: Type.Number(),
-          warning: text(),
-        }),
-        { description: 'The warnings about caps, as data.' },
-      ),
-    ),
+    capped: may(Type.Array(capped, { description: 'The warnings about caps, as data.' })),
   })
 const createAnswers = answers({
   200: created('The request repeats an earlier one, or reuses a lease; the lease is active.'),
@@ -357,22 +347,7 @@ export const leaseRoutes = (app: Api, wiring: Wiring): void => {
           ),
         }),
         response: answers({
-          200: answer('The connection details.', {
-            access: ref(Access),
-            holder: may(Holder),
-            refresh: may(Type.Enum(['answered', 'unanswered'], { description: 'With `refresh`: whether the provider could be asked.' })),
-            stopped: may(
-              Type.Object(
-                { outcome: Type.Enum(['restarted', 'resumed', 'readable', 'dead']), why: may(text()) },
-                { description: 'With `ifStopped`, if the box had stopped.' },
-              ),
-            ),
-            setupFolder: may(
-              text({
-                description: 'If the box has a setup script: the folder with its `log`. Wait until the file `status` in it contains 0.',
-              }),
-            ),
-          }),
+          200: accessAnswer,
         }),
       },
     },

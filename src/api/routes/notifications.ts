@@ -3,18 +3,22 @@ import { Type } from 'typebox'
 import { requireGlobalAdmin } from '../../engine/actor.ts'
 import { targetTypes } from '../../model/notify/targets.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
-import { answer, closed, may, nothing, oneOf, orNull, text, textOrNull, time, timeOrNull, whole } from '../schemas/kinds.ts'
+import { answer, closed, described, may, nothing, oneOf, orNull, text, textOrNull, time, timeOrNull, whole } from '../schemas/kinds.ts'
 
 const common = { tags: ['service'], querystring: nothing }
-const result = { name: text(), type: oneOf(targetTypes), error: textOrNull() }
-const state = {
+export const testResult = closed({ name: text(), type: oneOf(targetTypes), error: textOrNull() })
+export const target = closed({
+  ...testResult.properties,
   events: Type.Array(text()),
   projects: orNull(Type.Array(text())),
-  failures: whole(),
+  failures: whole({ description: 'Consecutive failures for the oldest undelivered event.' }),
   deliveredAt: timeOrNull(),
   retryAt: timeOrNull(),
-  setAside: orNull(closed({ count: whole(), at: time(), error: text() })),
-}
+  setAside: described(
+    orNull(closed({ count: whole(), at: time(), error: text() })),
+    'The events that the receiver refused permanently, with the time and reason of the latest; null: none.',
+  ),
+})
 
 export const notificationRoutes = (app: Api, { outbox }: Wiring): void => {
   app.get(
@@ -24,7 +28,7 @@ export const notificationRoutes = (app: Api, { outbox }: Wiring): void => {
         ...common,
         operationId: 'listNotificationTargets',
         summary: 'List notification targets and their delivery state',
-        response: answers({ 200: answer('In the order of the configuration.', { targets: Type.Array(closed({ ...result, ...state })) }) }),
+        response: answers({ 200: answer('In the order of the configuration.', { targets: Type.Array(target) }) }),
       },
     },
     async ({ actor }) => {
@@ -40,7 +44,7 @@ export const notificationRoutes = (app: Api, { outbox }: Wiring): void => {
         operationId: 'testNotificationTargets',
         summary: 'Send a test notification',
         body: closed({ name: may(text({ minLength: 1, maxLength: 63, description: 'Default: every target.' })) }),
-        response: answers({ 200: answer('`error` is null where the receiver accepted it.', { results: Type.Array(closed(result)) }) }),
+        response: answers({ 200: answer('`error` is null where the receiver accepted it.', { results: Type.Array(testResult) }) }),
       },
     },
     async ({ actor, body }) => ({ results: await outbox.test(actor, body.name) }),

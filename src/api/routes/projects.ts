@@ -16,6 +16,11 @@ import { backendBody, backendChangeBody, byName, ofProject, projectBody } from '
 import { answer, closed, may, nothing, ref, text, textOrNull, withoutNulls } from '../schemas/kinds.ts'
 import { Backend, Project } from '../schemas/views.ts'
 
+export const backendResourceList = answer('The resources that exist.', {
+  resources: Type.Array(closed({ kind: text(), location: text(), id: text() })),
+  incomplete: textOrNull({ description: 'Why the listing may have missed some; null if it is complete.' }),
+})
+
 export const projectRoutes = (app: Api, { context }: Wiring): void => {
   const tags = ['projects']
   app.get(
@@ -122,10 +127,7 @@ export const backendRoutes = (app: Api, { context }: Wiring): void => {
         params: byName,
         querystring: closed({ ...ofProject.properties, ref: text({ minLength: 1, maxLength: 100 }) }),
         response: answers({
-          200: answer('The resources that exist.', {
-            resources: Type.Array(closed({ kind: text(), location: text(), id: text() })),
-            incomplete: textOrNull({ description: 'Why the listing may have missed some; null if it is complete.' }),
-          }),
+          200: backendResourceList,
         }),
       },
     },

@@ -51,6 +51,18 @@ const code = may(
 const level = may(oneOf(['info', 'warning', 'error']))
 const target = may(text({ minLength: 1, description: 'Filter by subject id or name, including deleted subjects.' }))
 
+const seconds = numberOrNull({ description: 'From the order to delete until its verification; null without deletions.' })
+export const hour = closed(
+  {
+    from: time(),
+    leasesCreated: whole(),
+    deletions: whole(),
+    meanDeletionSeconds: seconds,
+    longestDeletionSeconds: seconds,
+  },
+  { description: 'One hour.' },
+)
+
 export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
   const watch = createFeedWatch(context.store, (error) =>
     context.log.warn({ error: errorText(error) }, 'failed to poll the event feed; retrying'),
@@ -124,14 +136,6 @@ export const readRoutes = (app: Api, { context, closing }: Wiring): void => {
     async ({ actor, params }) => ({ finding: await getFinding(context, actor, params.id) }),
   )
 
-  const seconds = numberOrNull({ description: 'From the order to delete until its verification.' })
-  const hour = closed({
-    from: time(),
-    leasesCreated: whole(),
-    deletions: whole(),
-    meanDeletionSeconds: seconds,
-    longestDeletionSeconds: seconds,
-  })
   app.get(
     '/v1/activity',
     {

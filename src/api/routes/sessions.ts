@@ -6,7 +6,12 @@ import { tokenIn } from '../authenticate.ts'
 import { answer, closed, flag, may, nothing, oneOf, text, textOrNull, time } from '../schemas/kinds.ts'
 
 const common = { tags: ['sessions'], querystring: nothing }
-const session = closed({ name: text(), role: oneOf(roles), project: textOrNull(), owner: may(text()) })
+export const session = closed({
+  name: text(),
+  role: oneOf(roles, { description: 'A reader can change nothing.' }),
+  project: textOrNull(),
+  owner: may(text({ description: "The owner of the caller's leases, if that is not `name`, as after single sign-on." })),
+})
 
 export const sessionRoutes = (app: Api, { context, forgetTokens, publicUrl, refuseSignIn }: Wiring): void => {
   app.post(

@@ -1,14 +1,15 @@
 /** The audit, its chain, and receipts. */
 import { Type } from 'typebox'
-import { auditKinds, type AuditProblemView, type ReceiptCallView, type ReceiptFoundView } from '../../model/wire/audit.ts'
 import { removalStates } from '../../model/removal/state.ts'
 import {
   anything,
   closed,
   component,
+  described,
   flag,
   limit,
   may,
+  objectOrNull,
   oneOf,
   ref,
   text,
@@ -18,6 +19,11 @@ import {
   whole,
   wholeOrNull,
 } from './kinds.ts'
+
+const kind = oneOf(['intent', 'outcome', 'proof', 'operator'], {
+  description:
+    "intent: a call is about to be made; outcome: the provider's response; proof: a deletion was verified; operator: an operator changed a safety control.",
+})
 
 const point = (description: string) => may(text({ pattern: '^\\d{1,15}:[0-9a-fA-F]{64}$', 'x-expected': 'SEQ:HASH', description }))
 
@@ -48,7 +54,7 @@ export const AuditRecord = component(
     id: text(),
     seq: seqOrNull(),
     at: time(),
-    kind: oneOf(auditKinds),
+    kind,
     intentID: textOrNull({ description: 'For an outcome, the intent that it completes.' }),
     removalID: textOrNull(),
     project: textOrNull(),
@@ -61,7 +67,7 @@ export const AuditRecord = component(
   'A deletion intent, a deletion outcome or an operator action. Retained permanently.',
 )
 
-const ChainPoint = Type.Object({ seq: whole(), hash: text() })
+const ChainPoint = Type.Object({ seq: whole(), hash: text() }, { description: 'A position in the chain, with its hash.' })
 const problems = [
   'changed',
   'gap',
@@ -74,28 +80,26 @@ const problems = [
   'unsealed',
 ] as const
 
-const problem = Type.Unsafe<AuditProblemView | null>({
-  description: 'The first break in the chain; null: none.',
-  type: ['object', 'null'],
-  required: ['what', 'seq', 'recordID', 'message'],
-  properties: {
+const problem = objectOrNull(
+  {
     what: oneOf(problems),
-    seq: wholeOrNull({ description: 'Null: the chain itself is intact.' }),
+    seq: wholeOrNull({ description: 'The first broken position; null if the chain itself is intact.' }),
     recordID: textOrNull(),
     message: text(),
   },
-})
+  'The first break in the chain; null: none.',
+)
 
 export const AuditVerification = component(
   'AuditVerification',
   {
     ok: flag({ description: 'The checked records have no errors.' }),
     complete: flag({ description: 'true: the end of the chain was reached; false: continue with `from` set to `to`.' }),
-    from: ChainPoint,
+    from: described(ChainPoint, 'The start of the verified range, whose hash is taken as given.'),
     to: ChainPoint,
-    head: ChainPoint,
+    head: described(ChainPoint, 'The stored chain head.'),
     sealedAt: timeOrNull(),
-    checked: whole(),
+    checked: whole({ description: 'How many records were checked.' }),
     problem,
     dangling: Type.Array(
       Type.Object({
@@ -103,12 +107,18 @@ export const AuditVerification = component(
         recordID: text(),
         at: time(),
         removalID: textOrNull(),
-        removalState: Type.Unsafe<(typeof removalStates)[number] | null>({ enum: [...removalStates, null] }),
+        removalState: described(
+          Type.Unsafe<(typeof removalStates)[number] | null>({ enum: [...removalStates, null] }),
+          'null: there is no such removal.',
+        ),
       }),
       { description: 'The first 100 intents with no recorded outcome. The results of those calls are unknown.' },
     ),
     danglingCount: whole(),
-    unsealed: Type.Object({ count: whole(), oldestAt: timeOrNull() }),
+    unsealed: described(
+      Type.Object({ count: whole(), oldestAt: timeOrNull() }),
+      'Records that are not in the chain yet. `count` is capped at 10 000.',
+    ),
   },
   'The result of verifying the audit hash chain.',
 )
@@ -117,12 +127,13 @@ export const ReceiptRecord = component(
   'ReceiptRecord',
   {
     id: text(),
-    kind: oneOf(auditKinds),
+    kind,
     at: time(),
     seq: seqOrNull(),
     hash: textOrNull(),
     chain: oneOf(['verified', 'broken', 'cut', 'unsealed'], {
-      description: 'Whether the hash matches the previous record and this record’s content. `cut`: the previous record is missing.',
+      description:
+        'verified: its hash matches the previous record and its own text; broken: it does not; cut: the previous record is missing; unsealed: it is not in the chain yet.',
     }),
   },
   'An audit record and the result of its hash check.',
@@ -134,10 +145,7 @@ export const ReceiptResource = component(
   'A resource as recorded when it was bound or read.',
 )
 
-const nullable = <T>(properties: Record<string, unknown>, description: string) =>
-  Type.Unsafe<T | null>({ description, type: ['object', 'null'], required: Object.keys(properties), properties })
-
-const found = nullable<ReceiptFoundView>(
+const found = objectOrNull(
   {
     reason: text(),
     reasonText: text(),
@@ -148,11 +156,13 @@ const found = nullable<ReceiptFoundView>(
     timesSeen: whole(),
     sweepID: text({ description: 'The sweep whose report lists the resource.' }),
     listedAt: time(),
-    coverage: Type.Array(Type.Object({ location: text(), kind: text(), state: text(), resources: whole() })),
-    certificate: nullable({ outcome: textOrNull(), guard: textOrNull() }, 'Null: no longer retained.'),
+    coverage: Type.Array(Type.Object({ location: text(), kind: text(), state: text(), resources: whole() }), {
+      description: 'The cells that it was listed in.',
+    }),
+    certificate: objectOrNull({ outcome: textOrNull(), guard: textOrNull() }, 'Null: no longer retained.'),
     planID: textOrNull(),
     planSize: wholeOrNull(),
-    planApproval: nullable(
+    planApproval: objectOrNull(
       { approvedBy: text(), approvedAt: time(), reason: textOrNull(), madeBy: text(), madeByName: Type.Optional(text()) },
       'Who approved the plan. Null: the plan was within the limits, or the approver was not recorded.',
     ),
@@ -166,17 +176,17 @@ const ReceiptCall = Type.Object({
   at: time(),
   resource: ref(ReceiptResource),
   fence: wholeOrNull(),
-  readState: textOrNull(),
-  readTags: nullable<NonNullable<ReceiptCallView['readTags']>>(
+  readState: textOrNull({ description: 'What the read just before the call showed.' }),
+  readTags: objectOrNull(
     { ref: textOrNull(), installation: textOrNull(), attempt: textOrNull() },
     'The tags read immediately before the call.',
   ),
-  earlierGround: nullable<NonNullable<ReceiptCallView['earlierGround']>>(
+  earlierGround: objectOrNull(
     { cause: text(), orderedBy: text(), found },
     'The basis for this call, if the removal later resumed on a different basis. Null: the same as the removal’s.',
   ),
   intent: ref(ReceiptRecord),
-  answer: nullable<NonNullable<ReceiptCallView['answer']>>(
+  answer: objectOrNull(
     { at: time(), kind: text(), detail: textOrNull(), requestID: textOrNull(), record: ref(ReceiptRecord) },
     'Null: unknown.',
   ),
@@ -188,7 +198,8 @@ export const ReceiptRemoval = component(
     removalID: text(),
     state: oneOf(removalStates),
     verdict: oneOf(['deleted', 'gone', 'already-absent', 'called', 'not-called', 'unknown'], {
-      description: '`unknown`: records of this removal are missing from the audit log.',
+      description:
+        'deleted: a call was accepted, and absence is verified; gone: calls were made, none is known to have been accepted, and absence is verified; already-absent: absence is verified without any call; called: calls were made, and nothing is verified; not-called: no call was made; unknown: some of its audit records are missing.',
     }),
     summary: text(),
     name: text(),
@@ -226,7 +237,7 @@ export const Receipt = component(
     project: textOrNull(),
     at: time(),
     whole: flag({ description: 'All expected records are present, and the hash of every record in the chain is verified.' }),
-    summary: text(),
+    summary: text({ description: 'One sentence that summarizes all removals.' }),
     removals: Type.Array(ref(ReceiptRemoval), { description: 'Newest first, at most 50; empty: no removal was ever requested.' }),
     discards: may(
       Type.Array(Type.Object({ at: time(), by: text(), reason: text(), record: ref(ReceiptRecord) }), {

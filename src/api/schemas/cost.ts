@@ -13,12 +13,18 @@ export const money = {
 
 export const sums = Type.Array(closed(money), { description: 'One sum for each currency.' })
 export const total = { count: whole(), unknown: whole({ description: 'How many have no price.' }), perHour: sums }
-export const machineKind = oneOf(Object.keys(machineKinds) as MachineKind[])
-
-export const running = closed({
-  ...total,
-  byKind: Type.Array(closed({ kind: machineKind, ...total })),
-  byOwner: Type.Array(closed({ project: text(), owner: textOrNull(), ownerName: ownerName(), ...total }), {
-    description: 'The 100 most expensive.',
-  }),
+export const machineKind = oneOf(Object.keys(machineKinds) as MachineKind[], {
+  description:
+    'Why a machine exists. `held`: a hold or freeze blocks its deletion. `deleting`: its deletion is unfinished for another reason.',
 })
+
+export const running = closed(
+  {
+    ...total,
+    byKind: Type.Array(closed({ kind: machineKind, ...total }), { description: 'Only kinds that have machines.' }),
+    byOwner: Type.Array(closed({ project: text(), owner: textOrNull(), ownerName: ownerName(), ...total }), {
+      description: 'The 100 most expensive owners, as in usage.',
+    }),
+  },
+  { description: 'Every machine that this installation created and that still exists.' },
+)

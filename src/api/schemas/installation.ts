@@ -7,9 +7,13 @@ export const Stop = component(
   { scope: text({ description: '`*`: all scopes.' }), code: oneOf(['elsewhere', 'rewound']), why: text(), since: time() },
   'No removal starts in this scope until an admin confirms which database is authoritative.',
 )
-const Key = component(
+export const Key = component(
   'Key',
-  { id: text(), createdAt: time(), retiredAt: timeOrNull() },
+  {
+    id: text(),
+    createdAt: time(),
+    retiredAt: timeOrNull({ description: 'Since then it only verifies existing tags. Null for the current key.' }),
+  },
   'A tag signing key; its secret is never shown. A retired key signs no new tags but still verifies existing ones.',
 )
 export const Installation = component(
@@ -20,8 +24,10 @@ export const Installation = component(
     createdAt: time(),
     adoptedAt: timeOrNull(),
     former: Type.Array(text(), { description: 'Ids that this database had before it was forked.' }),
-    heldSince: timeOrNull(),
-    place: textOrNull({ description: 'The last confirmed location of the database.' }),
+    heldSince: timeOrNull({
+      description: 'Resources created before this time belong to a former installation. Null if it was never forked.',
+    }),
+    place: textOrNull({ description: "The database's last accepted location; null if no start has recorded one yet." }),
     found: text({ description: 'The current location of the database.' }),
     stops: Type.Array(ref(Stop)),
     keys: Type.Array(ref(Key)),

@@ -28,8 +28,9 @@ export const oneOf = <const T extends string>(values: readonly T[], options: Opt
   Type.Unsafe<T>({ type: 'string', enum: [...values], ...options })
 
 /** ISO 8601 UTC with milliseconds. */
-export const time = () => Type.String({ format: 'date-time' })
-export const timeOrNull = () => Type.Unsafe<string | null>({ type: ['string', 'null'], format: 'date-time' })
+export const time = (options: Options = {}) => Type.String({ format: 'date-time', ...options })
+export const timeOrNull = (options: Options = {}) =>
+  Type.Unsafe<string | null>({ type: ['string', 'null'], format: 'date-time', ...options })
 
 export const texts = (options: Options = {}) =>
   Type.Unsafe<Record<string, string>>({ type: 'object', additionalProperties: { type: 'string' }, ...options })
@@ -44,7 +45,8 @@ export const anythingOrNull = (options: Options = {}) =>
 export const may = <T extends TSchema>(schema: T) => Type.Optional(schema)
 
 /** A request's body, query or path. */
-export const closed = <P extends TProperties>(properties: P): TObject<P> => Type.Object(properties, { additionalProperties: false })
+export const closed = <P extends TProperties>(properties: P, options: Options = {}): TObject<P> =>
+  Type.Object(properties, { additionalProperties: false, ...options })
 export const nothing = closed({})
 
 /** A component of the document, under its name. */
@@ -63,7 +65,12 @@ export const withoutNulls = <T extends object>(body: T): { [K in keyof T]: Exclu
 
 /** The filters that could not be evaluated for a row. Present only in a filtered list, and only if there are any. */
 export const unknowns = () =>
-  may(Type.Array(text(), { description: 'The requested filters that cannot be evaluated for this item: owner, kind, label.' }))
+  may(
+    Type.Array(text(), {
+      description:
+        'The requested filters that cannot be evaluated for this item: owner, kind, label. Only in a filtered list, if there are any.',
+    }),
+  )
 /** The number of such rows in a filtered list: unknown does not mean no match. */
 export const unknownCount = () => whole({ description: 'The number of items included because a filter could not be evaluated for them.' })
 export const countUnknown = (rows: readonly { unknown?: string[] }[]): number => rows.filter((row) => row.unknown !== undefined).length
@@ -80,6 +87,11 @@ export const limit = () => may(whole({ minimum: 1, maximum: 500, default: 100, d
 export { defaultLimit } from '../../model/wire/index.ts'
 
 export const orNull = <T extends TSchema>(schema: T) => Type.Unsafe<Static<T> | null>({ anyOf: [schema, { type: 'null' }] })
+
+export const objectOrNull = <P extends TProperties>(properties: P, description: string) =>
+  Type.Unsafe<Static<TObject<P>> | null>({ ...Type.Object(properties), type: ['object', 'null'], description })
+
+export const described = <T extends TSchema>(schema: T, description: string) => Type.Unsafe<Static<T>>({ ...schema, description })
 
 export const ownerName = () =>
   may(text({ description: 'The name of a person who signs in with OIDC. For display: `owner` is the identity.' }))

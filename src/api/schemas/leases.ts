@@ -1,11 +1,13 @@
-/** Leases on the wire: `LeaseView` of `model/wire/index.ts`, and what is asked of them. */
+/** Leases, and the requests about them. */
 import { Type, type Static } from 'typebox'
 import { type Services, servicesSchema } from '../../model/provision/services.ts'
 import { leaseStates, type Access as AccessView } from '../../model/wire/index.ts'
 import { price } from './cost.ts'
 import {
+  answer,
   closed,
   component,
+  described,
   expected,
   flag,
   flagOrNull,
@@ -15,6 +17,7 @@ import {
   numberOrNull,
   oneOf,
   ownerName,
+  ref,
   reportFilters,
   text,
   textOrNull,
@@ -41,9 +44,11 @@ export const Cleanup = closed({
   startedAt: timeOrNull(),
   claimExpiresAt: timeOrNull(),
   goneAt: timeOrNull(),
-  stuck: flag(),
+  stuck: flag({ description: 'True from the third consecutive failure.' }),
   heldBy: textOrNull(),
-  closedBy: textOrNull({ description: 'Who closed the removal without verification; null: not closed.' }),
+  closedBy: textOrNull({
+    description: 'Who closed it without verification: an operator, or `system` if another removal took over. Null if it was not closed.',
+  }),
   mayBeLeft: Type.Union([Type.Array(text()), Type.Null()], {
     description:
       'For a closed removal, the names of resources whose deletion is unverified; empty: unknown; null: nothing remains, or the removal is not closed.',
@@ -52,10 +57,14 @@ export const Cleanup = closed({
     description: 'For an ended lease, the open findings on resources that a sweep has since found under its ref.',
   }),
   leftTo: textOrNull({
-    description: 'The installation that kept the resource when this database was forked, and may still use it; null: none.',
+    description:
+      'The installation that owns it after a fork of this database, so that this one must not delete it. Null if this installation owns it.',
   }),
   needsPerson: may(
-    Type.Literal(true, { description: 'Retries fail until a person lifts a protection, resolves a conflict or grants a permission.' }),
+    Type.Literal(true, {
+      description:
+        'The last try failed, and retries will too until a person lifts a protection, resolves a conflict or grants a permission.',
+    }),
   ),
   remaining: may(
     Type.Array(text(), { description: 'The resources of any create attempt whose deletion was requested and is not verified.' }),
@@ -98,7 +107,7 @@ export const Lease = component(
     location: textOrNull(),
     instanceID: text(),
     ref: text(),
-    cloudID: textOrNull(),
+    cloudID: textOrNull({ description: "The provider's own id of the resource; null until an attempt is bound." }),
     cloudImmutableID: textOrNull(),
     createdAt: time(),
     updatedAt: time(),
@@ -118,13 +127,16 @@ export const Lease = component(
     failureError: textOrNull(),
     provisioningResourceMayExist: flag(),
     accessWarning: textOrNull(),
-    price: price(),
+    price: described(price(), 'Null: unknown.'),
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
-    machine: may(Machine),
+    machine: may(described(Machine, 'Present if the lease or its fleet chose a machine.')),
     cleanup: Cleanup,
-    destroyedAt: may({ ...time(), description: 'When a backstop that could not be postponed destroys the box and its disk.' }),
+    destroyedAt: may({
+      ...time(),
+      description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',
+    }),
     progress: may(text({ description: 'What a provisioning lease is waiting for, such as an image pull.' })),
-    waitsUntil: may(time()),
+    waitsUntil: may(time({ description: "Present only while its create or removal waits for the account's rate limit, until this time." })),
     unknown: unknowns(),
     cleanupAttempts: may(whole()),
     cleanupError: may(text()),
@@ -181,9 +193,38 @@ export const Access = Type.Unsafe<AccessView>({
 })
 
 /** Nothing of a lease is set in a box that was made before it. */
-export const Holder = closed({
+const Holder = closed({
   leaseID: text({ description: 'The value for `LEASEHOLD_LEASE_ID`.' }),
   leaseToken: text({ description: 'The value for `LEASEHOLD_LEASE_TOKEN`, which is valid for this lease only.' }),
+})
+
+export const accessAnswer = answer('The connection details.', {
+  access: ref(Access),
+  holder: may(described(Holder, "For a fleet's box, which was created before its lease: extra values for a command's environment.")),
+  refresh: may(
+    Type.Enum(['answered', 'unanswered'], {
+      description:
+        "After a refresh. `unanswered`: the provider could not be asked, so the lease's `accessWarning` says nothing new about the box.",
+    }),
+  ),
+  stopped: may(
+    Type.Object(
+      { outcome: Type.Enum(['restarted', 'resumed', 'readable', 'dead']), why: may(text()) },
+      { description: 'With `ifStopped`, if the box had stopped.' },
+    ),
+  ),
+  setupFolder: may(
+    text({
+      description: 'If the box has a setup script: the folder with its `log`. Wait until the file `status` in it contains 0.',
+    }),
+  ),
+})
+
+export const capped = Type.Object({
+  field: Type.Enum(['ttlSeconds', 'idleTimeoutSeconds']),
+  requestedSeconds: Type.Number(),
+  capSeconds: Type.Number(),
+  warning: text(),
 })
 
 const seconds = (description: string) =>

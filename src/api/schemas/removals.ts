@@ -25,7 +25,7 @@ export const closeBody = closed({
   reason: reason(),
 })
 
-const RemovalMember = component(
+export const RemovalMember = component(
   'RemovalMember',
   {
     location: text(),
@@ -33,7 +33,8 @@ const RemovalMember = component(
     nativeID: text(),
     immutableID: text(),
     state: oneOf(['left', 'gone', 'missing'], {
-      description: 'gone: deletion verified; missing: not found, and no action of this installation explains the absence.',
+      description:
+        'gone: deletion verified; missing: a lookup by id does not find it, and no action of this installation explains that; left: anything else.',
     }),
   },
   'One resource in a group being deleted.',
@@ -62,15 +63,19 @@ export const Removal = component(
     failures: whole({ description: 'Consecutive failures.' }),
     reason: textOrNull({ description: 'The reason why the removal is blocked, or its last error.' }),
     retryAt: timeOrNull(),
-    waitsUntil: timeOrNull(),
+    waitsUntil: timeOrNull({ description: "It waits for its account's rate limit until then." }),
     heldBy: textOrNull(),
-    stuck: flag({ description: 'The removal appears to need manual review before it can continue.' }),
+    stuck: flag({
+      description: 'It needs manual review, has failed three times in a row, or was accepted an hour ago and is not verified.',
+    }),
     nextStep: text(),
     destroyedAt: may({ ...time(), description: 'When a backstop that nothing postpones destroys the machine and its disk.' }),
-    members: Type.Array(ref(RemovalMember), { description: 'In deletion order.' }),
-    fingerprint: text({ description: 'Identifies the exact state shown here.' }),
-    left: Type.Array(text(), { description: 'The names of known resources whose deletion is unverified.' }),
-    leftSeenAt: timeOrNull(),
+    members: Type.Array(ref(RemovalMember), { description: 'In deletion order; empty if none is bound yet.' }),
+    fingerprint: text({
+      description: 'Identifies exactly the state shown here. An operator passes it to acknowledge an absence or close the removal.',
+    }),
+    left: Type.Array(text(), { description: 'The resources whose deletion is not verified; empty if there are none or they are unknown.' }),
+    leftSeenAt: timeOrNull({ description: 'When `left` was last read from the provider; null if it comes from the records.' }),
     missing: Type.Array(text(), { description: 'Resources that are missing without explanation.' }),
     closedAt: timeOrNull(),
     closedBy: textOrNull(),

@@ -2,10 +2,10 @@
 import { Type } from 'typebox'
 import { money, running } from './cost.ts'
 import { Stop } from './installation.ts'
-import { component, flag, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
+import { component, described, flag, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
 import { Freeze } from './views.ts'
 
-const Replica = component(
+export const Replica = component(
   'Replica',
   {
     id: text(),
@@ -13,36 +13,44 @@ const Replica = component(
     pid: whole(),
     version: text(),
     startedAt: time(),
-    aliveAt: time(),
+    aliveAt: time({ description: 'Its last heartbeat.' }),
     clockSkewMs: whole({ description: "The replica's wall clock minus the database clock, at its last heartbeat." }),
     self: flag(),
     locks: whole(),
     locksOf: Type.Array(
       Type.Object({ pipeline: oneOf(['provision', 'expire', 'remove', 'sweep', 'fleet']), count: whole(), oldestRenewedAt: time() }),
+      { description: 'Its row locks, by pipeline.' },
     ),
   },
   'A coordinator process that uses this database.',
 )
-const Circuit = component(
+export const Circuit = component(
   'Circuit',
-  { provider: text(), scope: text(), failures: whole(), failedAt: time(), openUntil: timeOrNull(), error: text() },
+  {
+    provider: text(),
+    scope: text(),
+    failures: whole({ description: 'Listings that failed in a row.' }),
+    failedAt: time(),
+    openUntil: timeOrNull({ description: 'null: it is closed.' }),
+    error: text(),
+  },
   'An account whose listings are failing. From the third consecutive failure, sweeps back off for 5, 15, 45, then 60 minutes.',
 )
-const Budget = component(
+export const Budget = component(
   'Budget',
   {
     provider: text(),
     scope: text(),
     operation: oneOf(['all', 'create', 'read', 'delete'], { description: '`all`: the configured limit for the whole account.' }),
-    callsPerSecond: Type.Union([Type.Number(), Type.Null()]),
+    callsPerSecond: described(Type.Union([Type.Number(), Type.Null()]), 'null: nothing but `blockedUntil` limits it.'),
     left: Type.Number({ description: 'Available calls in the token bucket; negative when overdrawn.' }),
-    blockedUntil: timeOrNull(),
+    blockedUntil: timeOrNull({ description: 'No call is allowed before this time.' }),
     throttledAt: timeOrNull(),
     throttles: whole({ description: 'Throttled responses since the rate was last unrestricted.' }),
   },
   'The current rate limit of an account.',
 )
-const SweepMode = component(
+export const SweepMode = component(
   'SweepMode',
   {
     provider: text(),
@@ -51,11 +59,11 @@ const SweepMode = component(
     intervalSeconds: Type.Number(),
     graceSeconds: Type.Number(),
     canList: flag({ description: 'false: the provider does not support sweeps.' }),
-    backends: whole(),
+    backends: whole({ description: 'How many backends it has; draining ones are not counted.' }),
   },
   'The effective sweep settings of a provider.',
 )
-const Trouble = component(
+export const Trouble = component(
   'Trouble',
   {
     removalID: text(),
@@ -66,7 +74,7 @@ const Trouble = component(
     state: oneOf(['preparing', 'removing', 'verifying', 'gone', 'gave-up', 'closed']),
     failures: whole({ description: 'Consecutive failures.' }),
     error: textOrNull(),
-    retryAt: timeOrNull(),
+    retryAt: timeOrNull({ description: 'Null if it is not retried automatically.' }),
   },
   'A removal that is failing or has exhausted its retries.',
 )
@@ -84,7 +92,7 @@ const ReviewQueue = Type.Object(
   {
     findings: whole(),
     resources: whole(),
-    oldestAgeSeconds: whole(),
+    oldestAgeSeconds: whole({ description: '0 if nothing waits.' }),
     items: Type.Array(ReviewItem, { description: 'Oldest first, at most 20.' }),
   },
   { description: 'What waits for an operator.' },
@@ -96,22 +104,42 @@ export const Status = component(
     installation: text(),
     database: oneOf(['sqlite', 'postgresql']),
     now: time(),
-    clockSkewMs: whole(),
+    clockSkewMs: whole({ description: 'Wall clock minus the clock that the coordinator works by.' }),
     expiryPaused: textOrNull(),
     freezes: Type.Array(ref(Freeze)),
-    stops: Type.Array(ref(Stop)),
-    circuits: Type.Array(ref(Circuit)),
+    stops: Type.Array(ref(Stop), { description: 'The scopes in which removals are stopped because this database may be a copy.' }),
+    circuits: Type.Array(ref(Circuit), {
+      description: 'Accounts whose listings fail. From the third consecutive failure, their sweeps pause for a while.',
+    }),
     budgets: Type.Array(ref(Budget), { description: 'Only accounts limited by a setting or by their provider.' }),
-    waiting: Type.Object({ creates: whole(), removals: whole(), sweeps: whole() }),
+    waiting: described(
+      Type.Object({ creates: whole(), removals: whole(), sweeps: whole() }),
+      'How many creates, removals and sweeps wait for them.',
+    ),
     sweeps: Type.Array(ref(SweepMode)),
-    troubles: Type.Array(ref(Trouble), { description: 'Latest failure first, at most 20.' }),
-    findingsByCode: numbers(),
+    troubles: Type.Array(ref(Trouble), {
+      description: 'Removals that are failing or have exhausted their retries, newest failure first, at most 20.',
+    }),
+    findingsByCode: described(numbers(), 'Counts of open findings.'),
     forPerson: Type.Array(text(), { description: 'The codes among these that need manual review.' }),
     review: ReviewQueue,
     running,
-    caps: Type.Array(Type.Object({ project: text(), ...money, spent: Type.Number() })),
-    applicationTroubles: Type.Array(Type.Object({ application: text(), message: text() })),
-    notificationTroubles: Type.Array(Type.Object({ target: text(), state: oneOf(['stuck', 'refused']), message: text() })),
+    caps: Type.Array(
+      Type.Object({ project: text(), ...money, spent: Type.Number() }, { description: "A project's monthly cap and this month's usage." }),
+    ),
+    applicationTroubles: Type.Array(Type.Object({ application: text(), message: text() }), {
+      description: "Swarm applications whose rollout or last reconciliation failed. Empty for a project's token.",
+    }),
+    notificationTroubles: Type.Array(
+      Type.Object({
+        target: text(),
+        state: oneOf(['stuck', 'refused'], {
+          description: '`stuck`: deliveries keep failing. `refused`: an event was set aside in the last 24 hours.',
+        }),
+        message: text(),
+      }),
+      { description: "Targets that are stuck or recently refused an event. Empty for a project's token." },
+    ),
     replicas: Type.Array(ref(Replica)),
     counts: Type.Object({ leases: numbers(), instances: numbers(), removals: numbers(), findings: whole() }),
   },
@@ -119,7 +147,12 @@ export const Status = component(
 )
 export const Check = component(
   'Check',
-  { name: text(), level: oneOf(['ok', 'warning', 'error']), message: text(), remedy: textOrNull() },
+  {
+    name: text(),
+    level: oneOf(['ok', 'warning', 'error']),
+    message: text(),
+    remedy: textOrNull({ description: 'What to do about it; null when ok.' }),
+  },
   'The result of one doctor check.',
 )
 

@@ -1,8 +1,24 @@
 /** Sweeps and explanations: what is asked for, and what is answered. */
-import { Type } from 'typebox'
+import { Type, type Static } from 'typebox'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
-import type { ExplanationNodeView, SweepCellView, SweepOrphanView, SweepPlanView } from '../../model/wire/index.ts'
-import { closed, component, flagOrNull, limit, may, numbers, oneOf, ref, text, textOrNull, time, timeOrNull, whole } from './kinds.ts'
+import type { ExplanationNodeView } from '../../model/wire/index.ts'
+import {
+  closed,
+  component,
+  described,
+  flagOrNull,
+  limit,
+  may,
+  numbers,
+  objectOrNull,
+  oneOf,
+  ref,
+  text,
+  textOrNull,
+  time,
+  timeOrNull,
+  whole,
+} from './kinds.ts'
 
 const project = (description: string) => may(text({ minLength: 1, description }))
 const backend = may(text({ minLength: 1, description: 'Filter by backend.' }))
@@ -44,11 +60,13 @@ export const SweepCell = component(
     why: textOrNull({ description: 'The reason for a partial listing, or the missing permission.' }),
     pages: whole(),
     resources: whole(),
-    cleanAt: timeOrNull(),
+    cleanAt: timeOrNull({
+      description: 'The time up to which the cell is verifiably covered; null if it never was. A denied cell keeps its earlier value.',
+    }),
     pageChain: textOrNull({
       description: 'The hash of the last page: SHA-256 of the previous hash (initially empty) and each immutable id preceded by a newline.',
     }),
-    probe: Type.Unsafe<SweepCellView['probe']>({
+    probe: Type.Unsafe<'allowed' | 'denied' | null>({
       type: ['string', 'null'],
       enum: ['allowed', 'denied', null],
       description: 'The result of the permission probe run immediately before the listing.',
@@ -59,14 +77,14 @@ export const SweepCell = component(
 
 export const HeldBack = component(
   'HeldBack',
-  { what: text(), until: timeOrNull() },
+  { what: text(), until: timeOrNull({ description: 'Null if the block does not expire.' }) },
   'A condition that blocks an action; `until` null: it does not expire.',
 )
 
 export const SweepOrphan = component(
   'SweepOrphan',
   {
-    target: text({ description: '`provider/location/native-id`' }),
+    target: text({ description: "`provider/location/native-id` of the group's leader." }),
     name: text(),
     reason: text(),
     findingID: textOrNull(),
@@ -77,33 +95,34 @@ export const SweepOrphan = component(
   'A resource whose ownership is verified by two independent facts and that is no longer needed.',
 )
 
-const plan = Type.Unsafe<SweepPlanView | null>({
-  description: 'The deletions planned within the limits; null: none. For a dry run in report mode: what delete mode would do.',
-  type: ['object', 'null'],
-  required: ['kind', 'id', 'removals', 'waiting', 'why', 'whatToDo'],
-  properties: {
-    kind: oneOf(['begin', 'wait']),
+const plan = objectOrNull(
+  {
+    kind: oneOf(['begin', 'wait'], { description: 'begin: within the limits; wait: beyond them, so nothing starts.' }),
     id: textOrNull(),
-    removals: { type: 'array', items: { type: 'string' } },
-    waiting: whole(),
+    removals: Type.Array(text(), { description: 'The targets to delete, as `provider/location/native-id`.' }),
+    waiting: whole({ description: 'How many more wait.' }),
     why: textOrNull(),
     whatToDo: textOrNull(),
   },
-})
+  'The deletions planned within the limits; null: none. For a dry run in report mode: what delete mode would do.',
+)
 
 const untracked = Type.Object(
   {
     count: whole(),
     resources: Type.Array(
-      Type.Object({
-        target: text(),
-        kind: text(),
-        name: text(),
-        why: oneOf(['no-ref', 'unknown-ref', 'other-installation']),
-        installation: textOrNull(),
-        owner: textOrNull(),
-        expiredAt: timeOrNull(),
-      }),
+      Type.Object(
+        {
+          target: text({ description: "`provider/location/native-id` of the group's leader." }),
+          kind: text(),
+          name: text(),
+          why: oneOf(['no-ref', 'unknown-ref', 'other-installation']),
+          installation: textOrNull({ description: 'These two come from its labels, and are not verified.' }),
+          owner: textOrNull(),
+          expiredAt: timeOrNull({ description: 'The later of its expiry label and its newest backstop, if that has passed.' }),
+        },
+        { description: "A resource with Leasehold's labels that this database cannot claim." },
+      ),
       { description: 'At most 100, the longest expired first.' },
     ),
     error: textOrNull({ description: 'Why resources without a ref may be missing.' }),
@@ -114,10 +133,10 @@ const untracked = Type.Object(
 export const Sweep = component(
   'Sweep',
   {
-    id: textOrNull(),
+    id: textOrNull({ description: 'Null if no sweep has ended yet, or for a dry run, which is not stored.' }),
     project: text(),
     backend: text(),
-    provider: textOrNull(),
+    provider: textOrNull({ description: 'null: the backend is gone.' }),
     scope: textOrNull(),
     mode: oneOf(['report', 'delete', 'off']),
     state: oneOf(['ended', 'pending', 'dry-run'], { description: '`pending`: requested and not finished yet.' }),
@@ -128,11 +147,11 @@ export const Sweep = component(
     why: Type.Array(text(), { description: 'The reasons why the sweep is not clean.' }),
     error: textOrNull(),
     guard: textOrNull({ description: '`passed`, or the reason why the inventory sanity check failed.' }),
-    cells: Type.Array(ref(SweepCell), { description: 'The coverage matrix.' }),
+    cells: Type.Array(ref(SweepCell), { description: 'The coverage matrix: absence is concluded from complete cells only.' }),
     counts: Type.Object({ listed: whole(), expected: whole(), seen: whole(), groups: whole(), oursInScope: whole() }),
-    verdicts: numbers(),
+    verdicts: described(numbers(), 'The number of groups for each reason code, without the plainly tracked ones.'),
     plan,
-    orphans: Type.Unsafe<SweepOrphanView[] | null>({
+    orphans: Type.Unsafe<Static<typeof SweepOrphan>[] | null>({
       description: 'Up to 200 open orphans; null for an earlier sweep.',
       type: ['array', 'null'],
       items: ref(SweepOrphan),
@@ -163,7 +182,7 @@ export const Explanation = component(
     project: textOrNull(),
     verdict: text(),
     reason: textOrNull({ description: "The reason code of a sweep's verdict." }),
-    at: time(),
+    at: time({ description: "When this explanation was generated, by the database's clock." }),
     tree: Node,
     heldBack: Type.Array(ref(HeldBack)),
     change: text({ description: 'What would change this verdict.' }),

@@ -1,14 +1,16 @@
-/** What is read besides leases: the other views of `model/wire/index.ts`. */
+/** Instances, events, findings and the objects that admins manage. */
 import { Machine } from './leases.ts'
 import { Type } from 'typebox'
-import { leaseStates, roles, type ErrorAnswer as ErrorView, type FindingView, type QuarantineView } from '../../model/wire/index.ts'
+import { leaseStates, roles, type ErrorAnswer as ErrorView } from '../../model/wire/index.ts'
 import { errorCodes } from '../../model/errors.ts'
 import { money, price } from './cost.ts'
 import {
   anything,
   component,
+  described,
   flag,
   may,
+  objectOrNull,
   oneOf,
   orNull,
   ownerName,
@@ -76,8 +78,8 @@ export const Instance = component(
     createdAt: time(),
     changedAt: time(),
     terminatedAt: timeOrNull(),
-    gaveUpAt: timeOrNull(),
-    removalError: textOrNull(),
+    gaveUpAt: timeOrNull({ description: 'When its removal exhausted its retries. It stays `terminating` until its absence is verified.' }),
+    removalError: textOrNull({ description: 'Why its latest removal has not succeeded; null if there is none or nothing failed.' }),
     attempts: Type.Array(ref(Attempt)),
     unknown: unknowns(),
   },
@@ -90,7 +92,7 @@ export const Event = component(
   'Event',
   {
     id: text(),
-    seq: whole({ description: 'Position in the feed.' }),
+    seq: whole({ description: 'Position in the feed: `GET /v1/events?after=<seq>` continues from here.' }),
     at: time(),
     code: text(),
     level: oneOf(levels),
@@ -103,19 +105,20 @@ export const Event = component(
   'An entry in the event feed.',
 )
 
-const Quarantine = Type.Unsafe<QuarantineView | null>({
-  description: 'An orphan’s progress toward being eligible for deletion; null for other findings.',
-  type: ['object', 'null'],
-  required: ['since', 'timesSeen', 'lastSeenAt', 'eligibleAt'],
-  properties: { since: time(), timesSeen: whole({ description: 'Complete inventories.' }), lastSeenAt: time(), eligibleAt: time() },
-})
+const Quarantine = objectOrNull(
+  {
+    since: time({ description: 'Since when its fingerprint has been unchanged.' }),
+    timesSeen: whole({ description: 'Complete inventories that showed it unchanged. The last began at `lastSeenAt`.' }),
+    lastSeenAt: time(),
+    eligibleAt: time({ description: 'From this time, a complete inventory can end the quarantine.' }),
+  },
+  'An orphan’s progress toward being eligible for deletion; null for other findings.',
+)
 
-const Review = Type.Unsafe<FindingView['review']>({
-  type: ['object', 'null'],
-  required: ['action', 'by', 'reason'],
-  properties: { action: oneOf(['resolve', 'dismiss']), by: text(), reason: text() },
-  description: 'Set if an operator resolved or dismissed the finding.',
-})
+const Review = objectOrNull(
+  { action: oneOf(['resolve', 'dismiss']), by: text(), reason: text() },
+  'Set if an operator resolved or dismissed the finding.',
+)
 
 export const Finding = component(
   'Finding',
@@ -128,7 +131,7 @@ export const Finding = component(
     ref: textOrNull(),
     reason: textOrNull({ description: 'The reason code of the sweep verdict that raised this finding.' }),
     quarantine: Quarantine,
-    price: price(),
+    price: described(price(), 'The price of an orphaned machine; null for other findings or if unknown.'),
     target: ref(Target),
     message: text(),
     evidence: anything(),
@@ -163,8 +166,10 @@ export const Project = component(
     createdAt: time(),
     deletedAt: timeOrNull(),
     defaultBackend: textOrNull(),
-    monthlyCap: may(Type.Object({ ...money, spent: Type.Number() })),
-    maxTtlSeconds: orNull(Type.Integer()),
+    monthlyCap: may(
+      described(Type.Object({ ...money, spent: Type.Number() }), "Present if one is set. `spent` is this month's total in its currency."),
+    ),
+    maxTtlSeconds: described(orNull(Type.Integer()), 'Null: only the general maximum of 24 hours applies.'),
     allowRetain: flag(),
   },
   'A project, which owns backends and leases.',
@@ -178,9 +183,9 @@ export const Backend = component(
     provider: text(),
     scope: textOrNull({ description: 'The account, as reported by the provider.' }),
     isDefault: flag(),
-    config: anything({ description: 'Secrets are shown as `***`.' }),
+    config: anything({ description: 'Secrets are never shown: their values are `"***"`.' }),
     createdAt: time(),
-    deletedAt: timeOrNull(),
+    deletedAt: timeOrNull({ description: 'Set when the backend was deleted and is being drained.' }),
   },
   "A project's configuration of a provider.",
 )
@@ -229,7 +234,7 @@ export const Hold = component(
     reason: text(),
     createdBy: text(),
     createdAt: time(),
-    until: timeOrNull(),
+    until: timeOrNull({ description: 'null: until removed.' }),
     removedAt: timeOrNull(),
     warning: may(text({ description: 'Set when a new hold targets a resource that has not been seen yet.' })),
   },
