@@ -73,6 +73,7 @@ const briefText = ({ collector }: LeaseHandle, { code, lease }: ReleaseOutcome, 
   const [heading, remaining] = [`Lease ${id} (${lease.slug}) ${lease.state}.`, remainingText(lease)]
   const isRetained = lease.retainedAt !== null && cleanup.state === 'none' && lease.destroyedAt === undefined
   if (flags.retain) return isRetained ? `${heading}\nIts box is retained until "leasehold stop ${id}".\n` : null
+  if (code === 'in_background') return `${heading} Deletion continues in the background.\n`
   if (code === 'deleted' && remaining === '') return `${heading} Deletion verified.\n`
   if (code === 'deleted') return `${heading} Its box was deleted.${remaining} See ${whyCommand(id, collector === 'cleanup')}.\n`
   // The error that follows names the hold or freeze.

@@ -43,10 +43,14 @@ export interface Watch {
   before?: LeaseView
   /** Called with each new error after which the wait continues. */
   onError?: (lease: LeaseView) => void
+  /** `limitMs` does not run while the removal's first try is queued or under way, for at most this long. */
+  workingMs?: number
 }
 
 /** The last try failed, or the account is unreachable. */
 export const hasFailed = ({ cleanup }: LeaseView): boolean => cleanup.state === 'failed' || (cleanup.stuck && cleanup.state !== 'verifying')
+
+const isWorkedOn = ({ cleanup }: LeaseView): boolean => cleanup.claimExpiresAt !== null && cleanup.attempts === 0 && cleanup.error === null
 
 /** A block that was just lifted is still shown until the coordinator rechecks the removal. */
 const heldAfterMs = 1000
@@ -58,10 +62,10 @@ export const waitForRemoval = async (
   limitMs: number,
   signal?: AbortSignal,
   enough?: (latest: LeaseView) => boolean,
-  { before = lease, onError }: Watch = {},
+  { before = lease, onError, workingMs = 0 }: Watch = {},
 ): Promise<RemovalWait> => {
   const start = performance.now()
-  const deadline = start + limitMs
+  let deadline = start + limitMs
   let latest = lease
   let { attempts: tries, removalID } = before.cleanup
   let reported: string | null = null
@@ -75,6 +79,7 @@ export const waitForRemoval = async (
     if (held && performance.now() - start >= heldAfterMs) return { lease: latest, final: false, held, over: false }
     // Without a coordinator the next try is the next command's.
     if (client.url === directAddress && hasFailed(latest)) return { lease: latest, final: false, held, over: false }
+    if (isWorkedOn(latest)) deadline = Math.min(performance.now(), start + workingMs) + limitMs
     const left = deadline - performance.now()
     if (left <= 0 || signal?.aborted || enough?.(latest)) return { lease: latest, final: false, held, over: false }
     const { error, attempts } = latest.cleanup

@@ -8,6 +8,7 @@ import type { AdmissionCaps } from '../model/lease/admission.ts'
 import type { SweepSettings } from '../model/settings/sweep.ts'
 import type { LimitPolicy } from '../model/sweep/limits.ts'
 import type { Budgets } from './budget/budgets.ts'
+import type { EngineQueue } from './budget/engine-queue.ts'
 import type { Keyring } from './identity/keyring.ts'
 import type { Meter } from './meter.ts'
 import type { Signals } from './pipeline/signals.ts'
@@ -29,6 +30,7 @@ export interface EngineContext {
   /** Wrapped so that every call counts against its account's budget. */
   providers: ReadonlyMap<string, Provider>
   budgets: Budgets
+  engineQueue: EngineQueue
   /** A provider's configured calls per second and account; null: no limit. */
   callsPerSecond(provider: string): number | null
   /** Read at startup. A fork requires a restart. */

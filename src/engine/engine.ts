@@ -3,6 +3,7 @@ import { hex, uuidv7Hex } from '../lib/ids.ts'
 import type { Provider } from '../providers/contract.ts'
 import type { Store } from '../store/store.ts'
 import { createBudgets } from './budget/budgets.ts'
+import { createEngineQueue } from './budget/engine-queue.ts'
 import { metered } from './budget/metered.ts'
 import { createLiveness, type Liveness } from './background/liveness.ts'
 import type { EngineContext, Log } from './context.ts'
@@ -60,6 +61,8 @@ export interface EngineOptions {
   /** Default: none. */
   caps?: AdmissionCaps
   fourEyes?: boolean
+  /** Direct mode's commands share their queues for Docker Engines through this folder. */
+  queueFolder?: string
   /** A provider's calls per second and account. Default: null, which means unlimited until the provider throttles. */
   callsPerSecond?: (provider: string) => number | null
   /** How long events are kept, in ms; 0 or less: they are logged and not stored. Default: 30 days. */
@@ -117,6 +120,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     store,
     providers: new Map(options.providers.map((provider) => [provider.name, metered(provider, budgets, meter)])),
     budgets,
+    engineQueue: createEngineQueue(options.queueFolder),
     callsPerSecond,
     installation,
     keyring: createKeyring(store, installation.installation_id),

@@ -12,6 +12,8 @@ import type { Holder } from './holder.ts'
 
 /** How long a caller waits for a deletion to be verified. */
 export const proofMs = (provider: string): number => (isCloud(provider) ? 600_000 : 30_000)
+/** How much longer a caller waits while a removal is in a Docker Engine's queue, or deletes a large volume. */
+const busyEngineMs = 600_000
 /** How long a caller waits for a cloud to accept the delete. */
 const acceptMs = 30_000
 
@@ -39,6 +41,8 @@ export interface ReleaseOptions {
 export type ReleaseOutcome =
   /** The deletion is verified, or the box is back in its pool. */
   | { code: 'deleted' | 'retained' | 'not_awaited' | 'blocked' | 'needs_review' | 'closed'; lease: LeaseView }
+  /** The removal is on record, and a process of its own runs it. */
+  | { code: 'in_background'; lease: LeaseView }
   /** The cloud has accepted the delete, and the coordinator verifies it. */
   | { code: 'handed_over'; lease: LeaseView }
   /** `failed`: the last try failed, and another may follow. */
@@ -49,7 +53,12 @@ const awaitDeletion = async (holder: Holder, before: LeaseView, released: LeaseV
   const handsOver = options.wait !== 'verified' && !holder.direct && isCloud(released.provider)
   const isAccepted = ({ cleanup }: LeaseView): boolean => handsOver && cleanup.state === 'verifying'
   const limitMs = handsOver ? acceptMs : (options.waitMs ?? proofMs(released.provider))
-  const { lease, final, held, over } = await waitForRemoval(holder.client, released, limitMs, signal, isAccepted, { before, onError })
+  const workingMs = released.provider === 'docker' && options.waitMs === undefined ? busyEngineMs : 0
+  const { lease, final, held, over } = await waitForRemoval(holder.client, released, limitMs, signal, isAccepted, {
+    before,
+    onError,
+    workingMs,
+  })
   if (final) {
     await holder.keeper.settle(lease)
     return { code: 'deleted', lease }
@@ -81,7 +90,8 @@ export const release = async (holder: Holder, before: LeaseView, options: Releas
   const { client, direct, claims, keeper, reporter } = holder
   const { box, ifInUse, reclaim, wait } = options
   const waits = box !== 'retain' && (wait === 'if-needed' ? direct !== undefined && isCloud(before.provider) : wait !== 'never')
-  const body = { ...(box !== 'as-leased' && { delete: box === 'delete' }), ...(direct && { ifInUse, reclaim: reclaim === true }) }
+  const directly = { ifInUse, reclaim: reclaim === true, inBackground: wait === 'never' || options.waitMs === 0 }
+  const body = { ...(box !== 'as-leased' && { delete: box === 'delete' }), ...(direct && directly) }
   const { folder } = claims.privateFiles(before.id)
   const send = (): Promise<Released> => {
     // Another caller's command may be running on the shared connection.
@@ -89,11 +99,14 @@ export const release = async (holder: Holder, before: LeaseView, options: Releas
     return releaseLease(client, before.id, body, callOptions(before, waits && options.waitMs === undefined))
   }
   try {
-    const { lease, warnings = [] } = await (direct || ifInUse === 'release' || isGone(before)
-      ? send()
-      : unlessProtected(holder, before, options, send))
+    const {
+      lease,
+      warnings = [],
+      ...more
+    } = await (direct || ifInUse === 'release' || isGone(before) ? send() : unlessProtected(holder, before, options, send))
     for (const warning of warnings) reporter.warn(warning)
     if (box === 'as-leased' && lease.releaseDeletesServer === false) return { code: 'retained', lease }
+    if ('inBackground' in more) return { code: 'in_background', lease }
     if (waits) return await awaitDeletion(holder, before, lease, options)
     return { code: (await keeper.settle(lease)) ? 'deleted' : 'not_awaited', lease }
   } catch (error) {

@@ -88,6 +88,8 @@ export interface Provider extends Timing {
   readonly hasFixedLabels?: true
   /** Its scope is no account, but an Engine that a reset replaces. Its `read` verifies the scope, and its errors give the next step. */
   readonly isEngine?: true
+  /** How long one `remove` call can take. Default: `callDeadlineSeconds`. */
+  readonly removeDeadlineSeconds?: number
   /** The backstop is the guest script of `cloud/`, which obeys an explicit keep label on its machine. */
   readonly backstopReadsLabels?: true
   /** Listings do not show a machine's `power`, so sweeps read each orphaned machine. */

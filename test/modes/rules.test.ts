@@ -1,11 +1,13 @@
 /** The rules that hold with a coordinator and without. */
+import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { createEngineQueue, engineSlots } from '../../src/engine/budget/engine-queue.ts'
 import { attachBox } from '../../src/library/index.ts'
 import { makeBusybox } from '../library/world.ts'
 import { dockerEngine, withEachEngine } from '../support/services/docker-suite.ts'
-import { modes, openComputer, slow } from './world.ts'
+import { cleaningEnds, modes, openComputer, slow } from './world.ts'
 
 withEachEngine('both modes', () =>
   describe.each(modes)('%s', slow, (mode) => {
@@ -35,6 +37,26 @@ withEachEngine('both modes', () =>
       await docker('rm', foreign)
       await ok('stop shared')
       expect(await boxes()).toEqual({})
+    })
+
+    it.runIf(mode === 'direct')('records the deletion of --no-wait, which another process or a later command runs', async () => {
+      const { root, ok, json, boxes, docker } = await open()
+      expect((await ok('run --no-wait -- true')).err).toContain('continues in the background')
+      expect(await boxes()).toEqual({})
+
+      const { id, cloudID, scope } = await json('warmup --slug one')
+      const queue = createEngineQueue(join(root, 'direct/queue'))
+      const turns = await Promise.all(Array.from({ length: engineSlots }, () => queue('remove', scope, new AbortController().signal)))
+      expect(await json('stop one --no-wait')).toMatchObject({ state: 'released', cleanup: { state: 'preparing' } })
+      process.kill(Number(execFileSync('pgrep', ['--oldest', '--full', `${root} --due ${id}`])), 'SIGKILL')
+      for (const turn of turns) turn.end()
+      await cleaningEnds(root)
+      expect(await docker('inspect', '--format', '{{.State.Running}}', cloudID)).toBe('true')
+      await ok('warmup --slug two')
+      expect(await boxes()).toEqual({ two: 'running' })
+
+      await ok('hold add two --reason evidence')
+      expect(await json('stop two --no-wait')).toMatchObject({ cleanup: { state: 'held' } })
     })
 
     it.runIf(mode === 'direct')('labels a box that is retained while it is stopped', async () => {

@@ -30,7 +30,7 @@ const releaseOnly = [
   'test/chaos/chaos.test.ts',
   'test/system/{aws,azure,azure-delete,daytona,docker,gcp,hetzner,runners}-kill.test.ts',
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
-  'test/system/{aws-replicas,demo,direct-crowd,hosts,image,soak,unattended}.test.ts',
+  'test/system/{aws-replicas,busy-engine,demo,direct-crowd,hosts,image,soak,unattended}.test.ts',
   'test/cli/boxes/tools.test.ts',
   'test/house/run.test.ts',
   'test/modes/{advice,day,week}.test.ts',

@@ -28,6 +28,7 @@ const warningOf = (outcome: ReleaseOutcome, { collector }: LeaseHandle): string 
   switch (outcome.code) {
     case 'deleted':
     case 'handed_over':
+    case 'in_background':
       return null
     case 'retained':
       return `kept the box of ${id} because it is marked keep; delete it with "leasehold stop ${id}"`
@@ -66,7 +67,8 @@ export const releaseAfterRun = async (
     const outcome = await cli.waiting({ quiet }, `Deleting the box of ${id}`, releasing)
     const warning = warningOf(outcome, handle)
     if (warning !== null) cli.warn(warning)
-    else if (outcome.code === 'not_awaited') info(`released lease ${id}; deletion continues in the background`)
+    else if (outcome.code === 'not_awaited' || outcome.code === 'in_background')
+      info(`released lease ${id}; deletion continues in the background`)
     else if (outcome.code === 'handed_over')
       info(`released lease ${id}; its machine is shutting down, and the coordinator will verify the deletion`)
   } catch (error) {

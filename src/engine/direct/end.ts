@@ -1,4 +1,5 @@
 /** Ends a direct lease through the normal removal path. The claim is deleted under its lock, after the deletion is verified. */
+import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import { claimTime, claimUse, isReady, type Claim, releaseRefusals } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
@@ -8,6 +9,7 @@ import type { DirectEvidence } from '../../model/removal/evidence.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import { setCause } from '../../store/removal-writes.ts'
+import { providerOf } from '../context.ts'
 import { callOnBox, readStopped } from '../leases/stopped.ts'
 import { evidenceOf } from '../remove/request.ts'
 import { leaseFacts } from '../facts.ts'
@@ -18,7 +20,7 @@ import { loadProvision } from '../provision/load.ts'
 import { readBox, updateLabels } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
 import { runSteps, resume } from './run-steps.ts'
-import { isGone, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
+import { deletionBlock, isGone, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
 
 /** Runs the ordered removals. The claim remains unless the deletion is verified. */
 export const finish = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim | null, waitMs: number): Promise<LeaseRecord> => {
@@ -66,6 +68,8 @@ export interface DirectRelease {
   reclaim?: boolean
   /** If another caller is using the box. Default: `release` with `delete`, and otherwise `leave`. */
   ifInUse?: 'leave' | 'release'
+  /** Only records the removal, if automatic cleanup can run it and nothing on record blocks it. */
+  inBackground?: boolean
 }
 
 const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<boolean> => {
@@ -90,14 +94,26 @@ const claimedHere = async (runtime: DirectRuntime, file: LockedClaim, claim: Cla
   return file.write(claim, { ...claim, repoRoot: runtime.repoRoot, claimedAt: claimTime(await runtime.context.store.now()) })
 }
 
+/** A process box is deleted faster than another process starts. A removal that has been tried before reports its outcome. */
+const canBeLeft = async (runtime: DirectRuntime, record: LeaseRecord, claim: Claim): Promise<boolean> =>
+  providerOf(runtime.context, record.lease.provider).isEngine === true &&
+  notesOf(claim).autoCleanup !== undefined &&
+  record.instance.state === 'busy' &&
+  (await deletionBlock(runtime, record)) === null
+
 /**
  * Runs every step that needs no waiting; `continueDirect` runs the rest.
+ * @returns `isLeft`: no step has run, so the caller must start automatic cleanup for the lease
  * @throws LeaseholdError not_found, claim_refused, lease_not_ready, and those of `releaseLease`
  */
-export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: DirectRelease): Promise<LeaseView> =>
+export const releaseDirect = (
+  runtime: DirectRuntime,
+  leaseID: string,
+  input: DirectRelease,
+): Promise<{ lease: LeaseView; isLeft: boolean }> =>
   withClaim(runtime, leaseID, async (file) => {
     const record = await loadRecord(runtime, leaseID)
-    if (isGone(record) && file.read().kind === 'none') return viewDirect(runtime, leaseID)
+    if (isGone(record) && file.read().kind === 'none') return { lease: await viewDirect(runtime, leaseID), isLeft: false }
     const claim = await claimedHere(runtime, file, requireClaim(file, record), input.reclaim === true ? 'reclaim' : 'use')
     const remove = input.delete ?? !(await isKept(runtime, record))
     const { ifInUse = input.delete ? 'release' : 'leave' } = input
@@ -116,8 +132,9 @@ export const releaseDirect = (runtime: DirectRuntime, leaseID: string, input: Di
     // A kept box was retained after its lease had ended.
     if (released.releaseDeletesServer === false && record.lease.release_deletes !== 0 && record.instance.state === 'terminating')
       await markRetained(runtime, record)
-    await finish(runtime, file, claim, 0)
-    return viewDirect(runtime, leaseID)
+    const isLeft = remove && input.inBackground === true && (await canBeLeft(runtime, record, claim))
+    if (!isLeft) await finish(runtime, file, claim, 0)
+    return { lease: await viewDirect(runtime, leaseID), isLeft }
   })
 
 /** Runs the due steps of a removal that this command ordered. */

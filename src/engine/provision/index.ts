@@ -130,8 +130,22 @@ export const provisionPipeline = (
     return reach({ project: instance.project, backend: instance.backend, provider, config }, attempt.scope, lock.signal, as)
   }
 
+  /** A pull holds no slot of the Engine's queue, and the create's deadline starts only in its turn. */
   const create = async (lock: RowLock, work: ProvisionWork, provider: Provider, placement: Placement): Promise<void> => {
     if (!(await prepareBox(context, lock, work, provider))) return
+    if (!provider.isEngine || !work.attempt) return call(lock, work, provider, placement)
+    const turn = await context.engineQueue('create', work.attempt.scope, AbortSignal.any([lock.signal, lock.interrupt ?? lock.signal]))
+    if (turn === null) return store.write((tx) => retryAfter(tx, lock, work, 0))
+    try {
+      const unreached = turn.hasWaited ? await reached(lock, work, provider, 'now') : null
+      if (unreached === null) await call(lock, work, provider, placement)
+      else await store.write((tx) => applyOutOfReach(tx, lock, work, unreached.why))
+    } finally {
+      turn.end()
+    }
+  }
+
+  const call = async (lock: RowLock, work: ProvisionWork, provider: Provider, placement: Placement): Promise<void> => {
     const deadlineMs = provider.createDeadlineSeconds * 1000
     const caller = {
       replicaId: context.replicaId,

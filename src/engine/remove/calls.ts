@@ -26,10 +26,12 @@ const call = async <T>(
   what: string,
   send: (provider: Provider, context: CallContext) => Promise<T>,
   failed: (error: string) => T,
+  deadlineSeconds?: number,
 ): Promise<T> => {
   const provider = providerOf(pass.context, pass.removal.provider)
   try {
-    return await withDeadline(what, provider.callDeadlineSeconds * 1000, pass.lock.signal, (signal) => send(provider, forRemoval(signal)))
+    const deadlineMs = (deadlineSeconds ?? provider.callDeadlineSeconds) * 1000
+    return await withDeadline(what, deadlineMs, pass.lock.signal, (signal) => send(provider, forRemoval(signal)))
   } catch (error) {
     rethrowIfDeferred(error)
     return failed(errorText(error))
@@ -106,4 +108,10 @@ export const callLabelSaved = (pass: Pass, member: ResourceIdentity): Promise<st
   )
 
 export const callRemove = (pass: Pass, member: ResourceIdentity, precondition: Precondition): Promise<RemoveOutcome> =>
-  call(pass, `removing ${member.nativeId}`, (provider, context) => provider.remove(member, pass.config, context, precondition), unknown)
+  call(
+    pass,
+    `removing ${member.nativeId}`,
+    (provider, context) => provider.remove(member, pass.config, context, precondition),
+    unknown,
+    pass.provider?.removeDeadlineSeconds,
+  )

@@ -65,6 +65,17 @@ export const removePipeline = (context: EngineContext): PipelineSpec => {
 
   const process = async (lock: RowLock): Promise<void> => {
     const work = await load(lock.id)
+    if (!work || !context.providers.get(work.removal.provider)?.isEngine) return runPass(lock, work)
+    const turn = await context.engineQueue('remove', work.removal.scope, lock.signal)
+    if (turn === null) return
+    try {
+      await runPass(lock, turn.hasWaited ? await load(lock.id) : work)
+    } finally {
+      turn.end()
+    }
+  }
+
+  const runPass = async (lock: RowLock, work: Awaited<ReturnType<typeof load>>): Promise<void> => {
     if (!work) return ifLocked({ context, lock }, (tx) => unlockRemoval(tx, lock.id, null))
     const facts = factsOf(context, work)
     const pass: Pass = { ...work, context, reach, lock, facts, provider: context.providers.get(work.removal.provider), isAdmitted: false }

@@ -57,7 +57,12 @@ const list = async (runtime: DirectRuntime, options: CallOptions): Promise<Lease
   return leases.map((lease) => asClaimed(runtime, lease)).filter((lease) => state === undefined || lease.state === state)
 }
 
-export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T>) => Promise<T>): Client => {
+/** @param finishInBackground starts a process that runs a lease's recorded removal */
+export const directClient = (
+  runtime: DirectRuntime,
+  answer: <T>(work: Promise<T>) => Promise<T>,
+  finishInBackground: (leaseID: string) => void,
+): Client => {
   let routes: ReturnType<typeof openRoutes> | undefined
   /** Nothing else works on their removals, so this command does while it waits for the proof. */
   const released = new Set<string>()
@@ -77,7 +82,11 @@ export const directClient = (runtime: DirectRuntime, answer: <T>(work: Promise<T
     if (action === 'heartbeat' || action === 'extend') return { lease: await heartbeatDirect(runtime, id, body as object) }
     if (action === 'runs') return (await recordRun(runtime.context, runtime.actor, id, body as RunReport), {})
     if (action === 'release') {
-      const lease = await releaseDirect(runtime, id, body as object)
+      const { lease, isLeft } = await releaseDirect(runtime, id, body as object)
+      if (isLeft) {
+        finishInBackground(id)
+        return { lease, inBackground: true }
+      }
       released.add(id)
       const warning = await postponeForRetention({ ...runtime.context, direct: true }, lease)
       return { lease, ...(warning === null ? {} : { warnings: [warning] }) }

@@ -79,6 +79,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
     callsPerSecond: (provider) => rates.get(provider)?.value ?? null,
     sweepSettings: () => sweepsOff('no coordinator'),
     watchClocks: false,
+    queueFolder: join(folder, 'queue'),
   })
   const runtime = await openRuntime(engine, {
     claims: openClaims(data),
@@ -107,9 +108,13 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       inFlight.delete(work)
     }
   }
+  /** A recorded removal is due at once, whatever the grace period. */
+  const finishInBackground = (leaseID: string): void => {
+    startCleaning({ leaseIDs: [leaseID], graceMs: 0, data, environment: caller.io.environment })
+  }
   return {
     settings,
-    client: directClient(runtime, answer),
+    client: directClient(runtime, answer, finishInBackground),
     direct: {
       usersImages,
       create(input, signal, newID) {

@@ -14,7 +14,8 @@ const newestApi = '1.47'
 const oldestApi = '1.40'
 const defaultLimitMs = 25_000
 const largestAnswer = 64 * 2 ** 20
-const atOnce = 8
+/** Well above what queued creates and removals use, so that heartbeats and signals do not wait for a connection. */
+const atOnce = 64
 /** sshd allows ten sessions on one connection, and each command needs two of them. */
 const sshSessions = 3
 
@@ -53,6 +54,8 @@ export interface EngineClient {
   isPodman(signal: AbortSignal): Promise<boolean>
   close(): void
 }
+
+type CallKind = 'call' | 'stream' | 'upgrade'
 
 /** One part of a path. */
 export const segment = (text: string): string => encodeURIComponent(text)
@@ -115,10 +118,12 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
     call: Pick<EngineCall, 'method' | 'body' | 'registryAuth'>,
     path: string,
     signal: AbortSignal,
-    upgrade: boolean,
+    kind: CallKind,
   ): Promise<{ answer: IncomingMessage; socket: Duplex | null }> =>
     new Promise((resolve, reject) => {
       const { method, body, registryAuth } = call
+      // An open stream would keep a pooled connection from other calls. Over SSH, the pool also bounds the sessions.
+      const isPooled = kind === 'call' || (kind === 'stream' && address.kind === 'ssh')
       const isArchive = body instanceof Uint8Array
       const text = isArchive ? body : (JSON.stringify(body) ?? null)
       const type = isArchive ? 'application/x-tar' : 'application/json'
@@ -130,9 +135,9 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
           Host: 'docker',
           ...(text === null ? {} : { 'Content-Type': type, 'Content-Length': Buffer.byteLength(text) }),
           ...(registryAuth === undefined ? {} : { 'X-Registry-Auth': registryAuth }),
-          ...(upgrade ? { Connection: 'Upgrade', Upgrade: 'tcp' } : {}),
+          ...(kind === 'upgrade' ? { Connection: 'Upgrade', Upgrade: 'tcp' } : {}),
         },
-        ...(upgrade ? { createConnection: () => connectEngine(address) } : { agent }),
+        ...(isPooled ? { agent } : { createConnection: () => connectEngine(address) }),
       }
       const request = http.request(options)
       request.on('response', (answer) => {
@@ -146,7 +151,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
       request.on('error', (error: NodeJS.ErrnoException) => {
         const again = method === 'GET' && request.reusedSocket && error.code === 'ECONNRESET' && !signal.aborted
         // The Engine may have restarted while this connection was idle.
-        if (again) send(call, path, signal, upgrade).then(resolve, reject)
+        if (again) send(call, path, signal, kind).then(resolve, reject)
         else reject(error)
       })
       request.end(text ?? undefined)
@@ -181,7 +186,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
   const negotiate = async (signal: AbortSignal): Promise<string> => {
     const ping = { method: 'GET', path: '/_ping', signal } as const
     const theirs = await guarded(ping, async (limited) => {
-      const { answer } = await send(ping, ping.path, limited, false)
+      const { answer } = await send(ping, ping.path, limited, 'call')
       if ((answer.statusCode ?? 0) >= 400) throw await failed(ping, answer)
       await textOf(answer)
       const { 'api-version': version } = answer.headers
@@ -203,8 +208,8 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
     return own
   }
 
-  const open = async (call: EngineCall, signal: AbortSignal, upgrade: boolean) =>
-    send(call, `/v${call.version ?? (await version(signal))}${call.path}${queryText(call.query)}`, signal, upgrade)
+  const open = async (call: EngineCall, signal: AbortSignal, kind: CallKind) =>
+    send(call, `/v${call.version ?? (await version(signal))}${call.path}${queryText(call.query)}`, signal, kind)
 
   return {
     address,
@@ -212,7 +217,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
     isPodman: (signal) => version(signal).then(() => isPodman),
     call: <T>(call: EngineCall) =>
       guarded(call, async (signal): Promise<EngineAnswer<T>> => {
-        const { answer } = await open(call, signal, false)
+        const { answer } = await open(call, signal, 'call')
         const status = answer.statusCode ?? 0
         if (status >= 400) throw await failed(call, answer)
         const text = await textOf(answer)
@@ -225,7 +230,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
         const stop = (): void => begun.abort(limited.reason)
         limited.addEventListener('abort', stop, { once: true })
         try {
-          const opened = await open(call, AbortSignal.any([begun.signal, call.signal]), false)
+          const opened = await open(call, AbortSignal.any([begun.signal, call.signal]), 'stream')
           if ((opened.answer.statusCode ?? 0) >= 400) throw await failed(call, opened.answer)
           return opened.answer
         } finally {
@@ -240,7 +245,7 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
         const stop = (): void => begun.abort(limited.reason)
         limited.addEventListener('abort', stop, { once: true })
         try {
-          const { answer, socket } = await open(call, begun.signal, true)
+          const { answer, socket } = await open(call, begun.signal, 'upgrade')
           if (socket === null) throw await failed(call, answer)
           return socket
         } finally {

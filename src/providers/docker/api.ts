@@ -99,6 +99,9 @@ export interface Api {
   delete(path: string, signal: AbortSignal, query?: Record<string, string | boolean>): Promise<boolean>
 }
 
+/** The Engine answers a delete only after it has deleted every file of the volume or container. */
+export const deleteLimitMs = 600_000
+
 export const apiOf = (client: EngineClient): Api => {
   const get = async <T>(path: string, signal: AbortSignal, query: Record<string, string | boolean> = {}): Promise<T> =>
     (await client.call<T>({ method: 'GET', path, query, signal })).body
@@ -118,7 +121,7 @@ export const apiOf = (client: EngineClient): Api => {
     post: async <T>(path: string, body: unknown, signal: AbortSignal, query: Record<string, string | number> = {}) =>
       (await client.call<T>({ method: 'POST', path, query, body, signal })).body,
     delete: async (path, signal, query = {}) => {
-      const done = await orNull(client.call({ method: 'DELETE', path, query, signal }))
+      const done = await orNull(client.call({ method: 'DELETE', path, query, signal, limitMs: deleteLimitMs }))
       return done !== null
     },
   }

@@ -16,7 +16,7 @@ import type { InstallationId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
 import type { Access } from '../../model/wire/index.ts'
 import type { Provider, ResourceIdentity } from '../contract.ts'
-import { type Api, type Container, createApis } from './api.ts'
+import { type Api, type Container, createApis, deleteLimitMs } from './api.ts'
 import { moveClock } from './clock.ts'
 import { type DockerConfig, addressOf, parseDockerConfig } from './config.ts'
 import { createBox } from './create.ts'
@@ -110,6 +110,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     // The container only exits by itself, which cannot disturb a removal.
     backstopSeconds: 1,
     callDeadlineSeconds: 30,
+    removeDeadlineSeconds: deleteLimitMs / 1000,
     locations: [engineLocation],
     kinds: [ownerKind],
     writesMac: true,
