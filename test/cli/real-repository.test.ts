@@ -78,10 +78,23 @@ it.each([
   ],
   [{ 'pyproject.toml': 'requires-python = ">=3.12"', 'uv.lock': '' }, 'python:3.12', 'uv sync --locked'],
   [{ Gemfile: '', 'package.json': '{}', '.tool-versions': 'nodejs 20\nruby 3.3.1' }, 'ruby:3.3.1', 'bundle install'],
+  [{ 'package.json': '{}', Dockerfile: 'FROM node:26-slim AS base' }, 'node:26', 'npm install'],
   [{ 'go.mod': 'module m\ngo 1.24.2' }, 'golang:1.24', 'go mod download'],
 ])('init takes the image and the install from %j', (files, image, install) => {
   const { choices } = planStarter((path) => files[path] ?? null, new Map())
   expect(choices.slice(0, 2)).toMatchObject([{ value: image }, { value: { run: expect.stringContaining(install) } }])
+})
+
+it("init installs a workflow's tools and assets, and moves a service whose port is taken", () => {
+  const files = { 'go.mod': 'go 1.24', 'package.json': '{}', 'yarn.lock': '' }
+  const services = { maria: { image: 'mariadb', ports: ['3307:3306'] }, mysql: { image: 'mysql', ports: ['3306:3306'] } }
+  const steps = [{ run: 'go install example.com/tool@v1\nyarn install' }, { run: './ci', env: { PORT: "${{ inputs.port || '3307' }}" } }]
+  const { choices } = planStarter((path) => files[path] ?? null, new Map([['ci.yml', { jobs: { test: { services, steps } } }]]))
+  expect(Object.fromEntries(choices.map(({ key, value }) => [key, value]))).toMatchObject({
+    install: { run: expect.stringMatching(/--yes npm\n.*\ngo install example.*\n.*yarn install/), files: ['go.mod', 'yarn.lock'] },
+    services: { maria: { port: 3307, env: { MYSQL_TCP_PORT: '3307' } }, mysql: { port: 3306 } },
+    env: { PORT: '3307' },
+  })
 })
 
 it.each(['utf8', 'utf16le'])('reads a .env file in %s', (encoding) => {

@@ -1,5 +1,5 @@
 /** Decides what `init --repo --provider docker` writes, from the repository's own files. */
-import { type Language, languages, type ReadFile } from './languages.ts'
+import { type Language, languages, nodeTooling, type ReadFile } from './languages.ts'
 import { translateServices } from './services.ts'
 import { findTestJob, type TestJob } from './workflow.ts'
 
@@ -18,6 +18,7 @@ const imageOf = (language: Language, read: ReadFile, job: TestJob | null): { val
     ...pins.map(inFile),
     ...['.tool-versions', 'mise.toml', '.mise.toml'].map((file) => inFile([file, inTools])),
     { source: job?.source ?? '', version: /^[v^~]?(\d+(?:\.\d+)*)/.exec(job?.literal(job.inputs[input]) ?? '')?.[1] },
+    inFile(['Dockerfile', new RegExp(`^FROM +(?:--\\S+ +)?(?:\\S+/)?(?:${tool}):(\\d+(?:\\.\\d+)*)`, 'im')]),
     ...minimums.map(inFile),
   ].find(({ version }) => version !== undefined)
   if (job?.container && !(input in job.inputs)) return { value: job.container, source: job.source }
@@ -28,6 +29,7 @@ const imageOf = (language: Language, read: ReadFile, job: TestJob | null): { val
 const needsRunner = /\b(sudo|docker|psql|createdb|mysql -|nextest|source |pipefail|GITHUB_|RUNNER_)|\[\[/
 const preparesTests = /\bdb:|\bmigrate\b|\bprisma\b|ecto\.|collectstatic|^(cp|touch) |^(npm run|pnpm( run)?|yarn) build$/m
 const installsDependencies = /^(npm (ci|i|install)|(pnpm|yarn|bun|bundle|poetry|composer) (i|install)|uv sync|go mod download)\b.*$/
+const installsAssets = /^(npm (ci|i|install)|(pnpm|yarn) (i|install)|yarn)( +--?[\w-]+)*$/
 
 const coveredActions = /^actions\/|cache|toolchain|setup-(ruby|beam|php|uv|bun)|^pnpm\//
 const aptLine = /^(sudo )?apt(-get)? /
@@ -52,19 +54,19 @@ export const planStarter = (read: ReadFile, workflows: ReadonlyMap<string, unkno
     read,
     before.flatMap(linesOf).flatMap((line) => usable(line) ?? []),
   )
-  // An application in another language may need npm for its assets.
-  const usesNpm =
-    !tooling.gap &&
-    !language.manifests.includes('package.json') &&
-    read('package-lock.json') !== null &&
-    before.some((script) => /^npm (ci|install)$/.test(script))
-  const packages = tooling.gap ? [] : [...new Set([...packagesIn(before.flatMap(linesOf)), ...(usesNpm ? ['npm'] : [])])]
+  const lines = before.flatMap(linesOf)
+  // An application in another language may need Node.js for its assets.
+  const needsNode = !tooling.gap && !language.manifests.includes('package.json') && read('package.json') !== null
+  const assets = needsNode && lines.some((line) => installsAssets.test(line)) ? nodeTooling(read) : null
+  const packages = tooling.gap ? [] : [...new Set([...packagesIn(lines), ...(assets ? ['npm'] : [])])]
+  const tools = lines.filter((line) => language.installsTool?.test(line)).flatMap((line) => usable(line) ?? [])
   const install = [
     ...(packages.length > 0 ? [`apt-get update\nDEBIAN_FRONTEND=noninteractive apt-get install --yes ${packages.join(' ')}`] : []),
     tooling.install,
-    ...(usesNpm ? ['npm ci'] : []),
+    ...tools,
+    ...(assets ? [assets.install] : []),
   ].join('\n')
-  const files = [...tooling.files, ...(usesNpm ? ['package-lock.json'] : [])].filter((file) => read(file) !== null)
+  const files = [...tooling.files, ...(assets?.files ?? [])].filter((file) => read(file) !== null)
   const { services, env, gaps } = job ? translateServices(job) : { services: {}, env: {}, gaps: [] }
   const test = usable(job?.test ?? '') || null
   const preparation = before.filter((script) => preparesTests.test(script) && usable(script) !== null)
@@ -84,7 +86,7 @@ export const planStarter = (read: ReadFile, workflows: ReadonlyMap<string, unkno
     )
   for (const action of job?.actions ?? []) if (!coveredActions.test(action)) gaps.push(`the workflow also uses the action ${action}`)
   if (tooling.gap) gaps.push(tooling.gap)
-  for (const other of present.filter((one) => one !== language && !(usesNpm && one.manifests.includes('package.json'))))
+  for (const other of present.filter((one) => one !== language && !(assets && one.manifests.includes('package.json'))))
     gaps.push(
       `nothing installs the dependencies of ${other.manifests.find((file) => read(file) !== null)}; that needs an image with both languages`,
     )

@@ -15,7 +15,9 @@ export interface Language {
   manifests: string[]
   /** Matches a test command of this language. */
   commands: RegExp
-  /** Its names in `.tool-versions` and `mise.toml`, as a pattern. */
+  /** Matches a line of a workflow that installs a program which the tests may need. */
+  installsTool?: RegExp
+  /** Its names in `.tool-versions`, `mise.toml` and a Dockerfile, as a pattern. */
   tool: string
   /** Files that pin a version, the input of its set-up action, and files that only give a minimum. */
   pins: [string, RegExp][]
@@ -28,7 +30,7 @@ export interface Language {
 
 const wholeFile = /^(?:v|ruby-)?(\d[\d.]*|lts\/[a-z]+)/m
 
-const nodeTooling = (read: ReadFile): Tooling => {
+export const nodeTooling = (read: ReadFile): Tooling => {
   const [, manager, version = 'latest'] = /"packageManager":\s*"(\w+)@(\d[\w.-]*)/.exec(read('package.json') ?? '') ?? []
   const lockfiles = { pnpm: 'pnpm-lock.yaml', yarn: 'yarn.lock', bun: 'bun.lock', npm: 'package-lock.json' }
   const present = Object.entries(lockfiles).filter(([, file]) => read(file) !== null)
@@ -50,12 +52,13 @@ const pythonTooling = (read: ReadFile, steps: string[]): Tooling => {
     ['pdm', 'pdm.lock', 'pdm install'],
     ['pipenv', 'Pipfile.lock', 'pipenv sync --dev'],
   ] as const
-  for (const [name, lockfile, usual] of managers) {
+  // Pip has no convention for the dependencies of tests, so the workflow's own commands come first.
+  const own = steps.filter((line) => /^(python3? -m |uv )?pip3? install/.test(line)).map((line) => line.replaceAll(/^uv | --system/g, ''))
+  const installsLists = own.some((line) => / -r /.test(line))
+  for (const [name, lockfile, usual] of installsLists ? [] : managers) {
     const install = steps.find((line) => new RegExp(`^${name} (sync|install)`).test(line)) ?? usual
     if (read(lockfile) !== null) return { install: `pip install ${name} && ${install}`, files: [lockfile], test: `${name} run ${test}` }
   }
-  // Pip has no convention for the dependencies of tests, so the workflow's own commands come first.
-  const own = steps.filter((line) => /^(python3? -m |uv )?pip3? install/.test(line)).map((line) => line.replaceAll(/^uv | --system/g, ''))
   const lists = ['requirements.txt', 'requirements-dev.txt', 'requirements-test.txt'].filter((file) => read(file) !== null)
   const usual = `pip install ${lists.map((file) => `-r ${file}`).join(' ') || '-e .'}${test === 'pytest' ? ' pytest' : ''}`
   const install = own.join('\n') || usual
@@ -85,6 +88,7 @@ export const languages: Language[] = [
   {
     manifests: ['go.mod'],
     commands: /\b(go|gotestsum)\b/,
+    installsTool: /^go install \w+\./,
     tool: 'go|golang',
     pins: [
       ['.go-version', wholeFile],
@@ -123,6 +127,7 @@ export const languages: Language[] = [
   {
     manifests: ['Cargo.toml'],
     commands: /\bcargo\b/,
+    installsTool: /^cargo install \w/,
     tool: 'rust',
     pins: [
       ['rust-toolchain.toml', /channel *= *"(\d[\d.]*)/],
@@ -169,6 +174,7 @@ export const languages: Language[] = [
   {
     manifests: ['package.json'],
     commands: /\b(npm|npx|pnpm|yarn|bun|node)\b/,
+    installsTool: /^npm (i|install) (-g|--global) (?!npm|pnpm|yarn|corepack)/,
     tool: 'node|nodejs',
     pins: [
       ['.nvmrc', wholeFile],

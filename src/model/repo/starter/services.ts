@@ -20,6 +20,18 @@ const usualPorts = [
   [/(elastic|open)search/, 9200],
 ] as const
 
+/** The variable that makes an official image listen on another port. */
+const portVariables = [
+  [/postg|pgvector|timescale/, 'PGPORT'],
+  [/mysql|mariadb/, 'MYSQL_TCP_PORT'],
+] as const
+
+const portsOf = (given: unknown, literal: TestJob['literal']): { published: string | undefined; usual: number } => {
+  const service = typeof given === 'string' ? { image: given } : mappingOf(given)
+  const [, published, own] = /(?:(\d+):)?(\d+)(?:\/tcp)?$/.exec(literal(listOf(service['ports'])[0]) ?? '') ?? []
+  return { published, usual: Number(own ?? usualPorts.find(([pattern]) => pattern.test(literal(service['image']) ?? ''))?.[1]) }
+}
+
 export const translateServices = ({ services, env, literal }: TestJob): Translated => {
   const result: Translated = { services: {}, env: {}, gaps: [] }
   const literalsOf = (variables: Mapping, owner: string): [string, string][] =>
@@ -34,8 +46,11 @@ export const translateServices = ({ services, env, literal }: TestJob): Translat
     const service = typeof given === 'string' ? { image: given } : mappingOf(given)
     const image = literal(service['image'])
     if (image === '') continue
-    const [, published, own] = /(?:(\d+):)?(\d+)(?:\/tcp)?$/.exec(literal(listOf(service['ports'])[0]) ?? '') ?? []
-    const port = Number(own ?? usualPorts.find(([pattern]) => pattern.test(image ?? ''))?.[1])
+    const { published, usual } = portsOf(given, literal)
+    // Services share one address, so those with the same port listen on their published ones.
+    const isShared = Object.values(services).filter((one) => portsOf(one, literal).usual === usual).length > 1
+    const portVariable = portVariables.find(([pattern]) => pattern.test(image ?? ''))?.[1]
+    const port = isShared && portVariable && published ? Number(published) : usual
     const others = Object.values(result.services)
     const skip = (why: string): void => void result.gaps.push(`the service ${name} was left out, because ${why}`)
     if (image === null) skip('its image is not a literal')
@@ -44,6 +59,7 @@ export const translateServices = ({ services, env, literal }: TestJob): Translat
     else if (others.length === mostServices) skip(`a box can have only ${mostServices}`)
     else {
       const variables = literalsOf(mappingOf(service['env']), `the service ${name}`)
+      if (portVariable && port !== usual) variables.push([portVariable, String(port)])
       result.services[name.toLowerCase().replaceAll('_', '-')] = {
         image,
         port,

@@ -52,9 +52,9 @@ const chooseFromMatrix = ({ include, exclude: _exclude, ...axes }: Mapping): Map
 const literalIn = (context: Mapping, value: unknown): string | null => {
   if (typeof value !== 'string') return null
   const fill = (text: string): string =>
-    text.replaceAll(/\$\{\{\s*([\w.'[\]-]+)\s*\}\}/g, (whole, path: string) => {
+    text.replaceAll(/\$\{\{\s*([\w.'[\]-]+)\s*(?:\|\|\s*'([^']*)'\s*)?\}\}/g, (whole, path: string, fallback?: string) => {
       const found = path.split('.').reduce<unknown>((at, name) => mappingOf(at)[name], context)
-      return /^job\.services\..*ports\D+(\d+)/.exec(path)?.[1] ?? (typeof found === 'string' ? found : whole)
+      return /^job\.services\..*ports\D+(\d+)/.exec(path)?.[1] ?? (typeof found === 'string' ? found : (fallback ?? whole))
     })
   // A variable may itself refer to the matrix.
   const filled = fill(fill(value))
@@ -75,7 +75,9 @@ const readJob = (source: string, workflow: Mapping, job: Mapping): TestJob | nul
   const earlier = at === -1 ? steps : steps.slice(0, at)
   const services = Object.assign({}, job['services'], ...earlier.map(serviceOfAction)) as Mapping
   if ((at === -1 && Object.keys(services).length === 0) || /windows|macos/.test(textOf(job['runs-on']))) return null
-  const env = { ...mappingOf(workflow['env']), ...mappingOf(job['env']), ...mappingOf(steps[at]?.['env']) }
+  // If no step is recognized as the tests, the last one with a script and variables probably is.
+  const testStep = steps[at] ?? steps.findLast((step) => 'run' in step && 'env' in step)
+  const env = { ...mappingOf(workflow['env']), ...mappingOf(job['env']), ...mappingOf(testStep?.['env']) }
   const context = { env, matrix: chooseFromMatrix(mappingOf(mappingOf(job['strategy'])['matrix'])) }
   const scriptOf = (step: Mapping = {}): string => {
     const folder = textOf(step['working-directory'] ?? mappingOf(mappingOf(job['defaults'])['run'])['working-directory'])
@@ -102,6 +104,7 @@ const scoreOf = ({ source, services, test }: TestJob): number =>
   (test === '' ? 0 : 4) +
   (Object.keys(services).length > 0 ? 5 : 0) +
   (/test|spec/i.test(source) ? 1 : 0) +
+  (/\/(tests?|ci)\.ya?ml/.test(source) ? 0.25 : 0) +
   (/\s(test|rspec)$/m.test(test) ? 1.5 : 0) +
   (/postg/.test(JSON.stringify(services)) ? 0.5 : 0) -
   (/e2e|playwright|cypress|browser|system|bench|soak|migrat|release|deploy|nightly|lint/i.test(source) ? 6 : 0)
