@@ -3,6 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { unpackBefore } from '../chaos/before.ts'
 import { boxAt } from '../cli/boxes/box.ts'
 import { makeBusybox } from '../library/world.ts'
+import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 
@@ -23,4 +24,17 @@ withDocker('a box of an earlier version', () => {
     expect((await box.cli(['kill', 'old'])).out).toBe('Stopped sleep (exit status 143).\n')
     expect((await box.cli(['stop', 'old'])).out).toContain('Deletion verified')
   })
+})
+
+it('a coordinator of an earlier version refuses services, and creates no box without them', async () => {
+  const [old, data] = [unpackBefore({ commit: '19407c6b' }), scratchFolder()]
+  const coordinator = await startCoordinator({ data: data.folder, port: await freePort(), program: old.program })
+  onTestFinished(() => coordinator.stop().then(() => [old, data].forEach((one) => one.remove())))
+  const box = boxAt(data.folder, '', { LEASEHOLD_DATA: data.folder })
+  box.write({ '.leasehold.yml': JSON.stringify({ services: { db: { image: 'postgres', port: 5432 } } }) })
+  expect(await box.cli(['run', '--trust', '--provider', 'process', '--', 'true'])).toMatchObject({
+    status: 2,
+    err: expect.stringContaining('services'),
+  })
+  expect((await box.cli(['list', '--json'])).out.trim()).toBe('[]')
 })

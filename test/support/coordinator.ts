@@ -24,6 +24,8 @@ export interface CoordinatorOptions {
   env?: Record<string, string>
   /** Missing: `serve`. */
   command?: readonly string[]
+  /** Another version of `bin/leasehold`. */
+  program?: string
   /** A command that ends by executing its arguments. */
   wrapper?: readonly string[]
 }
@@ -71,7 +73,7 @@ export const startCoordinator = async (options: CoordinatorOptions): Promise<Coo
     ...(options.databaseUrl ? { LEASEHOLD_DATABASE_URL: options.databaseUrl } : {}),
     ...options.env,
   })
-  const [program, ...args] = [...(options.wrapper ?? []), executable, ...(options.command ?? ['serve'])]
+  const [program, ...args] = [...(options.wrapper ?? []), options.program ?? executable, ...(options.command ?? ['serve'])]
   const child = spawn(program, args, { env, cwd: options.data, stdio: ['ignore', 'ignore', 'pipe'] })
   running.add(child)
   child.once('exit', () => running.delete(child))

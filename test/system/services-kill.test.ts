@@ -27,16 +27,16 @@ withDocker('a client that is killed', () => {
     const left = () =>
       ['ps --all', 'volume ls', 'network ls'].map((list) => docker(`${list} -q --filter label=test=services-kill`)).join('')
     const warmup = ['warmup', '--label', 'test=services-kill']
-    /** Reads change nothing, so this kills at the first call after the given number of other calls. @returns whether it killed */
+    /** Kills at the first call after the given number of calls. Reads count too, because the client's records change between them. @returns whether it killed */
     const killAfter = async (count, words) => {
       const { child, ended } = world.start([executable, ...words])
-      let changes = 0
-      proxy.before = (call) => {
-        if (changes === count) {
+      let calls = 0
+      proxy.before = () => {
+        if (calls === count) {
           child.kill('SIGKILL')
           throw new Error('killed')
         }
-        if (!call.startsWith('GET')) changes += 1
+        calls += 1
       }
       const { status } = await ended
       proxy.before = null

@@ -31,3 +31,16 @@ export const servedBy = (settings: ReplicaSettings): string[] =>
 /** A backend that no replica serves is not skipped, so that its failures are still retried and reported. */
 export const leftToOthers = (own: readonly string[], others: readonly (readonly string[])[]): string[] =>
   [...new Set(others.flat())].filter((id) => !own.includes(id))
+
+const newKeys = new Set(['services', 'user', 'workdir'])
+
+/** Versions before 0.4 ignore a box's services, user and working folder, and any replica may create the box. Null if none would. */
+export const olderReplicaRefusal = (
+  asked: { services?: object | undefined; machine: { user?: string; workdir?: string } },
+  replicas: readonly { host: string; version: string }[],
+): string | null => {
+  const [field] = Object.entries({ services: asked.services, ...asked.machine }).find(([key, value]) => newKeys.has(key) && value) ?? []
+  const older = replicas.find(({ version }) => /^0\.[0-3]\./.test(version))
+  if (field === undefined || older === undefined) return null
+  return `${field}: the replica on ${older.host} runs version ${older.version}, which would create the box without that; upgrade it first`
+}

@@ -139,6 +139,39 @@ withEachEngine('services beside a box', () => {
       },
     )
 
+    it.runIf(tier === 'release')("outlive a command's timeout, and add no route to the box", async () => {
+      const routes = 'n=0; while read -r _ to _; do [ $to != 00000000 ] || n=$((n + 1)); done < /proc/net/route; echo $n'
+      configure({})
+      const before = await run(routes)
+      configure({ services: { cache } })
+      const { id } = await world.json('warmup')
+      expect(await run('redis-cli set n 1; sleep 600', ['--id', id, '--timeout', '2s'])).toMatchObject({ status: 124 })
+      expect([(await run(`redis-cli get n; ${routes}`, ['--id', id])).out, before.out]).toEqual([
+        `1\n${before.out}`,
+        mode === 'direct' ? '1\n' : '0\n',
+      ])
+    })
+
+    it.runIf(tier === 'release')('stop with the box when no client is left, and keep their data under a hold', async () => {
+      configure({ services: { cache } })
+      const { id, cloudID } = await world.json('warmup')
+      const [parts, service] = [await leftOf(id), await serviceOf(id)]
+      await world.json('hold', 'add', id, '--reason', 'evidence')
+      // The guard's or the backstop's deadline passes.
+      if (mode === 'direct') await world.json('heartbeat', id, '--idle', '1s')
+      const isStopped = async () => {
+        if (mode !== 'direct')
+          await docker('exec', '--user', '0', cloudID, 'sh', '-c', 'echo 1 > /.leasehold/deadline; kill -HUP 1').catch(() => {})
+        return (await docker('inspect', '--format', '{{.State.Running}}', service)) === 'false'
+      }
+      await expect.poll(isStopped, { interval: 500 }).toBe(true)
+      expect(await world.cli(['stop', id])).toMatchObject({ status: 7 })
+      expect(await leftOf(id)).toEqual(parts)
+      await world.json('hold', 'remove', id)
+      await world.json('stop', id)
+      expect(await leftOf(id)).toEqual([])
+    })
+
     it.runIf(tier === 'release' && mode === 'direct')('are awaited beyond the deadline of a create', async () => {
       configure({ services: { cache: { ...cache, args: ['sh', '-c', 'sleep 65; exec entrypoint redis-server'] } } })
       expect(await run('redis-cli ping')).toMatchObject({ status: 0, out: 'PONG\n' })
