@@ -13,6 +13,7 @@ import { hour } from '../src/api/routes/reads.ts'
 import { session } from '../src/api/routes/sessions.ts'
 import * as audit from '../src/api/schemas/audit.ts'
 import { machineKind, running, sums, total } from '../src/api/schemas/cost.ts'
+import { Forecast } from '../src/api/schemas/forecast.ts'
 import { Installation, Key, Stop } from '../src/api/schemas/installation.ts'
 import { closed } from '../src/api/schemas/kinds.ts'
 import { Access, accessAnswer, capped, Cleanup, Lease, Machine } from '../src/api/schemas/leases.ts'
@@ -68,6 +69,7 @@ export const generated: Files = {
   },
   './dashboard.ts': { Role: at(session, 'role'), SessionView: session, ActivityView: hour },
   './fleets.ts': { FleetView: views.Fleet },
+  './forecast.ts': { ForecastEndView: at(Forecast, 'ends'), ForecastView: Forecast },
   './hosts.ts': { HostView: Host },
   './installation.ts': { StopView: Stop, KeyView: Key, InstallationView: Installation },
   './keeping.ts': { SignView: at(keeping, 'signs'), KeepingView: keeping },

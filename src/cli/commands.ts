@@ -50,7 +50,7 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
       direct: true,
       load: () => import('./machines.ts'),
     },
-    { name: 'explain', summary: 'Show whether a resource will be deleted, when and why', load: () => import('./explain.ts') },
+    { name: 'explain', summary: 'Show whether a resource will be deleted, when and why', direct: true, load: () => import('./explain.ts') },
     { name: 'receipt', summary: 'Show the audit trail of a deletion', direct: true, load: () => import('./receipt.ts') },
     { name: 'usage', summary: 'Show machine hours and cost by project and owner', load: () => import('./usage.ts') },
     { name: 'events', summary: 'List or follow events', direct: true, load: () => import('./events.ts') },

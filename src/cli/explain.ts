@@ -1,17 +1,14 @@
 /** `leasehold explain ID`: whether something will be deleted, when and why. */
 import type { Command } from 'commander'
-import type { ExplanationView } from '../model/wire/index.ts'
+import { readExplanation } from './leasing/explanation.ts'
+import { adviseDirect } from './support/advice.ts'
 import { act, type Cli } from './support/cli.ts'
 import { explanationText } from './output/explain-text.ts'
-import { segment } from './support/http.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
-
-/** A resource without a record is looked up at its provider, which may take a listing. */
-const deadlineMs = 90_000
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .argument('<id>', 'any ID, slug, ref, provider/location/native-id, unique native ID, project/backend, project or scope')
+    .argument('<id>', 'any ID, slug, reuse name, ref, provider/location/native-id, unique native ID, project/backend, project or scope')
     .option('-v, --verbose', 'also show the evidence')
   withJson(withConnection(command))
   examples(
@@ -21,9 +18,10 @@ export const define = (command: Command, cli: Cli): void => {
     'explain fd_0190f3c2a1b47d4c8e5f60718293a4b5 -o json',
   )
   act(command, async (flags, key = '') => {
-    const { client } = await cli.session(flags)
-    const reading = client.get<{ explanation: ExplanationView }>(`/v1/explain/${segment(key)}`, { deadlineMs })
-    const { explanation } = await cli.waiting(flags, 'Collecting evidence', reading)
-    cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true))
+    const session = await cli.session(flags)
+    const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key))
+    const needsFlag = session.direct && (flags['direct'] || flags['url'] !== undefined)
+    const suggest = (line: string): string => (needsFlag ? adviseDirect(`"${line}"`).slice(1, -1) : line)
+    cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true, suggest))
   })
 }

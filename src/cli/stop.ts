@@ -63,19 +63,19 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
   })
   const outcome = await (flags.retain ? releasing : cli.waiting(flags, `Deleting the box of ${handle.lease.id}`, releasing))
   if (outcome.code === 'in_use') throw usageError(outcome.why)
-  cli.show(flags, outcome.lease, (lease) => briefText(handle, outcome, flags) ?? describeLease(cli, lease))
+  cli.show(flags, outcome.lease, (lease) => briefText(outcome, flags) ?? describeLease(cli, lease))
   if (!flags.retain && outcome.code !== 'deleted') reportUnfinished(cli, handle, outcome, flags)
 }
 
 /** Null if the whole lease should be shown. */
-const briefText = ({ collector }: LeaseHandle, { code, lease }: ReleaseOutcome, flags: StopFlags): string | null => {
+const briefText = ({ code, lease }: ReleaseOutcome, flags: StopFlags): string | null => {
   const { id, cleanup } = lease
   const [heading, remaining] = [`Lease ${id} (${lease.slug}) ${lease.state}.`, remainingText(lease)]
   const isRetained = lease.retainedAt !== null && cleanup.state === 'none' && lease.destroyedAt === undefined
   if (flags.retain) return isRetained ? `${heading}\nIts box is retained until "leasehold stop ${id}".\n` : null
   if (code === 'in_background') return `${heading} Deletion continues in the background.\n`
   if (code === 'deleted' && remaining === '') return `${heading} Deletion verified.\n`
-  if (code === 'deleted') return `${heading} Its box was deleted.${remaining} See ${whyCommand(id, collector === 'cleanup')}.\n`
+  if (code === 'deleted') return `${heading} Its box was deleted.${remaining} See ${whyCommand(id)}.\n`
   // The error that follows names the hold or freeze.
   const isOnlyHeld = code === 'blocked' && !cleanup.needsPerson && cleanup.error === null
   return isOnlyHeld && flags.wait !== false ? `${heading} Deletion is blocked.${remaining}\n` : null

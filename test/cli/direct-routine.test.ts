@@ -55,9 +55,23 @@ it('keeps the disk of a machine that was deleted by hand for one grace period', 
   expect(world.cloud.all()).toEqual([])
 })
 
+it('explains a box by its reuse name, and cleanup deletes it as explain says', async () => {
+  const world = directWorld()
+  const lease = await world.warmup('--reuse work')
+  const { forecast } = await world.json('explain work')
+  expect(forecast.ends).toMatchObject([{ by: 'cleanup', action: 'delete' }])
+  expect(Date.parse(forecast.ends[0].earliest) - Date.parse(lease.expiresAt)).toBeLessThanOrEqual(2000)
+  expect((await world.json(`status ${lease.id}`)).forecast).toEqual(forecast)
+  expect(await world.json('machines')).toMatchObject([{ forecast, endedBy: forecast.brief }])
+  expect((await world.run('explain work --direct')).out).toMatch(/No guard will end the box.*leasehold stop lh_\w+ --direct/s)
+  expect((await world.cleanup()).decisions).toMatchObject([{ action: 'skip' }])
+  world.cloud.addTags(lease.cloudID, { expires_at: '1' })
+  expect((await world.run('explain work')).out).toMatch(/^Result: +Will be deleted if you run "leasehold cleanup"\.$/m)
+  await world.cleanup()
+  expect((await world.json(`explain ${lease.id}`)).forecast.standing).toBe('deleted')
+})
+
 it.each([
-  ['explain demo', /direct mode does not support/i],
-  ['explain demo --direct', /direct mode does not support/i],
   ['warmup --label keep=true', /--keep/],
   ['findings --state dismissed', /open, resolved or all/],
 ])('says what to use instead of "%s"', async (line, hint) => {

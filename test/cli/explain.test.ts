@@ -89,14 +89,19 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
     /^Will not be deleted until .*no end time.*12:(1[6-9]|2\d):/,
     /freeze --lift/,
   ],
-  ['an orphan in quarantine', sweptOrphan, /^Will be deleted at .*12:(1[6-9]|2\d):.* by the sweep/, /hold add process\/here\//],
+  [
+    'an orphan in quarantine',
+    sweptOrphan,
+    /^Will be deleted by a sweep at .*12:16:00.* at the earliest, and at .* at the latest/,
+    /hold add process\/here\//,
+  ],
   [
     'an orphan in report mode',
     (w) => {
       w.settings.mode = 'report'
       return sweptOrphan(w)
     },
-    /^Will not be deleted .*"report"/,
+    /^Will be stopped.* by its backstop.*will not be deleted .*"report"/,
     /LEASEHOLD_ORPHAN_CLEANUP_MODE=delete/,
   ],
   [
@@ -108,7 +113,7 @@ const situations: [name: string, arrange: (w: SweepWorld) => Promise<string>, re
       await w.sweep(900)
       return key
     },
-    /^Will be deleted only after plan pl_\w{12} is approved/,
+    /will be deleted only after plan pl_\w{12} is approved/,
     /plans approve pl_\w{12} --reason/,
   ],
   ['a clone with copied tags', (w) => copy(w, {}), /^Will not be deleted .*manual review/, /delete it at the provider/],
@@ -141,7 +146,7 @@ eachStore('the short answer', (open) => {
     const steps = /^Next:(.*)^Evidence:/ms.exec(text)?.[1] ?? ''
     expect(steps).toMatch(next)
     expect(steps).not.toContain('#')
-    expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(10)
+    expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(12)
     const coordinator = await startCoordinator()
     const box = sandbox(coordinator.url)
     onTestFinished(async () => {

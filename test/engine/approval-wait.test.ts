@@ -59,6 +59,13 @@ eachStore('a plan that exceeded a limit', (open) => {
     await expect(approvePlan(w.context, root, w.plan.id, 'reviewed')).rejects.toThrow('outdated')
   })
 
+  it('returns at the first sweep after a cancel, without a new quarantine', async () => {
+    const w = await exceeded()
+    await cancel(w)
+    await w.sweep(1)
+    expect((await w.waiting()).map(({ id }) => id)).toEqual([w.plan.id])
+  })
+
   it('is reported again after a cancel only when its set changes', async () => {
     const w = await exceeded()
     const reports = async () => {

@@ -311,7 +311,7 @@ eachStore('a plan', (open) => {
     expect(await refusal(dropPlan(w.engine.context, bea, id, 'again'))).toMatch(/^plan_not_waiting: .*cancelled any more/)
   })
 
-  it('that is pending can be cancelled, cannot then be approved, and returns only after a new quarantine', async () => {
+  it('that is pending can be cancelled, cannot then be approved, and returns at the next sweep', async () => {
     const w = await world()
     await ripe(w, 5)
     const [plan] = await listPlans(w.engine.context, bea, { limit: 10 })
@@ -324,8 +324,6 @@ eachStore('a plan', (open) => {
       )
     expect(await waits()).toEqual([])
     await w.sweep(30)
-    expect(await waits()).toEqual([])
-    await w.sweep(700)
     expect((await listPlans(w.engine.context, bea, { limit: 10 }))[0]).toMatchObject({ id, state: 'waiting' })
   })
 

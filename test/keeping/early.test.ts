@@ -31,7 +31,9 @@ it.each(Object.keys(signs))('%s postpones the backstop within minutes, and lifti
   const lift = await signs[sign](e, box)
   await e.pass(3)
   expect(await hoursLeft(e, box)).toBe(24)
-  expect(await answer(e, box.lease.id, 'then')).toContainEqual(expect.stringContaining('unless a running coordinator postpones it'))
+  expect(await answer(e, box.lease.id, 'then')).toContainEqual(
+    expect.stringContaining('Without a running coordinator, it would be destroyed'),
+  )
   await extendLease(e.engine.context, root, box.lease.id, 3600)
   expect(await hoursLeft(e, box)).toBe(24)
   await lift()
@@ -143,11 +145,12 @@ withAws('on aws', () => {
 it('a retention on GCP says when the backstop stops the machine', async () => {
   const e = await gcp()
   const { lease } = await e.box(short)
-  const stops = expect.stringContaining(`stops it at ${new Date(Date.parse(lease.createdAt) + 900_000).toISOString()}`)
+  const stopsAt = new Date(Date.parse(lease.createdAt) + 900_000).toISOString()
+  const stops = expect.stringContaining(`stops it at ${stopsAt}`)
   expect(await postponeForRetention(e.engine.context, await retain(e, lease))).toEqual(stops)
-  expect(await answer(e, lease.id, 'then')).toContainEqual(stops)
+  expect(await answer(e, lease.id)).toEqual([expect.stringContaining(`stopped, keeping its files, at ${stopsAt}`)])
   for (const instance of e.world.gcp.instances.values()) instance.lastStartTimestamp = '2040-01-01T00:00:00Z'
-  expect(await answer(e, lease.id, 'then')).toContainEqual(expect.stringContaining('stops it at 2040-01-01T00:1'))
+  expect(await answer(e, lease.id)).toContainEqual(expect.stringContaining('its files, at 2040-01-01T00:1'))
 })
 
 it('says that a label has no effect', async () => {

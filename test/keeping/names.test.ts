@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { addHold, listHolds, removeHold } from '../../src/engine/admin/index.ts'
-import { listMachines } from '../../src/engine/cost/index.ts'
+import { listMachines } from '../../src/engine/explain/machines.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { resolveKeyOrEnded } from '../../src/engine/explain/resolve.ts'
 import { createLease, releaseLease, resolveForStop } from '../../src/engine/leases/index.ts'
@@ -150,12 +150,15 @@ it('lists an orphan with its backstop, unless that is postponed', async () => {
   const [{ name, endedBy }] = await e.machines()
   expect(endedBy).toMatch(/^its backstop at /)
   await e.hold(name, ana)
-  expect(await e.machines()).toMatchObject([{ endedBy: expect.stringContaining('lifting its hold') }])
+  expect(await e.machines()).toMatchObject([{ endedBy: expect.stringContaining('blocked by: hold') }])
 })
 
 it('lists the hold of a retained box, and of no other', async () => {
   const e = await world()
-  const hold = await holdLease(e, await retain(e, await e.named('dev', ana)))
+  await holdLease(e, await retain(e, await e.named('dev', ana)))
   await e.named('exp', ana)
-  expect((await e.machines()).map(({ endedBy }) => endedBy)).toEqual([`"leasehold stop" (blocked by hold ${hold.id})`, 'release or expiry'])
+  expect((await e.machines()).map(({ endedBy }) => endedBy)).toEqual([
+    '"leasehold stop" (blocked by: hold)',
+    expect.stringMatching(/^expiry at /),
+  ])
 })

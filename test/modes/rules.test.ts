@@ -22,7 +22,7 @@ withEachEngine('both modes', () =>
       const busy = await begin('--reuse dev --slug named')
       expect(await cli('stop --reuse dev')).toMatchObject({ status: 2, err: expect.stringContaining('still using') })
       await busy.end()
-      if (mode === 'coordinator') await ok('explain dev')
+      await ok('explain dev')
       const before = await json('status dev')
       for (const line of ['run --reuse dev --keep -- true', 'stop --reuse dev']) expect((await cli(line, 'b')).status).toBe(2)
       expect((await cli('stop dev')).status).toBe(4)

@@ -19,7 +19,7 @@ const quick = [
   'test/house/{docs,rooms}.test.ts',
   'test/keeping/{backstop,cases,early,names}.test.ts',
   'test/simulation/cases/{a-stale-view,b-ownership,d-leak,e-proof,orphans}.test.ts',
-  'test/simulation/engine/worlds.test.ts',
+  'test/simulation/engine/{worlds,forecasts}.test.ts',
   'test/prune/{render,loop/following,sweep/rollout}.test.ts',
 ]
 
@@ -52,10 +52,11 @@ const partlyRelease = [
   'test/prune/apply/{advice,pairs}.test.ts',
   'test/leasing/endings.test.ts',
   'test/modes/rules.test.ts',
+  'test/simulation/prune.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',
   'test/providers/{cloud/user-data,docker/image,gcp/fidelity}.test.ts',
-  'test/simulation/engine/worlds.test.ts',
+  'test/simulation/engine/{worlds,forecasts}.test.ts',
 ]
 
 /** `eachStore` suites whose SQL or locking differs between the databases. */

@@ -4,7 +4,7 @@ import type { ReceiptRemovalView, ReceiptView } from '../../src/model/wire/audit
 import type { EventView, ExplanationNodeView, ExplanationView, HoldView } from '../../src/model/wire/index.ts'
 import { AddHold, Discard, LiftHold } from './action.tsx'
 import { at, useData, withQuery, type Loaded } from './api.ts'
-import { readable, sentence, withoutCommands } from './format.ts'
+import { readable, sentence } from './format.ts'
 import { link } from './route.ts'
 import { Badge, Card, Command, Empty, Fields, Load, Notice, Table, Time } from './ui.tsx'
 
@@ -24,35 +24,31 @@ const Facts = ({ nodes }: { nodes: ExplanationNodeView[] }): JSX.Element => (
   </ul>
 )
 
-const Explanation = ({ explanation: { tree, heldBack } }: { explanation: ExplanationView }): JSX.Element => {
-  const {
-    result = [],
-    then: later = [],
-    next = [],
-    evidence = [],
-  } = Object.groupBy(tree.children, ({ source }) =>
-    source === 'result' || source === 'then' || source === 'next' || source === 'event' ? source : 'evidence',
-  )
+const answerSources = new Set(['result', 'then', 'next', 'event'])
+
+const Explanation = ({ explanation: { tree, heldBack, forecast } }: { explanation: ExplanationView }): JSX.Element => {
+  const evidence = tree.children.filter(({ source }) => !answerSources.has(source))
+  const plan = forecast?.ends.flatMap(({ blockedBy }) => blockedBy).find(({ kind }) => kind === 'approval')?.id
   return (
     <>
       <div class="body">
         <p class="verdict">{sentence(tree.fact)}</p>
-        {[...result, ...later].map(({ fact }) => (
-          <p>{sentence(fact)}</p>
+        {forecast?.summary.map((text) => (
+          <p>{sentence(text)}</p>
         ))}
         {heldBack.map(({ what, until }) => (
           <Notice tone="busy">
             <span>
-              Blocks deletion: {readable(withoutCommands(what))}
+              Blocks deletion: {readable(what)}
               {until && ', which ends '}
               {until && <Time at={until} />}
             </span>
-            {what.match(/\bpl_[0-9a-f]+/)?.map((plan) => (
-              <a href={link('plans', plan)}>Open the plan</a>
-            ))}
           </Notice>
         ))}
-        {next.map(({ fact }) => (/^(?:\w+=\w+ )?leasehold /.test(fact) ? <Command line={fact} /> : <p>{sentence(fact)}</p>))}
+        {plan && <a href={link('plans', plan)}>Open the plan</a>}
+        {forecast?.next.map(({ command, text }) =>
+          command === null ? <p>{sentence(text)}</p> : <Command line={`${command}  # ${text}`} />,
+        )}
       </div>
       <details>
         <summary>Evidence</summary>

@@ -3,12 +3,14 @@ import { Type } from 'typebox'
 import { readLimitGaps } from '../../engine/admin/access/limit-gaps.ts'
 import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
 import { copyWarnings } from '../../engine/admin/blocks/installation.ts'
-import { listMachines, ownerWarnings, readCosts, readUsage } from '../../engine/cost/index.ts'
+import { ownerWarnings, readCosts, readUsage } from '../../engine/cost/index.ts'
+import { listMachines } from '../../engine/explain/machines.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { warningOf } from '../../model/lease/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byName } from '../schemas/admin.ts'
 import { machineKind, money, price, running, sums, total } from '../schemas/cost.ts'
+import { Forecast } from '../schemas/forecast.ts'
 import {
   answer,
   closed,
@@ -50,6 +52,7 @@ export const machine = closed({
     }),
   ),
   endedBy: Type.Optional(text()),
+  forecast: may(described(ref(Forecast), 'From the records alone, whereas `explain` also reads the provider.')),
   project: text(),
   owner: textOrNull(),
   ownerName: ownerName(),

@@ -5,7 +5,7 @@ import { explainKey } from '../../engine/explain/index.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { answers, untilGone, type Api, type Wiring } from '../app.ts'
 import { answer, defaultLimit, nothing, ref, withoutNulls } from '../schemas/kinds.ts'
-import { Explanation, explainKey as keyPath, Sweep, sweepBody, sweepId, sweepQuery } from '../schemas/sweeps.ts'
+import { Explanation, explainKey as keyPath, explainQuery, Sweep, sweepBody, sweepId, sweepQuery } from '../schemas/sweeps.ts'
 
 const tags = ['sweeps']
 export const sweepWaitMs = 55_000
@@ -84,10 +84,12 @@ export const sweepRoutes = (app: Api, { context, closing }: Wiring): void => {
         description: 'For operators, a resource that is not in the database is looked up live by listing its location. Nothing is written.',
         tags,
         params: keyPath,
-        querystring: nothing,
+        querystring: explainQuery,
         response: answers({ 200: answer('The explanation.', { explanation: ref(Explanation) }) }),
       },
     },
-    async (request, reply) => ({ explanation: await explainKey(context, request.actor, request.params.key, untilGone(reply, closing)) }),
+    async (request, reply) => ({
+      explanation: await explainKey(context, request.actor, request.params.key, untilGone(reply, closing), request.query),
+    }),
   )
 }

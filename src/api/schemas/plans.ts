@@ -26,6 +26,10 @@ export const PlannedRemoval = component(
     kind: text(),
     rule: text({ description: 'The reason code of the verdict.' }),
     fingerprint: text(),
+    members: may(
+      Type.Array(Type.Object({ kind: text(), nativeID: text(), state: text() }), { description: '`states` as values, the leader first.' }),
+    ),
+    restarted: may(Type.Literal(true, { description: 'Its machine was started after it was seen stopped.' })),
     states: may(
       text({
         description:

@@ -1,7 +1,8 @@
 /** What prune would do, does and did. */
 import { Type } from 'typebox'
 import { pruneRules, pruneStates } from '../../model/prune/sweep/unit.ts'
-import { answer, closed, flag, oneOf, orNull, text, textOrNull, time, timeOrNull } from './kinds.ts'
+import { Forecast } from './forecast.ts'
+import { answer, closed, flag, may, oneOf, orNull, ref, text, textOrNull, time, timeOrNull } from './kinds.ts'
 
 const texts = (description: string) => Type.Array(text(), { description })
 
@@ -13,6 +14,7 @@ const item = Type.Object({
   stage: oneOf(['spared', 'reported', 'quarantine', 'waiting', ...pruneStates]),
   why: text(),
   nextAt: timeOrNull(),
+  forecast: may(ref(Forecast)),
   objects: Type.Array(
     Type.Object({ kind: oneOf(['service', 'network', 'config', 'secret', 'record']), name: text(), id: text(), gone: flag() }),
   ),

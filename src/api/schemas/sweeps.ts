@@ -2,8 +2,10 @@
 import { Type, type Static } from 'typebox'
 import { findingCodes, type FindingCode } from '../../model/codes.ts'
 import type { ExplanationNodeView } from '../../model/wire/index.ts'
+import { Forecast } from './forecast.ts'
 import {
   closed,
+  flag,
   component,
   described,
   flagOrNull,
@@ -38,6 +40,7 @@ export const sweepBody = closed({
 })
 export const sweepQuery = closed({ backend, project: project('Filter by project.'), limit: limit() })
 export const sweepId = closed({ id: text({ minLength: 1, description: 'The id of a sweep.' }) })
+export const explainQuery = closed({ recordsOnly: may(flag({ description: 'Call no provider, which may miss a keep label.' })) })
 export const explainKey = closed({
   key: text({
     minLength: 1,
@@ -183,6 +186,7 @@ export const Explanation = component(
     verdict: text(),
     reason: textOrNull({ description: "The reason code of a sweep's verdict." }),
     at: time({ description: "When this explanation was generated, by the database's clock." }),
+    forecast: may(described(ref(Forecast), 'Missing for subjects that are never deleted, such as a sweep.')),
     tree: Node,
     heldBack: Type.Array(ref(HeldBack)),
     change: text({ description: 'What would change this verdict.' }),
@@ -190,4 +194,4 @@ export const Explanation = component(
   'The explanation of a verdict or state.',
 )
 
-export const sweepComponents = [SweepCell, HeldBack, SweepOrphan, Sweep, Explanation]
+export const sweepComponents = [SweepCell, HeldBack, SweepOrphan, Sweep, Forecast, Explanation]

@@ -138,8 +138,7 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
       const removal = handle.release({ box: 'delete', ifInUse: 'release', wait: 'verified', signal: interrupts.abortOnNext() })
       const { lease: latest, code } = await cli.waiting(flags, 'Deleting the box', removal)
       const why = latest.cleanup.error ?? latest.cleanup.heldBy ?? `its state is ${latest.cleanup.state}`
-      if (code !== 'deleted')
-        throw new Error(`the deletion is not verified: ${why}. See ${whyCommand(lease.id, handle.collector === 'cleanup')}`)
+      if (code !== 'deleted') throw new Error(`the deletion is not verified: ${why}. See ${whyCommand(lease.id)}`)
       return 'the deletion is verified'
     })
     if (deleted) await run('verify', () => listedUntil(session, lease, interrupts.abortOnNext(), (ids) => ids.length === 0))

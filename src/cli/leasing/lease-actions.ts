@@ -16,6 +16,7 @@ import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
 import { describeLease, isHistory, isLeftToOther, leaseColumns, named, reuseColumn } from '../output/lease-text.ts'
+import { readForecast } from './explanation.ts'
 import { checkAccess, getLease } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
@@ -173,6 +174,7 @@ export const showLease = async (cli: Cli, flags: Parameters<Cli['session']>[0], 
   const known = await getLease(session.client, identifier, keeper.store)
   // A pod can be evicted while its lease is idle, and only a read shows that.
   const lease = known.state === 'active' && known.provider === 'kubernetes' ? await checkAccess(session.client, known) : known
-  cli.show(flags, lease, () => describeLease(cli, lease))
+  const forecast = isHistory(lease) ? undefined : await readForecast(session, lease.id)
+  cli.show(flags, { ...lease, forecast }, () => describeLease(cli, lease, session.direct && 'direct', forecast))
   await settleAll(keeper, [lease])
 }

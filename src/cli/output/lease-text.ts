@@ -6,10 +6,10 @@ import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { isTreeName } from '../../model/lease/tree-name.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
+import type { ForecastView, LeaseView } from '../../model/wire/index.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Column } from './table.ts'
-import { labelsText, relative, stateStyle } from './text.ts'
+import { labelled, labelsText, readableTimes, relative, stateStyle } from './text.ts'
 
 export { hasEnded }
 
@@ -117,7 +117,7 @@ export const personText = ({ id, cleanup: { state, retryAt, removalID } }: Lease
   return `Retries will fail until you fix that at the provider; then run "leasehold stop ${id}"`
 }
 
-export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): string => {
+export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct', forecast?: ForecastView): string => {
   const now = cli.io.now()
   const { cleanup } = lease
   // An expired lease stays active until the first delete call is made.
@@ -164,14 +164,18 @@ export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): stri
     ['not deleted yet', cleanup.remaining?.join(', ') ?? null],
     ['warning', backstopWarning(lease)],
     ['gone', time(cleanup.goneAt, now)],
+    ...labelled(
+      'forecast',
+      (forecast?.summary ?? []).map((text) => readableTimes(text, now)),
+    ),
   ])
 }
 
 /** How the next command names this lease. */
 export const named = (flags: Flags, lease: LeaseView): string => (flags['direct'] ? `${lease.slug} --direct` : lease.slug)
 
-/** The command that says why resources are left. `explain` needs a coordinator. */
-export const whyCommand = (id: string, direct: boolean): string => `"leasehold ${direct ? 'receipt' : 'explain'} ${id}"`
+/** The command that says why resources are left. */
+export const whyCommand = (id: string): string => `"leasehold explain ${id}"`
 
 /** Only a sign at the provider sets `needsPerson` on a blocked removal. */
 export const blockedText = (lease: LeaseView, direct: boolean): string =>
@@ -179,11 +183,11 @@ export const blockedText = (lease: LeaseView, direct: boolean): string =>
 
 const keptText = (lease: LeaseView, direct: boolean): string =>
   `lease ${lease.id} is ${lease.state}, but some of its resources are kept (${lease.cleanup.heldBy}).${remainingText(lease)} ` +
-  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes them; see ${whyCommand(lease.id, direct)}. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
+  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes them; see ${whyCommand(lease.id)}. To override a label or flag: leasehold discard ${lease.id} --reason TEXT`
 
 const heldText = ({ id, state, cleanup }: LeaseView, direct: boolean): string =>
   `lease ${id} is ${state}, but deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}. ` +
-  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see ${whyCommand(id, direct)}`
+  `Once that is lifted, ${direct ? '"leasehold cleanup"' : 'the coordinator'} deletes it; see ${whyCommand(id)}`
 
 /** Without a coordinator, nothing retries once the command has ended. */
 export const directRetry = (lease: LeaseView): string =>

@@ -23,6 +23,7 @@ const itemLines = ({ release, application, rule, stage, why, objects, volumes, n
 export const explainedText = (item: PruneItemView): string =>
   lines([
     ...itemLines(item),
+    ...(item.forecast ? [`  ${item.forecast.summary.join(' ')}`] : []),
     ...item.proof.map((one) => `  because ${one}`),
     ...(['quarantine', 'waiting', 'begun', 'scaled'].includes(item.stage)
       ? ['To protect it from deletion:', `leasehold hold add ${item.target} --reason TEXT`]

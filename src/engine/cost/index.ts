@@ -12,8 +12,6 @@ import { listedProject, requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { requireKnown, unknownOwner } from '../reports/validate-filters.ts'
 
-export { listMachines } from './machines.ts'
-
 const countOf = (sums: readonly HourlySum[]): number => sums.reduce((all, { count }) => all + count, 0)
 
 const totalOf = (sums: readonly (HourlySum & { hosted?: number })[]): CostTotal => ({

@@ -70,7 +70,7 @@ const blank = { leaseID: null, slug: null, provider: null, cloudID: null, guard:
 const isUnchanged = (before: Claim | undefined, read: ClaimRead): boolean =>
   read.kind === 'claim' ? before !== undefined && sameClaim(before, read.claim) : before === undefined
 
-const removalOf = ({ lease, instance, attempt, removals }: LeaseRecord): CleanupFacts['removal'] => {
+export const removalOf = ({ lease, instance, attempt, removals }: LeaseRecord): CleanupFacts['removal'] => {
   const own = removals.find((row) => row.attempt_id === attempt.id)
   if (own?.cause === 'expired') return own.accepted_at !== null || progressOf(own).length > 0 ? 'begun' : 'expiring'
   if (instance.state === 'terminating' || instance.state === 'terminated') return removals.length > 0 ? 'ordered' : 'closed'

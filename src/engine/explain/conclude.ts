@@ -1,6 +1,9 @@
 /** Explains an instance, its lease or one of its attempts from their stored state, without a sweep's verdict. */
+import { iso } from '../../lib/iso-time.ts'
 import { stuckAt } from '../../model/sweep/evidence.ts'
-import { outlooks, stamp, step, whileBlocked, type Outlook } from '../../model/explain/outlook.ts'
+import { withBlocks, withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
+import { advice, step, stopStep } from '../../model/explain/next-step.ts'
+import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { abandonedByForkText } from '../../model/installation/stop.ts'
@@ -23,7 +26,7 @@ export const concludeForked = (leftTo: string): Conclusion => ({
   text: verdictReasons['foreign.former-installation'].text,
   heldBack: [{ what: `database fork: the resource belongs to installation ${leftTo} and may be in use there`, until: null }],
   change: `nothing here: the coordinator of installation ${leftTo} manages the resource; check there before deleting it manually`,
-  outlook: { ...outlooks.foreign, next: [`Manage the resource through the coordinator of installation ${leftTo}.`] },
+  outlook: { ...outlooks.foreign, next: [advice(`Manage the resource through the coordinator of installation ${leftTo}.`)] },
 })
 
 /** The original has no record of a box that the copy created before it was forked. */
@@ -32,31 +35,42 @@ export const concludeAbandoned = (leftTo: string): Conclusion => ({
   text: `The box is tagged for installation ${leftTo}, but was created by this copy of its database.`,
   heldBack: [{ what: 'database fork: neither installation manages the box', until: null }],
   change: `nothing here: ${abandonedByForkText}`,
-  outlook: { ...outlooks.foreign, next: [`Unless installation ${leftTo} lists the box, delete it at the provider.`] },
+  outlook: { ...outlooks.foreign, next: [advice(`Unless installation ${leftTo} lists the box, delete it at the provider.`)] },
 })
 
 const canExtend = (lease: LeaseRow, provider: Scene['provider']): boolean =>
   lease.ttl_seconds < capSeconds && (provider?.rearm !== undefined || provider?.backstop === 'none')
 
+const expiryOf = (lease: LeaseRow): Cause => ({
+  condition: 'not-renewed',
+  dueAt: lease.expires_at,
+  latest: lease.expires_at,
+  renewableUntil: Math.max(lease.expires_at, endOfLife(lease)),
+})
+
+export const liveOutlook = (lease: LeaseRow, provider: Scene['provider']): Outlook => {
+  const renewable = lease.expires_at < endOfLife(lease)
+  return {
+    causes: [expiryOf(lease)],
+    next: [
+      renewable ? step(`heartbeat ${lease.id}`, 'renew the lease') : step(`hold add ${lease.id} --reason TEXT`, 'block the deletion'),
+      ...(!renewable && canExtend(lease, provider) ? [step(`extend ${lease.id} --by 1h`, 'or extend the TTL')] : []),
+      stopStep(lease.id, 'delete the box now'),
+      ...(lease.keep === 1 ? [step(`stop ${lease.id} --retain`, 'keep the box indefinitely; --keep does not prevent expiry')] : []),
+    ],
+  }
+}
+
 const concludeLive = (lease: LeaseRow, provider: Scene['provider']): Pick<Conclusion, 'heldBack' | 'change' | 'outlook'> => {
   const end = endOfLife(lease)
   const heldBack = [{ what: `active lease ${lease.id} of ${lease.owner_name ?? lease.owner}`, until: lease.expires_at }]
   const renewable = lease.expires_at < end
-  const outlook: Outlook = {
-    result: `Will be deleted when the lease expires at ${stamp(lease.expires_at)}. ${renewable ? `Heartbeats can postpone this until ${stamp(end)}` : 'This is its TTL, which heartbeats cannot extend'}.`,
-    next: [
-      renewable ? step(`heartbeat ${lease.id}`, 'renew the lease') : step(`hold add ${lease.id} --reason TEXT`, 'block the deletion'),
-      ...(!renewable && canExtend(lease, provider) ? [step(`extend ${lease.id} --by 1h`, 'or extend the TTL')] : []),
-      step(`stop ${lease.id}`, 'delete the box now'),
-      ...(lease.keep === 1 ? [step(`stop ${lease.id} --retain`, 'keep the box indefinitely; --keep does not prevent expiry')] : []),
-    ],
-    at: lease.expires_at,
-  }
-  if (!renewable) return { heldBack, outlook, change: `releasing the lease, or its TTL at ${stamp(end)}, which heartbeats cannot extend` }
+  const outlook = liveOutlook(lease, provider)
+  if (!renewable) return { heldBack, outlook, change: `releasing the lease, or its TTL at ${iso(end)}, which heartbeats cannot extend` }
   return {
     heldBack,
     outlook,
-    change: `releasing the lease, a heartbeat before ${stamp(lease.expires_at)}, or expiry at that time; the TTL ends at ${stamp(end)}`,
+    change: `releasing the lease, a heartbeat before ${iso(lease.expires_at)}, or expiry at that time; the TTL ends at ${iso(end)}`,
   }
 }
 
@@ -64,20 +78,16 @@ const retained = (lease: LeaseRow): Conclusion => ({
   verdict: 'held',
   reason: 'held.retained',
   text: `The lease was ${lease.keep === 1 ? 'created with --keep and later ' : ''}released, and its box was retained.`,
-  heldBack: [
-    {
-      what: `retention by lease ${lease.id}, which has no time limit; no reminder is sent`,
-      until: lease.retain_until,
-    },
-  ],
+  heldBack: [{ what: `retention by lease ${lease.id}, which has no time limit`, until: null }],
   change: `deleting the box: leasehold stop ${lease.id}`,
   outlook: {
-    result: 'Will not be deleted automatically. The box is retained until you stop it.',
-    next: [step(`stop ${lease.id}`, 'delete the box')],
+    standing: 'retained',
+    notes: lease.retain_until === null ? [] : [`A reminder is due at ${iso(lease.retain_until)}, which deletes nothing.`],
+    next: [stopStep(lease.id, 'delete the box')],
   },
 })
 
-const concludeActive = ({ owner, provider }: Scene): Conclusion => {
+const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion => {
   const { lease, instance } = owner
   if (lease !== null && lease.state === 'released' && lease.release_deletes === 0) return retained(lease)
   const tracked = { verdict: 'tracked', reason: 'tracked.bound', text: 'The box is in active use.' }
@@ -88,7 +98,7 @@ const concludeActive = ({ owner, provider }: Scene): Conclusion => {
       heldBack: [],
       change: 'verification of the wipe, or deletion of the box',
       outlook: {
-        result: 'Will return to its fleet if the wipe is verified, and be deleted otherwise.',
+        causes: [{ condition: 'wipe-fails', dueAt: now }],
         next: [step(`explain ${instance.project}/${instance.fleet}`, 'check the fleet')],
       },
     }
@@ -99,7 +109,7 @@ const concludeActive = ({ owner, provider }: Scene): Conclusion => {
       heldBack: [],
       change: `a lease on the box, or a change to its fleet: leasehold explain ${instance.project}/${instance.fleet}`,
       outlook: {
-        result: 'Will be deleted only when its fleet replaces it, shrinks or is deleted.',
+        ...(fleetCause ? { causes: [fleetCause] } : { standing: 'in-pool' }),
         next: [step(`explain ${instance.project}/${instance.fleet}`, 'check the fleet')],
       },
     }
@@ -110,7 +120,7 @@ const concludeActive = ({ owner, provider }: Scene): Conclusion => {
       heldBack: [],
       change: 'its release',
       outlook: {
-        result: 'Will be released on request, or once it is idle if automatic release is on.',
+        causes: [{ condition: 'host-idle', dueAt: now }],
         next: [step('admin hosts list', 'see when it will be released')],
       },
     }
@@ -119,7 +129,7 @@ const concludeActive = ({ owner, provider }: Scene): Conclusion => {
       ...tracked,
       heldBack: [],
       change: 'the end of its use',
-      outlook: { result: 'Will not be deleted while it is in use.', next: [] },
+      outlook: { standing: 'in-use', next: [] },
     }
   const kept = lease.keep === 1 ? ' Its lease was created with --keep.' : ''
   if (isLive(lease.state)) return { ...tracked, text: `${tracked.text}${kept}`, ...concludeLive(lease, provider) }
@@ -128,65 +138,64 @@ const concludeActive = ({ owner, provider }: Scene): Conclusion => {
     heldBack: [],
     change: `the deletion that follows the end of lease ${lease.id}`,
     outlook: {
-      result: 'Will be deleted shortly: its lease has ended.',
-      at: owner.readAt,
+      causes: [{ condition: 'under-way', dueAt: now }],
       next: [step(`status ${lease.id} --wait`, 'wait for the deletion')],
     },
   }
 }
 
 /** A check or a complete sweep has missed the machine, and a second check decides. */
-const withAbsence = ({ owner: { instance, lease, findings } }: Scene, active: Conclusion): Conclusion => {
+const withAbsence = ({ owner: { instance, lease, findings }, now }: Scene, active: Conclusion): Conclusion => {
   const since = instance?.not_found_since ?? findings.find((row) => row.code === 'not-seen')?.first_seen_at
   if (since === undefined) return active
-  const then = lease === null ? 'its' : 'the lease fails and its'
   return {
     ...active,
-    text: `The provider did not show the machine at ${stamp(since)}. It was probably deleted outside Leasehold.`,
+    text: `The provider did not show the machine at ${iso(since)}. It was probably deleted outside Leasehold.`,
     outlook: {
-      result: `Probably gone already. Once another check confirms that, ${then} remaining resources are cleaned up.`,
+      ...active.outlook,
+      causes: [{ condition: 'machine-missing', dueAt: now }, ...(active.outlook?.causes ?? [])],
       next: [step('sweep', 'check again now'), ...(lease ? [step(`stop ${lease.id}`, 'or end the lease now')] : [])],
     },
   }
 }
 
+/** Until its box is ready, a failed boot deletes it too. */
+const whileCreating = ({ owner: { lease }, now }: Scene): Cause[] => [
+  { condition: 'create-fails', dueAt: now },
+  ...(lease && isLive(lease.state) ? [expiryOf(lease)] : []),
+]
+
 /** Adds what would block or fail the deletion of a box that is in use, and its backstop. */
 const withObstacles = (scene: Scene, active: Conclusion): Conclusion => {
-  const { owner, now } = scene
+  const { owner } = scene
   const attempt = boundAttemptOf(owner)
   const blocks = blocksOfAttempt(scene, attempt)
-  let { outlook } = active
+  let outlook = withBlocks(active.outlook ?? { next: [] }, blocks)
+  if (owner.instance?.state === 'provisioning') outlook = { ...outlook, causes: whileCreating(scene) }
   const known = scene.problems.length > 0 ? scene.problems : scene.otherFailure ? [scene.otherFailure] : []
-  const problems = outlook?.at === undefined ? [] : known
-  if (outlook && problems[0]?.lift)
+  const problems = outlook.causes ? known : []
+  if (problems[0]?.lift)
     outlook = {
-      ...outlook,
-      result: `${outlook.result} If the account problem below persists, the deletion will fail and be retried.`,
+      ...withNotes(outlook, 'If the account problem below persists, the deletion will fail and be retried.'),
+      causes: (outlook.causes ?? []).map((cause) => ({ ...cause, latest: null })),
       next: [problems[0].lift, ...outlook.next],
-      mayFail: true,
     }
-  if (outlook && blocks.length > 0) {
-    const blocked = whileBlocked(blocks, outlook, now)
-    const expiry =
-      owner.lease && isLive(owner.lease.state) && !blocked.result.includes(stamp(owner.lease.expires_at)) ? owner.lease.expires_at : null
-    outlook =
-      expiry === null ? blocked : { ...blocked, result: `${blocked.result} This assumes that the lease expires at ${stamp(expiry)}.` }
-  }
   const concluded = { ...active, outlook, heldBack: [...blocks, ...problems, ...active.heldBack] }
-  if (owner.lease === null || owner.instance?.wiping_since != null) return concluded
-  return withBackstopOf(scene, concluded, { attempt, isPostponed: blocks.length > 0 || active.reason === 'held.retained' })
+  const isIdle = owner.lease === null && owner.instance?.fleet != null
+  return withBackstopOf(scene, concluded, { attempt, isPostponed: isIdle || active.reason === 'held.retained' })
 }
 
 const newestOpen = (owner: Owner): AttemptRow | undefined => owner.attempts.filter((one) => one.outcome === 'open').at(-1)
 
 const stuckAtOf = (attempt: AttemptRow): number => stuckAt({ openedAt: attempt.opened_at, deadlineAt: attempt.deadline_at })
 
-const concludePending = (owner: Owner, now: number): Conclusion => {
+const concludePending = (scene: Scene): Conclusion => {
+  const { owner, now } = scene
   const open = newestOpen(owner)
   const until = open ? stuckAtOf(open) : null
   const stuck = until !== null && now >= until
   const waits = owner.instance === null ? null : waitsUntil(owner.instance)
-  const ends = owner.lease && isLive(owner.lease.state) ? `, or expiry of lease ${owner.lease.id} at ${stamp(owner.lease.expires_at)}` : ''
+  const ends = owner.lease && isLive(owner.lease.state) ? `, or expiry of lease ${owner.lease.id} at ${iso(owner.lease.expires_at)}` : ''
   return {
     verdict: 'inFlight',
     reason: stuck ? 'inFlight.stuck' : 'inFlight.pending',
@@ -198,7 +207,7 @@ const concludePending = (owner: Owner, now: number): Conclusion => {
     ],
     change: `${open ? `the end of attempt ${open.number}` : 'its first attempt'}${ends}`,
     outlook: {
-      result: 'No deletion is scheduled: the box is still being created.',
+      causes: whileCreating(scene),
       next: owner.lease
         ? [step(`status ${owner.lease.id} --wait`, 'wait until it is ready'), step(`stop ${owner.lease.id}`, 'cancel and delete it')]
         : [],
@@ -215,7 +224,7 @@ const concludeCompacted = (row: CompactedRow & { ownerName?: string }): Conclusi
   return {
     verdict: 'gone',
     reason: null,
-    text: `The ${what} ended at ${stamp(row.ended_at)}, and its deletion was verified. Its records were compacted at ${stamp(row.compacted_at)}; the ref, removals and audit records are kept.`,
+    text: `The ${what} ended at ${iso(row.ended_at)}, and its deletion was verified. Its records were compacted at ${iso(row.compacted_at)}; the ref, removals and audit records are kept.`,
     heldBack: [],
     change: final,
     outlook: deleted(row.ref, null),
@@ -238,11 +247,13 @@ export const concludeOwner = (scene: Scene): Conclusion => {
       text: 'The box record is missing, and no sweep has evaluated any remaining resources.',
       heldBack: [],
       change: 'a sweep: leasehold sweep, or leasehold sweep --dry-run',
-      outlook: outlooks.undecided,
+      outlook: undecided(scene),
     }
+  const withTimer = (conclusion: Conclusion): Conclusion =>
+    withBackstopOf(scene, conclusion, { attempt: owner.attempts.at(-1), isPostponed: false })
   switch (instance.state) {
     case 'pending':
-      return concludePending(owner, now)
+      return withTimer(concludePending(scene))
     case 'provisioning':
     case 'idle':
     case 'busy': {
@@ -251,7 +262,7 @@ export const concludeOwner = (scene: Scene): Conclusion => {
     }
     case 'terminating':
       if (open) return concludeRemoval(scene, open)
-      return {
+      return withTimer({
         verdict: 'inFlight',
         reason: 'inFlight.terminating',
         text: 'The box is no longer wanted. Leasehold is checking for resources that its create attempts may have left.',
@@ -260,10 +271,10 @@ export const concludeOwner = (scene: Scene): Conclusion => {
           .map((one) => ({ what: `attempt ${one.number} is ${one.outcome} and may have created a resource`, until: instance.due_at })),
         change: 'verification that no resource exists, or deletion of any that is found',
         outlook: {
-          result: 'Any resource that is found will be deleted.',
+          causes: [{ condition: 'if-found', dueAt: now }],
           next: [step(`events --follow --target ${instance.id}`, 'follow progress; no action is needed')],
         },
-      }
+      })
     case 'terminated':
       if (open) return concludeRemoval(scene, open)
       if (closed && owner.attempts.some((one) => one.outcome === 'abandoned')) return concludeRemoval(scene, closed)
@@ -301,7 +312,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         text: 'The create attempt is in progress.',
         heldBack: [{ what: 'a create attempt that may still produce a resource', until: now >= until ? null : until }],
         change: 'the outcome of the attempt: bound, absent or abandoned',
-        outlook: outlooks.undecided,
+        outlook: { causes: whileCreating(scene), next: [] },
       }
     }
     case 'absent':
@@ -311,7 +322,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         text: `The attempt has ended: ${absentText(attempt)}.`,
         heldBack: [],
         change: 'nothing: if a resource appears later, a sweep will evaluate it',
-        outlook: { result: 'Nothing to delete.', next: ['No action is needed.'] },
+        outlook: { standing: 'never-created', next: [advice('No action is needed.')] },
       }
     case 'abandoned':
       return {
@@ -320,7 +331,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         text: 'The attempt was abandoned and may have created a resource.',
         heldBack: [],
         change: 'a sweep that finds the resource',
-        outlook: outlooks.undecided,
+        outlook: { causes: [{ condition: 'if-found', dueAt: now }], next: [step('sweep', 'look for it now')] },
       }
   }
 }

@@ -1,14 +1,17 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
 import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
-import { approvalOutlook, outlooks, stamp, step, type Outlook } from '../../model/explain/outlook.ts'
+import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
+import { step } from '../../model/explain/next-step.ts'
+import { approvalOutlook, outlooks } from '../../model/explain/sweep-outlook.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
+import { iso } from '../../lib/iso-time.ts'
 import { findingCodes, needsManualReview, type FindingCode } from '../../model/codes.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { concludeRemoval, deleted } from './conclude-removal.ts'
-import { forecast } from './forecast.ts'
+import { comingSweeps } from './coming-sweeps.ts'
 import { blocksOfAttempt, loadScene, withBackstopOf, type Scene } from './scene.ts'
 import { explainStatus, providerOfTarget, statusesOf, subjectsOf } from './verdicts.ts'
 import { withMembers } from './member.ts'
@@ -136,7 +139,7 @@ const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion
         text: `Resolved: ${row.message}`,
         heldBack: [],
         change: 'a sweep that finds the same condition again',
-        outlook: { result: 'The finding is resolved and causes no deletion.', next: [] },
+        outlook: { standing: 'no-effect', next: [] },
       }
 }
 
@@ -144,16 +147,17 @@ const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion
 const withReview = (row: FindingRow, outlook: Outlook | undefined): Outlook | undefined => {
   if (row.state !== 'open') return outlook
   if (row.dismissed_at === null)
-    return outlook === outlooks.contradiction
+    return outlook?.next === outlooks.contradiction.next && row.code !== 'orphan'
       ? {
           ...outlook,
           next: [...outlook.next, step(`findings dismiss ${row.id} --reason TEXT`, 'or keep the resource and hide the finding')],
         }
       : outlook
-  const dismissal = `${row.reviewed_by} dismissed finding ${row.id} at ${stamp(row.dismissed_at)}: ${row.review_reason}`
-  return row.code === 'contradiction'
-    ? { result: `Will not be deleted automatically. ${dismissal}`, next: outlooks.foreign.next }
-    : { result: outlook ? `${outlook.result} ${dismissal}` : dismissal, next: outlook?.next ?? [] }
+  const dismissal = `${row.reviewed_by} dismissed finding ${row.id} at ${iso(row.dismissed_at)}: ${row.review_reason}`
+  return withNotes(
+    row.code === 'contradiction' ? { ...outlook, standing: 'reported-only', next: outlooks.foreign.next } : (outlook ?? { next: [] }),
+    dismissal,
+  )
 }
 
 const explanationOf = (
@@ -168,29 +172,25 @@ const explanationOf = (
 })
 
 /** With no next steps, the CLI shows what would change the verdict instead. */
-const outlookOf = (row: FindingRow): Outlook | undefined => {
+const outlookOf = (row: FindingRow, now: number): Outlook | undefined => {
   const { plan } = JSON.parse(row.evidence) as { plan?: unknown }
-  if (row.code === 'plan-waiting' && typeof plan === 'string') return approvalOutlook(plan)
+  if (row.code === 'plan-waiting' && typeof plan === 'string') return approvalOutlook(plan, now)
   if (row.code === 'contradiction') return outlooks.contradiction
-  if (row.code === 'not-seen')
-    return { result: 'No deletion is scheduled. The resource may already be gone.', next: [step('sweep', 'check again now')] }
+  if (row.code === 'not-seen') return { causes: [{ condition: 'machine-missing', dueAt: now }], next: [step('sweep', 'check again now')] }
   return needsManualReview.has(row.code as FindingCode)
-    ? { result: 'Needs manual review. This finding causes no deletion by itself.', next: [] }
+    ? { standing: 'no-effect', notes: ['It needs manual review.'], next: [] }
     : undefined
 }
 
 /** No sweep deletes an orphan whose ownership tags were changed. */
-const retaggedOutlook = ({ message }: FindingRow): Outlook => ({
-  result: `Will not be deleted automatically: ${message}.`,
-  next: outlooks.contradiction.next,
-})
+const retaggedOutlook = ({ message }: FindingRow): Outlook => withNotes(outlooks.contradiction, `Cause: ${message}.`)
 
-const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly Blocker[]): Explained => {
+const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly Blocker[], now: number): Explained => {
   const { verdict, change } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', change: 'resolving the finding' }
   const text = `${row.message} (${findingCodes[row.code as FindingCode] ?? row.code})`
   const tree = conclusionNode({ verdict, reason: null, text }, row.last_seen_at, [...evidenceNodes(row), absenceNode(row), ...rest])
   const limits = row.code === 'plan-waiting' ? [{ what: 'the per-sweep and daily deletion limits', until: null }] : []
-  return explanationOf(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row), verdict, reason: null })
+  return explanationOf(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row, now), verdict, reason: null })
 }
 
 /** A finding that a removal opened has that removal's outlook. */
@@ -225,8 +225,13 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     ...rest,
   ]
   const [status] = await statusesOf(session, context, await subjectsOf(session, [row]), now)
-  if (!status) return withRemoval(fromRow(row, around, stops), row, scene)
-  const explained = explainStatus(status, subjectText(row), now, scene ? { stops, ...(await forecast(session, scene, row, status)) } : {})
+  if (!status) return withRemoval(fromRow(row, around, stops, now), row, scene)
+  const explained = explainStatus(
+    status,
+    subjectText(row),
+    now,
+    scene ? { stops, ...(await comingSweeps(session, scene, row, status)) } : {},
+  )
   const { verdict } = status
   const verdictTree = withMembers(explained.tree, members, attempts)
   const removal = mine?.removals.find((one) => one.id === status.removal?.id)
@@ -243,7 +248,9 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const outlook = evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : explained.outlook
   const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && isOwn && members.some(({ kind }) => kind === scene.provider?.ownerKind)
-  const isPostponed = stops.length > 0 || (attempt?.backstop === 'moved' && verdict.kind === 'protected') || attempt?.power != null
+  const isKept =
+    attempt?.backstop === 'moved' && verdict.kind === 'protected' && !outlook?.blocks?.length && verdict.reason !== 'protected.hold'
+  const isPostponed = isKept || attempt?.power != null
   const orphan = verdict.kind === 'orphan' ? row.target_id : undefined
   return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed, seenAt: row.last_seen_at, orphan }) : answer
 }

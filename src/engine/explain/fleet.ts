@@ -1,14 +1,21 @@
 /** Explains a fleet's current size, and a lease whose box was returned to its fleet. */
-import { step } from '../../model/explain/outlook.ts'
+import { fleetCauses } from '../../model/explain/fleet-outlook.ts'
+import { forecastText } from '../../model/explain/forecast-text.ts'
+import { forecastOf, type Cause } from '../../model/explain/forecast.ts'
+import { step } from '../../model/explain/next-step.ts'
 import { decideFleet, isReady, earlyEnds } from '../../model/fleet/index.ts'
+import { findBackend } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
-import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.ts'
+import { endedMembers, fleetById, livingMembers, type FleetRow } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
+import type { EngineContext } from '../context.ts'
 import { readObstaclesOfBoxes, blockedBoxes } from '../fleet/blocked.ts'
 import { fleetFacts, memberFacts } from '../fleet/index.ts'
+import type { Owner } from './owner.ts'
 import { leaseNode } from './owner-tree.ts'
+import { once } from './shared-reads.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 
 const recentMs = 1_800_000
@@ -26,7 +33,7 @@ const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | unde
   ])
 }
 
-const summaryOf = (row: FleetRow, missing: number): { verdict: string; text: string; change: string } => {
+const summaryOf = (row: FleetRow, missing: number, surplus: number): { verdict: string; text: string; change: string } => {
   if (row.deleted_at !== null)
     return {
       verdict: 'ended',
@@ -48,19 +55,43 @@ const summaryOf = (row: FleetRow, missing: number): { verdict: string; text: str
   return {
     verdict: 'tracked',
     text:
-      missing === 0
-        ? 'The fleet is at its target size, counting pending boxes.'
-        : `The fleet is ${missing} below its target size and will create the missing boxes.`,
+      missing > 0
+        ? `The fleet is ${missing} below its target size and will create the missing boxes.`
+        : `The fleet is ${surplus > 0 ? `${surplus} above` : 'at'} its target size, counting pending boxes.`,
     change: `leasehold fleet scale ${row.name} SIZE, or leases that take its boxes`,
   }
 }
 
-export const explainFleet = async (session: Session, row: FleetRow, now: number): Promise<Explained> => {
-  const members = await livingMembers(session, row)
-  const ended = await endedMembers(session, row, now - recentMs)
-  const blocked = await blockedBoxes(session, members, await readObstaclesOfBoxes(session, now))
-  const all = [...members, ...ended].map((member) => memberFacts(member, blocked))
-  const summary = summaryOf(row, decideFleet(fleetFacts(row), all, now).create)
+const readFleet = (session: Session, context: EngineContext, row: FleetRow, now: number) =>
+  once(session, `fleet ${row.id}`, async () => {
+    const members = await livingMembers(session, row)
+    const ended = await endedMembers(session, row, now - recentMs)
+    const blocked = await blockedBoxes(session, members, await readObstaclesOfBoxes(session, now))
+    const all = [...members, ...ended].map((member) => memberFacts(member, blocked))
+    const backend = await findBackend(session, row.project, row.backend)
+    const rearms = context.providers.get(backend?.provider ?? '')?.rearm !== undefined
+    return { members, blocked, all, causes: fleetCauses(fleetFacts(row), all, rearms, now) }
+  })
+
+/** Undefined unless the box is idle in a fleet that will delete it. */
+export const fleetCauseOf = async (
+  session: Session,
+  context: EngineContext,
+  { instance }: Owner,
+  now: number,
+): Promise<Cause | undefined> => {
+  const row = instance?.state === 'idle' ? await fleetById(session, `${instance.project}/${instance.fleet}`) : undefined
+  return instance && row ? (await readFleet(session, context, row, now)).causes.get(instance.id) : undefined
+}
+
+export const explainFleet = async (session: Session, context: EngineContext, row: FleetRow, now: number): Promise<Explained> => {
+  const { members, blocked, all, causes } = await readFleet(session, context, row, now)
+  const surplus = [...causes.values()].filter(({ condition }) => condition === 'fleet-surplus').length
+  const summary = summaryOf(row, decideFleet(fleetFacts(row), all, now).create, surplus)
+  const notes = members.flatMap(({ id, name }) => {
+    const cause = blocked.has(id) ? undefined : causes.get(id)
+    return cause ? [`Box ${name}: ${forecastText(forecastOf({ causes: [cause], next: [] }), now).join(' ')}`] : []
+  })
   const leases = await rowsIn(
     session,
     'leases',
@@ -79,6 +110,7 @@ export const explainFleet = async (session: Session, row: FleetRow, now: number)
     reason: null,
     heldBack: [...new Set(blocked.values())].map((what) => ({ what, until: null })),
     change: summary.change,
+    outlook: notes.length > 0 ? { notes, next: [] } : undefined,
     tree: conclusionNode({ ...summary, reason: null }, now, [
       node(
         'instance',
@@ -109,7 +141,7 @@ export const explainReturned = (lease: LeaseRow): Explained => {
     heldBack: [],
     change: 'nothing: this state is final',
     outlook: {
-      result: 'The lease has ended. Its box was wiped for reuse instead of deleted.',
+      standing: 'returned',
       next: [step(`explain ${lease.project}/${lease.fleet ?? ''}`, 'check the fleet')],
     },
     tree: conclusionNode({ verdict: 'gone', reason: null, text }, lease.returned_at ?? lease.updated_at, [leaseNode(lease)]),

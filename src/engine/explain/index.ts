@@ -4,12 +4,16 @@
  * provider.
  */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
+import { forecastOf } from '../../model/explain/forecast.ts'
+import { forecastView } from '../../model/explain/forecast-text.ts'
+import { stepText } from '../../model/explain/next-step.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { LeaseholdError } from '../../model/errors.ts'
+import { identitiesOf } from '../../model/removal/record.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
-import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
+import type { ExplanationNodeView, ExplanationView, ForecastView } from '../../model/wire/index.ts'
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -26,7 +30,7 @@ import { explainProject, explainScope } from './project-scope.ts'
 import { ownerSeenNode } from './coverage.ts'
 import { explainBackend, explainEvent, explainHold, explainSweep } from './records.ts'
 import { blocksOfAttempt, boundAttemptOf, loadScene, type Scene } from './scene.ts'
-import { withSigns } from './signs.ts'
+import { withSigns, type GroupKey } from './signs.ts'
 import { conclusionNode, node, type Conclusion, type Explained } from './types.ts'
 
 const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
@@ -36,28 +40,29 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
   children: one.children.map(nodeView),
 })
 
-/**
- * The short answer travels in the tree, as the last children of its root: one node of source `result` with the next thing that will
- * happen, one `then` for each further sentence, and one `next` for each step.
- */
-const withOutlook = ({ tree, outlook }: Explained, now: number): ExplanationNode => {
-  if (outlook === undefined) return tree
-  const sentences = outlook.result.split(/(?<=\.) /).map((text, index) => node(index === 0 ? 'result' : 'then', now, text))
-  return { ...tree, children: [...tree.children, ...sentences, ...outlook.next.map((one) => node('next', now, one))] }
-}
+/** For clients that know no `forecast`: its first sentence as `result`, the others as `then`, and each step as `next`. */
+const answerNodes = ({ summary, next }: ForecastView, now: number): ExplanationNode[] => [
+  ...summary.map((text, index) => node(index === 0 ? 'result' : 'then', now, text)),
+  ...next.map((one) => node('next', now, stepText(one))),
+]
 
-const view = (key: string, explained: Explained, now: number): ExplanationView => ({
-  key,
-  type: explained.type,
-  subject: explained.subject,
-  project: explained.project,
-  verdict: explained.verdict,
-  reason: explained.reason,
-  at: iso(now),
-  tree: nodeView(withOutlook(explained, now)),
-  heldBack: explained.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
-  change: explained.change,
-})
+export const explanationView = (key: string, explained: Explained, now: number): ExplanationView => {
+  const { tree, outlook } = explained
+  const forecast = outlook && forecastView(forecastOf(outlook), now)
+  return {
+    key,
+    type: explained.type,
+    subject: explained.subject,
+    project: explained.project,
+    verdict: explained.verdict,
+    reason: explained.reason,
+    at: iso(now),
+    ...(forecast ? { forecast } : {}),
+    tree: nodeView({ ...tree, children: [...tree.children, ...(forecast ? answerNodes(forecast, now) : [])] }),
+    heldBack: explained.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
+    change: explained.change,
+  }
+}
 
 /**
  * The findings that decide the verdict on an inactive instance, by priority. A copy of a deleted resource is only mentioned here, and
@@ -77,7 +82,7 @@ const decisive = (owner: Owner) => {
 type OfOwner = Extract<Named, { kind: 'owner' }>
 
 const conclude = (named: OfOwner, scene: Scene): Conclusion => {
-  const { owner, mode } = scene
+  const { owner } = scene
   if (owner.leftTo !== null)
     return (owner.attempts.some((one) => isAbandonedByFork(one)) ? concludeAbandoned : concludeForked)(owner.leftTo)
   const removal = owner.removals.find((row) => row.id === named.removalId)
@@ -86,7 +91,7 @@ const conclude = (named: OfOwner, scene: Scene): Conclusion => {
   const ofAttempt = attempt && attempt.id !== owner.instance?.attempt_id ? concludeAttempt(scene, attempt) : null
   if (ofAttempt) return ofAttempt
   const concluded = concludeOwner(scene)
-  return concluded.verdict === 'gone' ? withUnswept(concluded, owner, mode, blocksOfAttempt(scene, boundAttemptOf(owner))) : concluded
+  return concluded.verdict === 'gone' ? withUnswept(concluded, scene, blocksOfAttempt(scene, boundAttemptOf(owner))) : concluded
 }
 
 const explainOwner = async (session: Session, context: EngineContext, named: OfOwner, now: number): Promise<Explained | undefined> => {
@@ -112,7 +117,7 @@ const explainOwner = async (session: Session, context: EngineContext, named: OfO
   }
 }
 
-const explainNamed = async (
+export const explainNamed = async (
   session: Session,
   context: EngineContext,
   actor: Actor,
@@ -133,7 +138,7 @@ const explainNamed = async (
     case 'backend':
       return explainBackend(session, context, named.row, now)
     case 'fleet':
-      return explainFleet(session, named.row, now)
+      return explainFleet(session, context, named.row, now)
     case 'returned':
       return explainReturned(named.lease)
     case 'project':
@@ -151,11 +156,45 @@ const notFound = (key: string, why: string): LeaseholdError =>
 const visible = (actor: Actor, explained: Pick<Explained, 'project'>): boolean =>
   explained.project === null ? actor.project === null : seesProject(actor, explained.project)
 
+export interface ExplainOptions {
+  /** Call no provider, which may miss a keep label and an unrecorded resource. */
+  recordsOnly?: boolean | undefined
+}
+
+/** The native id in `provider/location/native-id`, or a bare one. */
+const nativeIdIn = (key: string): string => /^[^/]+\/[^/]+\/(.+)$/.exec(key)?.[1] ?? key
+
+const groupKeyOf = (named: Named, key: string): GroupKey | null => {
+  if (named.kind === 'owner')
+    return { ref: named.ref, attemptId: named.attemptId ?? null, nativeId: named.type === 'resource' ? nativeIdIn(key) : null }
+  if (named.kind !== 'finding' || named.row.ref === null || !['orphan', 'protected'].includes(named.row.code)) return null
+  return { ref: named.row.ref, attemptId: named.row.attempt_id, nativeId: key === named.row.id ? null : nativeIdIn(key) }
+}
+
+/** The key of a resource that counts as gone, although no removal has verified that. It may have outlived its records. */
+const unverifiedKey = async ({ store }: EngineContext, named: Named, { type, verdict }: Explained, key: string): Promise<string | null> => {
+  if (type !== 'resource' || (verdict !== 'gone' && verdict !== 'ended')) return null
+  const [ref, full] = named.kind === 'owner' ? [named.ref, named.key] : named.kind === 'finding' ? [named.row.ref, key] : []
+  if (!ref || !full) return null
+  const now = await store.now()
+  const owner = await store.read((session) => loadOwner(session, ref, now))
+  const isVerified = owner?.removals.some(
+    (row) => row.state === 'gone' && identitiesOf(row).some((one) => one.nativeId === nativeIdIn(full)),
+  )
+  return isVerified ? null : full
+}
+
 /**
- * @param key any id, a slug, a ref, `provider/location/native-id`, `project/backend` or `project/fleet`, a project, a scope, or a native id that only one resource has
+ * @returns with the ref whose records decided the answer, if any
  * @throws LeaseholdError not_found, also for what belongs to another project
  */
-export const explainKey = async (context: EngineContext, actor: Actor, key: string, signal: AbortSignal): Promise<ExplanationView> => {
+export const explainSubject = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  signal: AbortSignal,
+  { recordsOnly }: ExplainOptions,
+): Promise<{ explained: Explained; ref: string | null; now: number }> => {
   requireFull(actor)
   const now = await context.store.now()
   const { named, explained } = await context.store.read(async (session) => {
@@ -164,23 +203,42 @@ export const explainKey = async (context: EngineContext, actor: Actor, key: stri
   })
   if (explained) {
     if (!visible(actor, explained)) throw notFound(key, '')
-    const kept = named.kind === 'finding' && named.row.code === 'protected' ? named.row.ref : null
-    const ref = named.kind === 'owner' ? named.ref : kept
-    return view(key, ref === null ? explained : await withSigns(context, explained, ref, signal), now)
+    const unverified = recordsOnly ? null : await unverifiedKey(context, named, explained, key)
+    const live = unverified === null ? null : await readLive(context, actor, unverified, signal)
+    if (live?.kind === 'judged') return { explained: live.explained, ref: null, now: await context.store.now() }
+    const group = groupKeyOf(named, key)
+    return {
+      explained: group && !recordsOnly ? await withSigns(context, explained, group, signal) : explained,
+      ref: group?.ref ?? null,
+      now,
+    }
   }
+  if (recordsOnly) throw notFound(key, '')
   const lookup = await readLive(context, actor, key, signal)
   if (lookup.kind === 'unknown') {
     const advice = 'to look up an unrecorded resource, use provider/location/native-id; for a Swarm release, use "leasehold swarm explain"'
-    const bare = /^(?![a-z]{2}_)[^/:]+$/.test(key) && isOperator(actor) ? advice : ''
+    const bare = /^(?![a-z]{2}_)[^/:]+$/.test(key) && isOperator(actor) && !context.direct ? advice : ''
     throw notFound(key, lookup.why === '' ? bare : lookup.why)
   }
-  if (lookup.kind === 'judged') return view(key, lookup.explained, await context.store.now())
+  if (lookup.kind === 'judged') return { explained: lookup.explained, ref: null, now: await context.store.now() }
   const owned: OfOwner = { kind: 'owner', type: 'resource', ref: lookup.ref, subject: `resource ${key}` }
   const recorded = await context.store.read((session) => explainOwner(session, context, owned, now))
   if (!recorded || !visible(actor, recorded)) throw notFound(key, '')
-  const tracked = await withSigns(context, recorded, lookup.ref, signal)
+  const tracked = await withSigns(context, recorded, { ref: lookup.ref, attemptId: null, nativeId: nativeIdIn(key) }, signal)
   // This is a companion. The attempt's own resource would have been found in the database.
   const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
   const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])
-  return view(key, { ...tracked, ...attached, tree }, await context.store.now())
+  return { explained: { ...tracked, ...attached, tree }, ref: lookup.ref, now: await context.store.now() }
+}
+
+/** @param key any id, a slug, a reuse name, a ref, `provider/location/native-id`, `project/backend` or `project/fleet`, a project, a scope, or a native id that only one resource has */
+export const explainKey = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  signal: AbortSignal,
+  options: ExplainOptions = {},
+): Promise<ExplanationView> => {
+  const { explained, now } = await explainSubject(context, actor, key, signal, options)
+  return explanationView(key, explained, now)
 }

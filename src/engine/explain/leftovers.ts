@@ -1,16 +1,15 @@
 /** Explains the resources that remain after their machine is gone. */
-import { enableDeleteMode, step, whileBlocked, type Blocker, type Outlook } from '../../model/explain/outlook.ts'
-import type { SweepMode } from '../../model/settings/sweep.ts'
+import type { Blocker } from '../../model/explain/forecast.ts'
+import { enableDeleteMode, step } from '../../model/explain/next-step.ts'
+import { afterQuarantine, undecided } from '../../model/explain/sweep-outlook.ts'
 import type { FindingRow } from '../../store/findings.ts'
 import { goneOf, identitiesOf } from '../../model/removal/record.ts'
 import { membersOf, type MemberSnapshot } from '../reports/member-snapshot.ts'
 import { keyOfAttempt, type Owner } from './owner.ts'
-import { providerNameOf } from './scene.ts'
+import { providerNameOf, type Scene } from './scene.ts'
 import { node, type Conclusion, type Explained } from './types.ts'
 
 const nameOf = ({ kind, nativeId }: Partial<Pick<MemberSnapshot, 'kind' | 'nativeId'>>): string => `${kind} ${nativeId}`
-
-const remain = (names: readonly string[]): string => `The box's own machine is gone, but other resources remain: ${names.join(', ')}.`
 
 /** Whether the finding includes the resource that an attempt recorded, and not only its companions. */
 export const showsRecorded = (finding: FindingRow, owner: Owner): boolean => {
@@ -46,14 +45,16 @@ export const withLeftovers = (gone: Conclusion, owner: Owner, finding: FindingRo
     heldBack: leftover.heldBack.map(({ what, until }) => ({ what: `leftover resource: ${what}`, until })),
     change: `for the leftover (leasehold explain ${finding.target_id}): ${leftover.change}`,
     outlook: {
-      result: `${remain(names.length > 0 ? names : [finding.target_id])} ${finding.target_id}: ${leftover.outlook?.result ?? leftover.verdict}`,
+      ...leftover.outlook,
+      remaining: names.length > 0 ? names : [finding.target_id],
       next: [...(leftover.outlook?.next ?? []), step(`explain ${finding.target_id}`, 'check the leftover resource')],
     },
   }
 }
 
 /** Adds the leftovers that an open `missing` finding names, except those whose deletion has been verified since. */
-export const withUnswept = (gone: Conclusion, owner: Owner, mode: SweepMode, stops: readonly Blocker[]): Conclusion => {
+export const withUnswept = (gone: Conclusion, scene: Scene, stops: readonly Blocker[]): Conclusion => {
+  const { owner, mode } = scene
   const finding = owner.findings.find((row) => row.code === 'missing')
   if (!finding) return gone
   const evidence = JSON.parse(finding.evidence) as { left?: string[]; untagged?: string[] }
@@ -65,21 +66,20 @@ export const withUnswept = (gone: Conclusion, owner: Owner, mode: SweepMode, sto
   if (evidence.left === undefined && owner.removals.length === 0)
     return {
       ...base,
-      outlook: { result: 'The machine is gone, but its other resources may remain.', next: [step('sweep', 'look for them')] },
+      outlook: { ...undecided(scene), remaining: ['any resource that was created with it'], next: [step('sweep', 'look for them')] },
     }
   if (tagged.length + untagged.length === 0) return gone
-  const bySweep: Outlook =
-    mode === 'delete'
-      ? { result: 'Sweeps will delete them after a quarantine.', next: [step('sweep', 'start the quarantine now')] }
-      : { result: `Sweeps will not delete them while the sweep mode is "${mode}".`, next: [enableDeleteMode] }
-  const swept = tagged.length === 0 ? null : stops.length > 0 ? whileBlocked(stops, bySweep, owner.readAt) : bySweep
-  const manual = untagged.length > 0 && `Sweeps never delete the untagged ones: ${untagged.join(', ')}.`
+  const bySweep = mode === 'delete' ? step('sweep', 'start the quarantine now') : enableDeleteMode
   return {
     ...base,
     heldBack: stops,
     outlook: {
-      result: [remain([...tagged, ...untagged]), swept?.result, manual].filter(Boolean).join(' '),
-      next: [...(swept?.next ?? []), resolve],
+      ...(tagged.length === 0 ? { standing: 'needs-review' } : { causes: [afterQuarantine(scene, 'quarantine-ends')] }),
+      blocks: stops,
+      remaining: [...tagged, ...untagged],
+      stays: untagged,
+      notes: untagged.length === 0 ? [] : ['Sweeps never delete untagged resources.'],
+      next: tagged.length === 0 ? [resolve] : [bySweep, resolve],
     },
   }
 }

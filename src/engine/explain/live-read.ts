@@ -5,7 +5,9 @@
 import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { explain, type ExplanationNode } from '../../model/explain/index.ts'
-import { outlooks, step, type Outlook } from '../../model/explain/outlook.ts'
+import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
+import { step } from '../../model/explain/next-step.ts'
+import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { cellsNot } from '../../model/sweep/inventory.ts'
 import { isVerifiedManaged } from '../../model/sweep/verdict-case.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
@@ -21,6 +23,7 @@ import { listScope } from '../sweep/listing.ts'
 import { policyOf, unenrolledWork, type SweepWork } from '../sweep/load.ts'
 import { memberSnapshot } from '../reports/member-snapshot.ts'
 import { withMembers, type Tokens } from './member.ts'
+import { concludeOwner } from './conclude.ts'
 import { settingsNode } from './coverage.ts'
 import { loadOwner } from './owner.ts'
 import { blocksOfAttempt, checkAccount, loadScene, withBackstopOf, type Scene } from './scene.ts'
@@ -89,6 +92,9 @@ const explainClassified = (
     children: [...verdictTree.children, settingsNode(work.backend.provider, work.settings, now), placeNode(work, now)],
   }
   const answer = { ...explained, tree, type: 'resource', project: work.backend.project, verdict: verdict.kind, reason: verdict.reason }
+  // A create or a removal is at work on its ref, and decides instead of sweeps.
+  if (scene && verdict.kind === 'inFlight' && scene.owner.instance?.state !== 'busy' && scene.owner.instance?.state !== 'terminated')
+    return { ...answer, outlook: concludeOwner(scene).outlook }
   return scene && group.owner && verdict.kind !== 'tracked'
     ? withBackstopOf(scene, answer, { attempt, isPostponed: false, seenAt: now })
     : answer
@@ -120,9 +126,13 @@ const exactRead = async (work: SweepWork, key: Key, scope: ScopeId, signal: Abor
   return null
 }
 
-const unlistable: Outlook = {
-  result: 'Sweeps cannot evaluate or delete the resource until the problem below is fixed.',
-  next: [checkAccount, step('sweep', 'retry once it is fixed')],
+const unlistedOutlook = ({ settings }: SweepWork, failure: string | null, now: number): Outlook => {
+  const outlook = undecided({ mode: settings.mode.value, graceMs: settings.graceMs.value, now })
+  if (failure === null) return outlook
+  return {
+    ...withNotes(outlook, 'Sweeps cannot evaluate the resource until the problem below is fixed.'),
+    next: [checkAccount, step('sweep', 'retry once it is fixed')],
+  }
 }
 
 const explainUnlisted = (
@@ -162,7 +172,7 @@ const explainUnlisted = (
     tree,
     heldBack: [{ what, until: null }],
     change,
-    outlook: tags.ref === null ? outlooks.foreign : failure === null ? outlooks.undecided : unlistable,
+    outlook: tags.ref === null ? outlooks.foreign : unlistedOutlook(work, failure, now),
     type: 'resource',
     project: work.backend.project,
     subject: `resource ${key}`,
@@ -193,8 +203,9 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
     const { ref } = classified.group
     const attempts = ref === null ? [] : await context.store.read((session) => rowsIn(session, 'attempts', 'ref', [ref]))
     const at = await context.store.now()
+    const mayBeOwn = isVerifiedManaged(classified.verdict) || ['inFlight', 'settling'].includes(classified.verdict.kind)
     const scene = await context.store.read(async (session) => {
-      const owner = ref !== null && isVerifiedManaged(classified.verdict) ? await loadOwner(session, ref, at) : undefined
+      const owner = ref !== null && mayBeOwn ? await loadOwner(session, ref, at) : undefined
       return owner && loadScene(session, context, owner, at)
     })
     return { kind: 'judged', explained: explainClassified(work, classified, { attempts, scene }, name, at), ref }

@@ -1,9 +1,9 @@
 /** Explains sweeps, holds, events and backends. */
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
-import { isoOrNull } from '../../lib/iso-time.ts'
+import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
-import { stamp, step } from '../../model/explain/outlook.ts'
+import { step } from '../../model/explain/next-step.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { circuitOpenUntil, circuitText, triggersText } from '../../model/sweep/index.ts'
@@ -76,7 +76,7 @@ const nextSweep = async (session: Session, project: string, backend: string, pau
   const row = await cleanupOf(session, project, backend)
   if (!row || row.due_at === null) return 'a new sweep: leasehold sweep'
   return row.lock_owner === null
-    ? `the next sweep, due at ${stamp(Math.max(row.due_at, pausedUntil ?? 0))}, or leasehold sweep`
+    ? `the next sweep, due at ${iso(Math.max(row.due_at, pausedUntil ?? 0))}, or leasehold sweep`
     : 'the sweep in progress'
 }
 
@@ -124,13 +124,15 @@ export const explainHold = (row: HoldRow, now: number): Explained => {
     outlook:
       over === null
         ? {
-            result: `The ${row.target_type} will not be deleted ${row.until_at === null ? 'until this hold is removed' : `before ${stamp(row.until_at)}`}.`,
+            notes: [
+              `The hold blocks deletion of the ${row.target_type} until ${row.until_at === null ? 'it is removed' : iso(row.until_at)}.`,
+            ],
             next: [step(`hold remove ${row.id}`, 'allow deletion')],
           }
         : undefined,
     change:
       over === null
-        ? `${row.until_at === null ? '' : `expiry at ${stamp(row.until_at)}, or `}leasehold hold remove ${row.id}`
+        ? `${row.until_at === null ? '' : `expiry at ${iso(row.until_at)}, or `}leasehold hold remove ${row.id}`
         : 'nothing: an ended hold cannot be reactivated',
   }
 }
@@ -212,7 +214,7 @@ export const explainBackend = async (session: Session, context: EngineContext, r
         node(
           'coverage',
           cell.listed_at,
-          `${cell.location}, ${cell.kind}: ${cell.state}${cell.why === null ? '' : ` (${cell.why})`} in the latest listing; ${cell.clean_at === null ? 'never verified' : `verified up to ${stamp(cell.clean_at)}`}`,
+          `${cell.location}, ${cell.kind}: ${cell.state}${cell.why === null ? '' : ` (${cell.why})`} in the latest listing; ${cell.clean_at === null ? 'never verified' : `verified up to ${iso(cell.clean_at)}`}`,
         ),
       ),
       circuit === undefined

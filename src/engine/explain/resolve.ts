@@ -8,7 +8,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { AttemptId, RemovalId } from '../../model/ids.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { goneOf, identitiesOf } from '../../model/removal/record.ts'
-import { attemptById, type AttemptRow } from '../../store/attempts.ts'
+import { attemptById, companionsOf, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend, listBackends, type BackendRow } from '../../store/backends.ts'
 import { compactedByLease, compactedBySlug, type CompactedRow } from '../../store/compacted.ts'
 import { planById } from '../../store/plans.ts'
@@ -30,7 +30,7 @@ import { keyOfAttempt } from './owner.ts'
 import type { EventFacts } from './records.ts'
 
 export type Named =
-  | { kind: 'owner'; type: string; ref: string; subject: string; attemptId?: string; removalId?: string }
+  | { kind: 'owner'; type: string; ref: string; subject: string; attemptId?: string; removalId?: string; key?: string }
   | { kind: 'finding'; row: FindingRow }
   | { kind: 'sweep'; row: SweepRow }
   | { kind: 'hold'; row: HoldRow }
@@ -148,6 +148,7 @@ const resourceOf = (attempt: AttemptRow, key: string): Named => ({
   type: 'resource',
   ref: attempt.ref,
   attemptId: attempt.id,
+  key,
   subject: `resource ${key}`,
 })
 
@@ -174,6 +175,22 @@ const recordedAs = async (session: Session, nativeId: string, key: string | null
 /** Narrows a query to the rows whose JSON column contains the id. */
 export const mentions = (column: string, nativeId: string): RawBuilder<boolean> =>
   sql<boolean>`${sql.ref(column)} like ${`%${JSON.stringify(nativeId).replace(/[\\%_]/g, '\\$&')}%`} escape '\\'`
+
+/** The attempts whose box still exists, and that recorded a companion with this native id, such as a disk. */
+const withCompanion = async (session: Session, actor: Actor, nativeId: string): Promise<Recorded[]> => {
+  const rows = await session.db
+    .selectFrom('instances')
+    .innerJoin('attempts', 'attempts.id', 'instances.attempt_id')
+    .selectAll('attempts')
+    .select('instances.provider')
+    .where('instances.state', 'in', ['provisioning', 'idle', 'busy'])
+    .where(mentions('attempts.members', nativeId))
+    .execute()
+  return rows.flatMap((attempt) => {
+    const member = companionsOf(attempt).find((one) => one.nativeId === nativeId)
+    return member && seesProject(actor, attempt.project) ? [{ key: resourceKey(attempt.provider, member.location, nativeId), attempt }] : []
+  })
+}
 
 /** The open removals that still have to delete a member with this native id, such as a kept disk. */
 const awaitingRemoval = async (session: Session, actor: Actor, nativeId: string): Promise<{ key: string; row: RemovalRow }[]> => {
@@ -239,6 +256,8 @@ const ofResource = async (session: Session, actor: Actor, key: string): Promise<
   const removal = removals[0]?.row
   if (removal && row?.state !== 'open')
     return { kind: 'owner', type: 'resource', ref: removal.ref, removalId: removal.id, subject: `resource ${key}` }
+  const companion = row?.state === 'open' ? undefined : (await withCompanion(session, actor, nativeId)).find((one) => one.key === key)
+  if (companion) return resourceOf(companion.attempt, key)
   return row ? { kind: 'finding', row } : nothing
 }
 
@@ -247,7 +266,8 @@ const ofNativeId = async (session: Session, actor: Actor, nativeId: string): Pro
   const recorded = (await recordedAs(session, nativeId, null)).filter((one) => seesProject(actor, one.attempt.project))
   const members = (await withMember(session, nativeId)).filter((one) => seesFinding(actor, one.row))
   const removals = await awaitingRemoval(session, actor, nativeId)
-  const keys = new Set([...recorded, ...members, ...removals].map((one) => one.key))
+  const companions = await withCompanion(session, actor, nativeId)
+  const keys = new Set([...recorded, ...members, ...removals, ...companions].map((one) => one.key))
   if (keys.size > 1) throw new LeaseholdError('not_found', `"${nativeId}" is ambiguous: it matches ${[...keys].toSorted().join(' and ')}`)
   const [key] = keys
   return key === undefined ? nothing : ofResource(session, actor, key)

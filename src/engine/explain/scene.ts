@@ -1,5 +1,7 @@
 /** What decides the fate of a ref's resources now, besides their own records: blocks, problems of the account, and the backstop. */
-import { stamp, step, withBackstop, type Blocker } from '../../model/explain/outlook.ts'
+import { iso } from '../../lib/iso-time.ts'
+import type { Backstop, Blocker, Cause } from '../../model/explain/forecast.ts'
+import { step } from '../../model/explain/next-step.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
@@ -14,9 +16,10 @@ import { isInState } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
 import { firesWithinMs } from '../../model/keeping/backstop.ts'
-import { backstopAt } from '../keeping/deadline.ts'
+import { backstopDestroys, recordedDeadline } from '../keeping/deadline.ts'
 import type { EngineContext } from '../context.ts'
 import { readRemovals, type RemovalWork } from '../remove/load.ts'
+import { fleetCauseOf } from './fleet.ts'
 import type { Owner } from './owner.ts'
 import type { Conclusion } from './types.ts'
 
@@ -26,6 +29,9 @@ export interface Scene {
   now: number
   provider: Provider | undefined
   mode: SweepMode
+  graceMs: number
+  /** When its fleet will delete the idle box. */
+  fleetCause: Cause | undefined
   /** The engine's own input for each removal, by id. */
   works: ReadonlyMap<string, RemovalWork>
   /** Every stop, freeze and hold for which the engine would block this target. */
@@ -65,7 +71,7 @@ const accountProblems = async (session: Session, provider: string, attempt: Atte
   const stranded = findings.filter((row) => row.code === 'scope-stranded' && row.state === 'open' && row.scope === attempt.scope)
   const circuit = await circuitOf(session, provider, attempt.scope)
   const pausedUntil = circuitOpenUntil(circuit && { openUntil: circuit.open_until }, now)
-  const failing = circuit ? [circuitText({ ...circuit, openUntil: pausedUntil === null ? null : stamp(pausedUntil) })] : []
+  const failing = circuit ? [circuitText({ ...circuit, openUntil: pausedUntil === null ? null : iso(pausedUntil) })] : []
   return [...stranded.map((row) => row.message), ...failing].map((why) => ({
     what: `account problem: ${why}`,
     until: null,
@@ -107,6 +113,8 @@ export const loadScene = async (session: Session, context: EngineContext, owner:
     now,
     provider: context.providers.get(name),
     mode: context.sweepSettings(name).mode.value,
+    graceMs: context.sweepSettings(name).graceMs.value,
+    fleetCause: await fleetCauseOf(session, context, owner, now),
     works: new Map(works.map((work) => [work.removal.id, work])),
     blocksOn,
     problems: attempt ? await accountProblems(session, name, attempt, now) : [],
@@ -135,28 +143,35 @@ export const blocksOfAttempt = (
     issuedAt: owner.ledger.issued_at,
   })
 
-/**
- * Adds when the backstop destroys the attempt's machine.
- * @param isPostponed the engine keeps postponing it, where it can
- * @param seenAt when a sweep last listed the machine
- * @param orphan names the machine in a hold, if it is an orphan
- */
-export const withBackstopOf = <C extends Pick<Conclusion, 'outlook' | 'heldBack'>>(
-  scene: Scene,
+/** Undefined if the machine has no backstop, or is stopped. */
+export const backstopOf = (
+  provider: Provider | undefined,
+  records: Parameters<typeof recordedDeadline>[1],
+): Omit<Backstop, 'isPostponed'> | undefined => {
+  const { attempt } = records
+  if (!provider || !attempt || attempt.backstop === 'off' || attempt.power === 'stopped') return undefined
+  const at = recordedDeadline(provider, records)
+  const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed'
+  return at === null ? undefined : { at, moves, onlyStops: !backstopDestroys(provider, attempt) }
+}
+
+interface BackstopOptions {
+  attempt: AttemptRow | undefined
+  /** The engine keeps postponing it for a cause other than the outlook's blocks. */
+  isPostponed: boolean
+  /** When a sweep last listed the machine. */
+  seenAt?: number
+  /** Names the machine in a hold, if it is an orphan. */
+  orphan?: string | undefined
+}
+
+/** Adds the backstop of the attempt's machine. */
+export const withBackstopOf = <C extends Pick<Conclusion, 'outlook'>>(
+  { provider, owner }: Scene,
   conclusion: C,
-  {
-    attempt,
-    isPostponed,
-    seenAt = 0,
-    orphan,
-  }: { attempt: AttemptRow | undefined; isPostponed: boolean; seenAt?: number; orphan?: string | undefined },
+  { attempt, isPostponed, seenAt = 0, orphan }: BackstopOptions,
 ): C => {
-  const { provider, owner, now } = scene
-  if (provider?.backstop !== 'destroys' || !attempt || !conclusion.outlook || attempt.backstop === 'off' || attempt.power === 'stopped')
-    return conclusion
-  const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed' && conclusion.heldBack.every(({ kind }) => kind !== 'stop')
-  if (isPostponed && moves) return conclusion
-  const at = backstopAt(provider, { ...owner, attempt })
-  if (at === null || seenAt > at + firesWithinMs) return conclusion
-  return { ...conclusion, outlook: withBackstop(conclusion.outlook, at, now, moves ? orphan : undefined) }
+  const backstop = backstopOf(provider, { ...owner, attempt })
+  if (!backstop || !conclusion.outlook || seenAt > backstop.at + firesWithinMs) return conclusion
+  return { ...conclusion, outlook: { ...conclusion.outlook, backstop: { ...backstop, isPostponed, holdTarget: orphan } } }
 }

@@ -1,43 +1,34 @@
 /** Adds the keep rule's answer to the explanation of a box that is in use or kept, from a fresh read. */
 import { redact } from '../../lib/redact.ts'
-import { withBackstop, stamp, type Outlook } from '../../model/explain/outlook.ts'
-import { keepsMachine, restartedDeadline, stopsText } from '../../model/keeping/backstop.ts'
+import { iso } from '../../lib/iso-time.ts'
+import { withNotes, type Blocker, type Outlook } from '../../model/explain/forecast.ts'
+import { advice, step } from '../../model/explain/next-step.ts'
+import { keepsMachine, restartedDeadline } from '../../model/keeping/backstop.ts'
 import { withoutSavedLabel } from '../../model/keeping/explicit-label.ts'
 import { ineffectiveText, keepLikeLabels } from '../../model/keeping/ineffective.ts'
 import { findSigns } from '../../model/keeping/rule.ts'
 import { remedies, signsWith, signText, idOfSign, type Sign } from '../../model/keeping/signs.ts'
 import type { EngineContext } from '../context.ts'
 import type { Watched } from '../groups/watched.ts'
-import { backstopAt, fixedStopAt } from '../keeping/deadline.ts'
 import { readKeeping, readPartly, type Keeping } from '../keeping/read.ts'
 import { findGroup } from '../groups/subject.ts'
 import { node, type Explained } from './types.ts'
 
 const readMs = 10_000
 
-const outlookWith = (before: Outlook, signs: readonly Sign[]): Outlook => {
-  const ofGroup = signsWith(signs, 'group')
-  const next = [...new Set(ofGroup.map(({ code }) => `To allow deletion, ${remedies[code]}.`))]
-  if (ofGroup.length > 0) return { result: 'Will not be deleted, even when its lease ends, until the cause below is removed.', next }
-  const saved = signs.flatMap(({ member }) => (member ? [`${member.kind} ${member.nativeId}`] : []))
-  return { ...before, result: `${before.result} The saved ${saved.join(' and ')} will stay.` }
-}
-
 const sentence = (text: string): string => `${text[0]?.toUpperCase()}${text.slice(1)}.`
 
-/** What the backstop does to a kept machine. `withBackstop` reports one that destroys it and cannot be postponed. */
-const backstopNote = (group: Watched, keeping: Keeping | undefined): string[] => {
-  const { provider, attempt, machine } = group
-  const signs = keeping ? findSigns(keeping) : []
-  if (machine === null || !(keeping ? keepsMachine(signs) : attempt.kept_since !== null)) return []
-  const stopsAt = fixedStopAt(provider, group)
-  const readAt = keeping?.members.find(({ resource }) => resource.immutableId === machine.immutableId)?.backstopAt
-  if (stopsAt !== null) return [sentence(stopsText(machine.nativeId, stamp(restartedDeadline(stopsAt, readAt))))]
-  const at = backstopAt(provider, group)
-  if (at === null || provider.rearm === undefined || attempt.backstop === 'fixed') return []
-  if (keeping?.requested.obeysLabel && signs.some((sign) => sign.code === 'keep-label' && idOfSign(sign) === machine.nativeId))
-    return ['The machine obeys its keep label itself, so it stays even without a coordinator.']
-  return [`Its backstop is set for ${stamp(at)}, and destroys the machine unless a running coordinator postpones it first.`]
+/** What only a read shows about the backstop: a restart moves one that the cloud enforces, and a machine may obey its keep label itself. */
+const withReadBackstop = (outlook: Outlook, { machine, provider }: Watched, keeping: Keeping, signs: readonly Sign[]): Outlook => {
+  const { backstop } = outlook
+  if (!backstop || machine === null) return outlook
+  if (keeping.requested.obeysLabel && signs.some((sign) => sign.code === 'keep-label' && idOfSign(sign) === machine.nativeId))
+    return withNotes(
+      { ...outlook, backstop: undefined },
+      'The machine obeys its keep label itself, so it stays even without a coordinator.',
+    )
+  const read = keeping.members.find(({ resource }) => resource.immutableId === machine.immutableId)?.backstopAt
+  return provider.rearm ? outlook : { ...outlook, backstop: { ...backstop, at: restartedDeadline(backstop.at, read) } }
 }
 
 /** `keep=true` works on a direct box, and is Leasehold's own on a lease with `--keep`. */
@@ -58,38 +49,89 @@ const readGroup = async (context: EngineContext, group: Watched, signal: AbortSi
   }
 }
 
-const withNotes = (outlook: Outlook, notes: readonly string[]): Outlook => ({ ...outlook, result: [outlook.result, ...notes].join(' ') })
+const isSign = ({ kind }: Blocker): boolean => kind === 'sign'
 
-export const withSigns = async (context: EngineContext, explained: Explained, ref: string, signal: AbortSignal): Promise<Explained> => {
-  const isInUse = explained.reason === 'tracked.bound' || explained.reason === 'held.retained'
-  const group = explained.outlook && (await findGroup(context, ref, null))
-  if (!group || !explained.outlook || (!isInUse && group.attempt.kept_since === null)) return explained
-  const { keeping, error } = await readGroup(context, group, signal)
-  const notes = context.direct ? [] : backstopNote(group, keeping)
-  if (!isInUse) return { ...explained, outlook: withNotes(explained.outlook, notes) }
-  const now = await context.store.now()
-  const withFact = (fact: string): Explained['tree'] => ({
-    ...explained.tree,
-    children: [...explained.tree.children, node('provider', now, fact)],
-  })
-  // Holds and retention are explained from the records.
-  const read = keeping ? findSigns({ ...keeping, block: null, isRetained: false }) : []
-  const signs = error === undefined ? read : signsWith(read, 'group')
-  if (keeping && !keepsMachine(findSigns(keeping))) notes.push(...ineffectiveNote(context, group, keeping))
-  notes.push(...(keeping?.members.flatMap(({ unchecked }) => (unchecked ? sentence(unchecked) : [])) ?? []))
-  if (signs.length === 0 && group.provider.hasFixedLabels) return { ...explained, outlook: withNotes(explained.outlook, notes) }
-  if (signs.length === 0) {
-    if (error !== undefined) notes.push('The provider could not be read, so a keep label may be unnoticed.')
-    const fact = error === undefined ? 'No label, flag or protection keeps the box' : `Could not check for keep labels: ${error}`
-    return { ...explained, outlook: withNotes(explained.outlook, notes), tree: withFact(fact) }
-  }
-  const texts = signs.map((sign) => redact(signText(sign)))
-  const kept = outlookWith(explained.outlook, signs)
-  const fixedAt = group.provider.rearm === undefined && kept.at === undefined ? backstopAt(group.provider, group) : null
+/** The explanation without the sign that an earlier read found. */
+const withoutSign = (explained: Explained, { blocks = [], readAt, ...outlook }: Outlook, now: number): Explained => {
+  const lifted = new Set(blocks.filter(isSign).map(({ what }) => what))
+  const note = `The cause that kept it at ${iso(readAt ?? now)} has been removed since.`
   return {
     ...explained,
-    outlook: withNotes(fixedAt === null ? kept : withBackstop(kept, fixedAt, now), notes),
-    heldBack: [...texts.map((what) => ({ what, until: null })), ...explained.heldBack],
-    tree: withFact(`Kept by ${texts.join('; ')}`),
+    heldBack: explained.heldBack.filter(({ what }) => !lifted.has(what)),
+    outlook: {
+      ...withNotes(outlook, note),
+      blocks: blocks.filter((one) => !isSign(one)),
+      next: outlook.next.filter(({ command }) => command),
+    },
   }
+}
+
+/** Adds the signs on a box that is in use. @param signs without holds and retention, which are explained from the records */
+const withSignsInUse = (explained: Explained, outlook: Outlook, signs: readonly Sign[], fact: string | null, now: number): Explained => {
+  const blockOf = (sign: Sign): Blocker => ({
+    kind: 'sign',
+    what: redact(signText(sign)),
+    until: null,
+    lift: advice(`To allow deletion, ${remedies[sign.code]}.`),
+  })
+  const { tree, heldBack } = explained
+  return {
+    ...explained,
+    outlook: { ...outlook, blocks: [...(outlook.blocks ?? []), ...signsWith(signs, 'group').map(blockOf)] },
+    heldBack: [...signs.map(blockOf), ...heldBack],
+    tree: fact === null ? tree : { ...tree, children: [...tree.children, node('provider', now, fact)] },
+  }
+}
+
+export interface GroupKey {
+  ref: string
+  /** Null: the ref's newest attempt that may still have resources. */
+  attemptId: string | null
+  /** The resource that the user asked about; null for a lease or another record. */
+  nativeId: string | null
+}
+
+export const withSigns = async (context: EngineContext, explained: Explained, key: GroupKey, signal: AbortSignal): Promise<Explained> => {
+  const isInUse = explained.reason === 'tracked.bound' || explained.reason === 'held.retained'
+  const group = explained.outlook && (await findGroup(context, key.ref, key.attemptId))
+  if (!group || !explained.outlook) return explained
+  const hadSign = explained.outlook.blocks?.some(isSign) === true
+  const isCompanion = key.nativeId !== null && key.nativeId !== group.machine?.nativeId
+  if (!isInUse && !hadSign && !isCompanion && group.attempt.kept_since === null) return explained
+  const { keeping, error } = await readGroup(context, group, signal)
+  const now = await context.store.now()
+  const read = keeping ? findSigns({ ...keeping, block: null, isRetained: false }) : []
+  const signs = error === undefined ? read : signsWith(read, 'group')
+  const saved = signsWith(signs, 'member').flatMap(({ member }) => member ?? [])
+  if (saved.some(({ nativeId }) => nativeId === key.nativeId))
+    return {
+      ...explained,
+      heldBack: signsWith(signs, 'member').map((sign) => ({ what: redact(signText(sign)), until: null })),
+      outlook: {
+        standing: 'saved',
+        next: isInUse ? [] : [step(`discard ${(group.removal && group.lease?.id) ?? key.nativeId} --reason TEXT`, 'delete it')],
+      },
+    }
+  const stays = isCompanion || hadSign ? [] : saved.map(({ kind, nativeId }) => `the saved ${kind} ${nativeId}`)
+  const withStays = { ...explained.outlook, stays: [...(explained.outlook.stays ?? []), ...stays] }
+  const outlook = keeping ? withReadBackstop(withStays, group, keeping, signs) : withStays
+  if (!isInUse) {
+    const isWhole = error === undefined && keeping?.isPartial !== true && keeping?.members.length !== 0
+    if (!hadSign || !isWhole) return { ...explained, outlook }
+    return signs.length === 0 ? withoutSign(explained, outlook, now) : { ...explained, outlook: { ...outlook, readAt: undefined } }
+  }
+  const notes = keeping && !keepsMachine(findSigns(keeping)) ? ineffectiveNote(context, group, keeping) : []
+  notes.push(...(keeping?.members.flatMap(({ unchecked }) => (unchecked ? sentence(unchecked) : [])) ?? []))
+  const isUnchecked = signs.length === 0 && error !== undefined && !group.provider.hasFixedLabels
+  if (isUnchecked) notes.push('The provider could not be read, so a keep label may be unnoticed.')
+  const none = isUnchecked ? `Could not check for keep labels: ${error}` : 'No label, flag or protection keeps the box'
+  const kept = `Kept by ${signs.map((sign) => redact(signText(sign))).join('; ')}`
+  const fact = signs.length > 0 ? kept : group.provider.hasFixedLabels ? null : none
+  const isMissing =
+    error === undefined &&
+    now > group.attempt.opened_at + group.provider.visibilitySeconds * 1000 &&
+    keeping?.members.every(({ resource }) => resource.immutableId !== group.machine?.immutableId)
+  const others = outlook.causes?.filter(({ condition }) => condition !== 'machine-missing') ?? []
+  const current: Outlook = isMissing ? { ...outlook, causes: [{ condition: 'machine-missing', dueAt: now }, ...others] } : outlook
+  return withSignsInUse(explained, withNotes(current, ...notes), signs, fact, now)
 }

@@ -1,5 +1,5 @@
 /** The internal form of an explanation, and shared helpers. Times are in ms. */
-import type { Outlook } from '../../model/explain/outlook.ts'
+import type { Outlook } from '../../model/explain/forecast.ts'
 import type { Explanation, ExplanationNode, Blocker } from '../../model/explain/index.ts'
 
 export interface Explained extends Explanation {

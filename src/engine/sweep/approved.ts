@@ -11,7 +11,7 @@ import { appendEvents } from '../../store/events.ts'
 import { approvedPlans, dropOldPlans, planById, savePlan, type PlanRow } from '../../store/plans.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { event, type Target } from '../record.ts'
-import type { Classified } from './classify.ts'
+import { memberStates, type Classified } from './classify.ts'
 import type { SweepWork } from './load.ts'
 import { type OrphanEntry, findingsOf } from './removal-evidence.ts'
 
@@ -35,6 +35,8 @@ const shown = (entry: OrphanEntry, finding: string | null): PlannedRemoval => {
     rule: entry.rule,
     fingerprint: entry.fingerprint,
     ...(entry.states === undefined ? {} : { states: entry.states }),
+    members: memberStates(classified),
+    ...(entry.restarted ? { restarted: true } : {}),
     name: redact(group.members[0]?.name ?? entry.target),
     ref: group.ref ?? '',
     findingID: finding,

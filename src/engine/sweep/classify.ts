@@ -1,4 +1,5 @@
 /** Turns a listing into verdicts: forms groups, reads their evidence in batches, and classifies each group. */
+import { redact } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
 import type { RefEvidence, SweepPolicy } from '../../model/sweep/evidence.ts'
 import { eachGroup, leader, type Group } from '../../model/sweep/group.ts'
@@ -80,3 +81,10 @@ export const classifyAll = async (
   }
   return classified
 }
+
+export const memberStates = ({ group, power }: Classified): { kind: string; nativeID: string; state: string }[] =>
+  group.members.map((member) => ({
+    kind: member.resource.kind,
+    nativeID: redact(member.resource.nativeId),
+    state: redact(member === group.owner ? (power ?? member.providerState) : member.providerState),
+  }))

@@ -5,7 +5,6 @@ import { sha256 } from '../../lib/sha256.ts'
 import { isEligible } from '../../model/sweep/quarantine.ts'
 import type { ApprovalWait } from '../../model/sweep/approval-wait.ts'
 import { compare } from '../../model/sweep/group.ts'
-import type { ObservedResource } from '../../model/sweep/observed-resource.ts'
 import { countsFor, type Inventory } from '../../model/sweep/inventory.ts'
 import { canariesOf, type Canary, type LimitPolicy, type PlanDecision, type PlanEntry } from '../../model/sweep/limits.ts'
 import { planWith, type ApprovedPlan, type Granted } from '../../model/sweep/plans.ts'
@@ -21,7 +20,7 @@ import type { RemovalRequest } from '../remove/request.ts'
 import { isOrphanCause } from '../../model/removal/state.ts'
 import { shapeOfGroup, signsOfGroup } from '../../model/sweep/verdict-protection.ts'
 import { openRemovals } from '../remove/open.ts'
-import type { Classified } from './classify.ts'
+import { memberStates, type Classified } from './classify.ts'
 import { type RecordedFinding, fingerprintOf } from './findings.ts'
 import type { SweepWork } from './load.ts'
 import { powerHistoryOf } from './sightings.ts'
@@ -32,9 +31,8 @@ const dayMs = 86_400_000
 const historyLimit = 500
 
 /** For display and comparison. A plan that showed other states, or no restart, does not cover the group. */
-const statesOf = ({ group, power }: Classified, isRestarted: boolean): string => {
-  const stateOf = (member: ObservedResource): string => (member === group.owner ? (power ?? member.providerState) : member.providerState)
-  const states = group.members.map((member) => `${member.resource.kind} ${member.resource.nativeId}: ${stateOf(member)}`)
+const statesOf = (classified: Classified, isRestarted: boolean): string => {
+  const states = memberStates(classified).map(({ kind, nativeID, state }) => `${kind} ${nativeID}: ${state}`)
   return redact(states.toSorted(compare).join(', ')) + (isRestarted ? '; started after it was seen stopped' : '')
 }
 

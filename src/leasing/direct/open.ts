@@ -137,6 +137,10 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs)),
       countExpired: (graceMs, cleaned) => answer(countExpired(runtime, graceMs, cleaned)),
       spareResults: (leaseID, graceMs) => answer(spare(runtime, leaseID, 'unsavedAt', graceMs)),
+      async explain(key, graceMs) {
+        const { explainDirect } = await import('../../engine/direct/explain.ts')
+        return answer(explainDirect(runtime, key, graceMs))
+      },
       doctor: (provider) => answer(doctorDirect(runtime, provider)),
       evidence: (leaseID, provider) => answer(adoptionEvidence(runtime, leaseID, provider)),
       adopt: (shown) => answer(adoptDirect(runtime, shown)),

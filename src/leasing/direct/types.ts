@@ -6,7 +6,7 @@ import type { Claim } from '../../model/direct/claim-file.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { AdoptionEvidence } from '../../model/direct/adopt.ts'
 import type { CleanupReport, CleanupRow } from '../../model/direct/cleanup.ts'
-import type { DoctorCheck } from '../../model/wire/index.ts'
+import type { DoctorCheck, ExplanationView } from '../../model/wire/index.ts'
 import type { RunKind } from '../../store/run-locks.ts'
 import type { Client } from '../../client/index.ts'
 
@@ -29,6 +29,7 @@ export interface Direct {
   /** @param cleaned a backend that `cleanBeside` was called for */
   countExpired(graceMs: number | null, cleaned?: string): Promise<number>
   spareResults(leaseID: string, graceMs: number | null): Promise<number | null>
+  explain(key: string, graceMs: number | null): Promise<ExplanationView>
   doctor(provider: string | undefined): Promise<DoctorCheck[]>
   evidence(leaseID: string, provider: string | undefined): Promise<AdoptionEvidence>
   adopt(shown: AdoptionEvidence): Promise<Claim>

@@ -27,7 +27,9 @@ export const withNotes = <C extends Pick<Claim, 'labels'>>(claim: C, notes: Part
 const unsavedMs = 7 * 86_400_000
 const longestRetryMs = 3_600_000
 
-export const hasUnsavedResults = (claim: Claim, nowMs: number): boolean => nowMs < Number(notesOf(claim).unsavedAt ?? -Infinity) + unsavedMs
+export const unsavedUntil = (claim: Claim): number => Number(notesOf(claim).unsavedAt ?? -Infinity) + unsavedMs
+
+export const hasUnsavedResults = (claim: Claim, nowMs: number): boolean => nowMs < unsavedUntil(claim)
 
 export interface DueFacts {
   claim: Claim

@@ -1,7 +1,8 @@
 /** Explains a sweep's verdict: the outlook, the evidence as a tree, what blocks deletion, and what would change the verdict. */
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
-import { verdictOutlook, type ExplainInput, type Blocker, type Outlook } from './outlook.ts'
+import type { Blocker, Outlook } from './forecast.ts'
+import { modeBlocks, verdictOutlook, type ExplainInput } from './sweep-outlook.ts'
 import type { Fact } from '../sweep/evidence.ts'
 import { shortPlanId } from '../sweep/limits.ts'
 import { eligibleAt, inventoriesMissing, isEligible, type Quarantine } from '../sweep/quarantine.ts'
@@ -69,8 +70,7 @@ const blockersOf = (input: ExplainInput, blocks: readonly Blocker[]): readonly B
   const gaps = verdict.reason === 'protected.report-only' ? (input.sweeps?.problems ?? []) : []
   if (cause) return [{ what: cause.fact, until: verdict.until }, ...gaps]
   if (verdict.kind !== 'orphan') return [{ what: rules[verdict.kind], until: verdict.until }]
-  const blockers = [...blocks, ...(input.sweeps?.problems ?? [])]
-  if (input.mode !== 'delete') blockers.push({ what: `sweep mode "${input.mode}", which deletes nothing`, until: null })
+  const blockers = [...blocks, ...(input.sweeps?.problems ?? []), ...modeBlocks(input.mode)]
   if (quarantine === null) blockers.push({ what: 'quarantine: not started, because no complete sweep has seen the resource', until: null })
   else if (!isEligible(quarantine, input.graceMs, input.now)) {
     const missing = inventoriesMissing(quarantine, input.graceMs)
@@ -83,7 +83,7 @@ const blockersOf = (input: ExplainInput, blocks: readonly Blocker[]): readonly B
   if (plan?.kind === 'wait' && plan.id === '')
     blockers.push({ what: plan.limit === 'restarted' ? plan.why : `the deletion limits: ${plan.why}`, until: null })
   else if (plan?.kind === 'wait')
-    blockers.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}; ${plan.whatToDo}`, until: null })
+    blockers.push({ what: `plan ${shortPlanId(plan.id)} exceeds the deletion limits: ${plan.why}`, until: null })
   if (plan?.kind === 'begin' && plan.why !== null && plan.later.length > 0)
     blockers.push({ what: `plan ${shortPlanId(plan.id)}: ${plan.why}`, until: null })
   return blockers
@@ -105,6 +105,6 @@ export const explain = (input: ExplainInput): Explanation => {
     tree: node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${text}`, children),
     heldBack,
     change,
-    outlook: verdictOutlook(input, blocks),
+    outlook: verdictOutlook(input, blocks, heldBack),
   }
 }

@@ -1,7 +1,26 @@
-/** A next step travels as `COMMAND  # PURPOSE`. An interactive zsh takes such a comment for arguments, so every view shows the two apart. */
+/** A next step is a command with its purpose, or advice for which no command exists. */
 
-/** For a terminal: the command runs to the end of the line. */
-export const stepLine = (step: string): string => {
-  const [command = '', purpose = null] = step.split('  # ')
+export interface Step {
+  command: string | null
+  text: string
+  /** The command deletes the box now, so a hold or a freeze would block it. */
+  deletes?: true
+}
+
+export const step = (words: string, text: string): Step => ({ command: `leasehold ${words}`, text })
+export const advice = (text: string): Step => ({ command: null, text })
+export const stopStep = (leaseId: string, text: string): Step => ({ ...step(`stop ${leaseId}`, text), deletes: true })
+
+export const enableDeleteMode: Step = {
+  command: 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold serve',
+  text: 'restart the coordinator in delete mode',
+}
+
+/** The form in an explanation's tree and in a receipt. */
+export const stepText = ({ command, text }: Step): string => (command === null ? text : `${command}  # ${text}`)
+
+/** For a terminal: the command runs to the end of the line, because an interactive zsh takes a comment for arguments. */
+export const stepLine = (line: string): string => {
+  const [command = '', purpose = null] = line.split('  # ')
   return purpose === null ? command : `${purpose[0]?.toUpperCase()}${purpose.slice(1)}:  ${command}`
 }

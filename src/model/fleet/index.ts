@@ -20,7 +20,7 @@ export const largestFleet = 1000
 /** Per reconciliation, so that a large fleet is not created in one transaction. */
 const mostAtOnce = 20
 /** How long a surplus of returned boxes is kept, since they may be leased again soon. */
-const surplusRestMs = 600_000
+export const surplusRestMs = 600_000
 /** How many unleased boxes that signs keep are replaced. A job that labels every machine would otherwise grow the pool for ever. */
 export const keptLimit = 3
 const churnLimit = 3
@@ -93,7 +93,7 @@ export const earlyEnds = (fleet: FleetFacts, members: readonly MemberFacts[], no
       now - one.changedAt < churnMs,
   )
 
-const recheckMs = 15_000
+export const recheckMs = 15_000
 
 /** @param members the boxes that are not terminated, and those that ended within the last half hour */
 export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], now: number): FleetDecision => {

@@ -1,8 +1,6 @@
 /** When a kept resource is reported, and what the report says. */
-import { iso } from '../../lib/iso-time.ts'
 import { retainSeconds } from '../lease/clocks.ts'
-import { moneyText, storedPrice, machineEnds, type PriceColumns } from '../cost.ts'
-import { firesWithinMs } from './backstop.ts'
+import { moneyText, storedPrice, type PriceColumns } from '../cost.ts'
 import { isDiscardable, remedies, type Sign, type SignCode } from './signs.ts'
 
 export const reminderMs = retainSeconds * 1000
@@ -39,20 +37,4 @@ export const remedyText = (signs: readonly SignCode[], id: string, foreignIds: r
   const ids = signs.every((code) => code === 'foreign-cascade') ? foreignIds : [...foreignIds, id]
   const commands = ids.map((one) => `"leasehold discard ${one} --reason TEXT"`).join(' and ')
   return `To delete it, ${steps.join(' and ')}${canDiscard ? `, or run ${commands}` : ''}.`
-}
-
-/** What ends an orphaned machine. @param backstopAt when its backstop destroys it; null if it does not */
-export const orphanEnd = ({
-  isKept,
-  sweepsDelete,
-  backstopAt,
-  now,
-}: {
-  isKept: boolean
-  sweepsDelete: boolean
-  backstopAt: number | null
-  now: number
-}): string => {
-  if (backstopAt === null || now > backstopAt + firesWithinMs) return isKept ? machineEnds.held : machineEnds.orphan
-  return `${sweepsDelete && !isKept ? 'a sweep, or ' : ''}its backstop at ${iso(backstopAt)}`
 }

@@ -1,4 +1,5 @@
 /** One sweep of one Swarm: the gate, a snapshot, findings and plan, then the open removals. */
+import { pausedOutlook, removalOutlook, watchedOutlook } from '../../model/explain/prune-outlook.ts'
 import { emptiedBy, type Emptied, type ReleaseOutcome } from '../../model/prune/sweep/emptied.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import { countsAsPlan, gateOf, gateText, type Gate, type HoldOverride } from '../../model/prune/sweep/gate.ts'
@@ -9,7 +10,7 @@ import { advanceAll } from './advance.ts'
 import { fenced, type Sweep } from './context.ts'
 import { basisOf, declaresAgain } from './declarations.ts'
 import { surveyOf, type Survey } from './survey.ts'
-import { removalItem, sparedItem, waitingItem, watchedItem } from './views.ts'
+import { removalItem, sparedItem, waitingItem, watchedItem, withForecast } from './views.ts'
 import type { PruneItemView, PruneSweepView } from './view-types.ts'
 import { clearJobs } from './volume-stage.ts'
 import { approveCommand, endFindings, openFindings, unitIn, watch } from './watch.ts'
@@ -57,7 +58,7 @@ const applicationsToPrune = async (begun: Begun, open: readonly PruneRemoval[]):
  * While the sweep is blocked, earlier findings do not advance. Those that are declared again are still resolved, which resets their
  * quarantine.
  */
-const pausedItems = async (sweep: Sweep, why: string): Promise<PruneItemView[]> => {
+const pausedItems = async (sweep: Sweep, why: string, now: number): Promise<PruneItemView[]> => {
   const rows = [...(await sweep.loop.store.read((session) => openFindings(session, sweep))).values()]
   const releases = sweep.declared.applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
   const back = rows.filter((row) => {
@@ -71,11 +72,13 @@ const pausedItems = async (sweep: Sweep, why: string): Promise<PruneItemView[]> 
         back.map((row) => row.target_id),
       ),
     )
-  return rows.filter((row) => !back.includes(row)).map((row) => waitingItem(unitIn(row), row.id, why))
+  return rows
+    .filter((row) => !back.includes(row))
+    .map((row) => withForecast(waitingItem(unitIn(row), row.id, why), pausedOutlook(unitIn(row), now), now))
 }
 
 const plan = async ({ sweep, survey, at }: Surveyed, open: readonly PruneRemoval[]): Promise<Pick<PruneSweepView, 'items' | 'plan'>> => {
-  if (!survey.read) return { items: await pausedItems(sweep, survey.why), plan: null }
+  if (!survey.read) return { items: await pausedItems(sweep, survey.why, at), plan: null }
   const { units, spared, unlisted } = survey.value
   const fresh = units.filter(
     (unit) => !open.some(({ body }) => body.uid === unit.uid && (body.rule !== 'undeclared' || unit.rule !== 'undeclared')),
@@ -87,9 +90,10 @@ const plan = async ({ sweep, survey, at }: Surveyed, open: readonly PruneRemoval
   if (rest.length === 0 && !undecided) sweep.swarms.confirmAppSet(sweep.place)
   for (const { warn, application, release, why } of spared) if (warn) sweep.loop.log.warn({ application, release }, why)
   const { waiting } = seen
+  const { graceMs } = sweep.pruning
   return {
     items: [
-      ...rest.map((one) => watchedItem(one, seen, sweep.pruning.graceMs, at)),
+      ...rest.map((one) => withForecast(watchedItem(one, seen, graceMs, at), watchedOutlook(one, seen, graceMs, at), at)),
       ...spared.filter((one) => one.code !== 'unowned').map(sparedItem),
     ],
     plan: waiting && { id: waiting.id, why: waiting.why, command: approveCommand(waiting.id) },
@@ -149,7 +153,10 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
     why: survey.read ? [gateText(gate, planned.plan !== null), ...survey.value.unlisted].join('; ') : survey.why,
     heldBy: gate.kind === 'held' ? gate.by : [],
     plan: planned.plan,
-    items: [...open.filter((one) => one.endedAt === null).map(removalItem), ...planned.items],
+    items: [
+      ...open.filter((one) => one.endedAt === null).map((one) => withForecast(removalItem(one), removalOutlook(one, at), at)),
+      ...planned.items,
+    ],
     ...(await emptied(seen, open)),
   }
   return { view, basis: sweep.basis, again: open.some((one) => one.endedAt !== null) }

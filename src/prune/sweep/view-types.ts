@@ -1,4 +1,5 @@
 /** The types of prune status. Times are in ms. */
+import type { ForecastView } from '../../model/wire/forecast.ts'
 import type { Emptied } from '../../model/prune/sweep/emptied.ts'
 import type { GateHold } from '../../model/prune/sweep/gate.ts'
 import type { PruneRule, PruneState, UnitObject } from '../../model/prune/sweep/unit.ts'
@@ -15,6 +16,8 @@ export interface PruneItemView {
   why: string
   /** When its next step is expected; null if that does not depend on time. */
   nextAt: number | null
+  /** As of the sweep. Missing once its removal has ended, and while it is not to be deleted. */
+  forecast?: ForecastView
   objects: readonly (UnitObject & { gone: boolean })[]
   /** The volumes to delete with it, including their data. */
   volumes: readonly string[]

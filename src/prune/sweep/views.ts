@@ -1,5 +1,7 @@
 /** Builds the views of planned, running and finished prunes. Times are in ms. */
 import { iso } from '../../lib/iso-time.ts'
+import { forecastOf, type Outlook } from '../../model/explain/forecast.ts'
+import { forecastView } from '../../model/explain/forecast-text.ts'
 import type { Watched } from '../../model/prune/sweep/admit.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { releaseKey, type PruneRemoval, type PruneRule, type Unit } from '../../model/prune/sweep/unit.ts'
@@ -22,6 +24,11 @@ export const sparedItem = (one: Place & { application: string | null; why: strin
   proof: [],
   finding: null,
   removal: null,
+})
+
+export const withForecast = (item: PruneItemView, outlook: Outlook, now: number): PruneItemView => ({
+  ...item,
+  forecast: forecastView(forecastOf(outlook), now),
 })
 
 export const removalItem = (removal: PruneRemoval): PruneItemView => {

@@ -13,12 +13,13 @@ import { objectText, releaseKey, ruleTexts, swarmProvider, swarmScope, type Prun
 import { advance } from '../../model/sweep/quarantine.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept, type FindingRow } from '../../store/findings.ts'
-import { readObstacles } from '../../store/obstacles.ts'
+import { activeHolds, type HoldRow } from '../../store/holds.ts'
+import { readObstacles, type Obstacles } from '../../store/obstacles.ts'
 import { pruneRemovalsBegun, recentPruneRemovals, savePruneRemoval, type PrunePlace } from '../../store/prune/removals.ts'
 import { lockScope } from '../../store/scopes.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import { applicationTarget } from '../loop/status-events.ts'
-import { blockOn, type Sweep } from './context.ts'
+import { blockOn, obstacleTo, type Sweep } from './context.ts'
 import { aboutRemoval } from './journal.ts'
 import type { Survey } from './survey.ts'
 
@@ -141,6 +142,14 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
   })
 }
 
+/** When the last hold on the unit expires; null if a block has no end, or there is none. */
+const endOfBlock = (unit: Unit, obstacles: Obstacles, rows: readonly HoldRow[]): number | null => {
+  const blocks = (some: Obstacles): boolean => obstacleTo(unit, { ...unit, members: unit.objects }, some) !== null
+  const holds = obstacles.holds.filter((hold) => blocks({ ...obstacles, holds: [hold], frozenScopes: [] }))
+  const end = Math.max(...holds.map(({ id }) => rows.find((row) => row.id === id)?.until_at ?? Infinity))
+  return Number.isFinite(end) && !blocks({ ...obstacles, holds: [] }) ? end : null
+}
+
 export interface Watch extends Admitted {
   watched: Watched[]
 }
@@ -164,13 +173,24 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
 
   const findings = await openFindings(tx, sweep)
   const obstacles = await readObstacles(tx, tx.now)
+  const holds = obstacles.holds.length === 0 ? [] : await activeHolds(tx, tx.now)
   const watched = units.flatMap((unit): Watched[] => {
     const row = findings.get(releaseKey(unit))
     const quarantine = quarantineOf(row)
     const block = blockOn(unit, { ...unit, members: unit.objects }, obstacles)
     return row === undefined || quarantine === null
       ? []
-      : [{ ...entryOf(unit, row.id), unit, finding: row.id, foundAt: row.first_seen_at, quarantine, ...block }]
+      : [
+          {
+            ...entryOf(unit, row.id),
+            unit,
+            finding: row.id,
+            foundAt: row.first_seen_at,
+            quarantine,
+            ...block,
+            blockedUntil: endOfBlock(unit, obstacles, holds),
+          },
+        ]
   })
   const owner = { backend: backendOf(sweep) }
   const place = planPlace(owner.backend, swarmScope(sweep.clusterId))

@@ -56,7 +56,7 @@ eachStore('explain a resource that a sweep classified', (open) => {
     const view = await ask(w, orphans[0]?.key ?? '')
     expect(view.heldBack).toEqual([
       {
-        what: expect.stringMatching(new RegExp(`^plan ${plan?.id?.slice(0, 15)} .*limits.*approve`)),
+        what: expect.stringMatching(new RegExp(`^plan ${plan?.id?.slice(0, 15)} .*limits`)),
         until: null,
       },
     ])

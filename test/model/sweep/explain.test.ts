@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { forecastOf } from '../../../src/model/explain/forecast.ts'
 import { explain, type ExplainInput, type Explanation } from '../../../src/model/explain/index.ts'
 import { clock, evidence, hour, instance, machine, margin, ownerGone, T, verdictOn } from './build.ts'
 
@@ -28,20 +29,20 @@ describe('the explanation of a verdict', () => {
       children: [{ at: T, fact: expect.stringContaining('2 complete') }, { fact: expect.stringContaining('15m') }],
     })
     expect(heldBack).toEqual([{ what: expect.stringMatching(/^quarantine: 1 more/), until: T + 840_000 }])
-    expect(outlook?.result).toContain('2026-06-01T12:14:00.000Z')
+    expect(forecastOf(outlook).ends[0].earliest).toBe(T + 840_000)
   })
 
   it('has no blockers once the quarantine is over', () => {
     const free = { quarantine: { fingerprint: 'f', firstSeenAt: T - hour, lastSeenAt: T, timesSeen: 2 } }
     expect(held(free)).toEqual([])
-    expect(explained(free).outlook?.result).toMatch(/^Will be deleted by the next/)
+    expect(forecastOf(explained(free).outlook).ends).toMatchObject([{ by: 'sweep', blockedBy: [] }])
     expect(held({ ...free, mode: 'report' })).toEqual([expect.stringContaining('"report"')])
     expect(held({ ...free, stoppedBy: 'freeze' })).toEqual(['freeze'])
-    expect(explained({ ...free, stoppedBy: 'freeze' }).outlook?.result).toMatch(/^Will not be deleted/)
+    expect(forecastOf(explained({ ...free, stoppedBy: 'freeze' }).outlook).ends).toMatchObject([{ earliest: null }])
     expect(held({ ...free, quarantine: null })).toEqual([expect.stringContaining('not started')])
   })
 
-  it('names the plan that waits, and what to do', () => {
+  it('names the plan that waits', () => {
     const plan = {
       kind: 'wait',
       id: 'pl_1',
@@ -51,7 +52,7 @@ describe('the explanation of a verdict', () => {
       why: 'it removes 60 groups',
       whatToDo: 'approve it',
     } as const
-    expect(held({ plan }).at(-1)).toMatch(/pl_1 .*it removes 60 groups; approve it/)
+    expect(held({ plan }).at(-1)).toMatch(/pl_1 .*it removes 60 groups/)
   })
 
   it.each([

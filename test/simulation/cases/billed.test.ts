@@ -1,7 +1,8 @@
 /** Every billed machine is visible: in the total, in usage, or by name in a sweep's report. */
 import { afterEach, expect, it } from 'vitest'
 import { addHold, closeRemoval, listFindings } from '../../../src/engine/admin/index.ts'
-import { listMachines, readCosts, readUsage } from '../../../src/engine/cost/index.ts'
+import { readCosts, readUsage } from '../../../src/engine/cost/index.ts'
+import { listMachines } from '../../../src/engine/explain/machines.ts'
 import { createPricer } from '../../../src/engine/cost/pricer.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { enrolMissing } from '../../../src/engine/sweep/enrol.ts'

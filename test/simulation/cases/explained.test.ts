@@ -41,11 +41,11 @@ eachStore('the explanation of a vanished machine', (open) => {
       expect(text).toMatch(fate)
       expect(text).not.toMatch(/Already deleted|resources are gone/)
     }
-    await expectLeftovers(/not delete.*"report".*MODE=delete/s)
+    await expectLeftovers(/not be deleted.*"report".*MODE=delete/s)
     one.settings.mode = 'delete'
-    await expectLeftovers(/will delete.*leasehold sweep/s)
+    await expectLeftovers(/will be deleted.*leasehold sweep/s)
     await one.sweep()
-    await expectLeftovers(/Will be deleted.*hold add/s)
+    await expectLeftovers(/will be deleted.*hold add/s)
     await one.advance(graceSeconds + 1)
     expect(await explained()).toContain('its waiting time has ended')
     await one.advanceUntil(async () => {

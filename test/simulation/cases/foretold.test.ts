@@ -37,7 +37,7 @@ eachStore('explain', (open) => {
     await one.advance(11)
     expect(one.isRunning(lease.cloudID)).toBe(true)
     await one.moveClock(2)
-    expect(await ask(one, lease.slug)).toMatch(/^Result: +Will be deleted at .*12:00:13.*\nReason: .*hold hd_\w+, which has ended/m)
+    expect(await ask(one, lease.slug)).toMatch(/^Result: +Will be deleted at .*12:00:13.*\n.*\nReason: .*hold hd_\w+, which has ended/m)
     await one.advance(0)
     expect(one.isRunning(lease.cloudID)).toBe(false)
   })
@@ -47,7 +47,7 @@ eachStore('explain', (open) => {
     const lease = await one.lease()
     await hold(one, 'lease', lease.id, 12)
     const text = await ask(one, lease.slug)
-    expect(text).toMatch(/^Result: +Will be deleted when the lease expires .* The hold below expires earlier/ms)
+    expect(text).toMatch(/^Result: +Will be deleted when the lease expires .* The hold expires earlier/ms)
     expect(text).not.toContain('leasehold stop')
   })
 
@@ -71,7 +71,7 @@ eachStore('explain', (open) => {
     await one.advance(600)
     one.cloud.end(lease.cloudID)
     await one.sweep()
-    expect(await ask(one, lease.id)).toMatch(/^Result: +Probably gone already/m)
+    expect(await ask(one, lease.id)).toMatch(/^Result: +Is probably gone already/m)
   })
 
   it('gives the start and the deadline of an accepted deletion', async () => {
@@ -82,7 +82,7 @@ eachStore('explain', (open) => {
     await one.advance(60)
     expect(await ask(one, lease.id)).toMatch(/accepted the call at .*12:00:00.* by .*12:05:00.*repeated at about .*12:10:00/s)
     await hold(one, 'lease', lease.id)
-    expect(await ask(one, lease.id)).toMatch(/^Result: .*may be deleted anyway/m)
+    expect(await ask(one, lease.id)).toMatch(/^Result: .*May be deleted despite/m)
   })
 
   it('describes a duplicate by the lease that it does not affect, and keeps their holds apart', async () => {
@@ -123,7 +123,7 @@ eachStore('explain', (open) => {
       new RegExp(`^Result: +Will not be deleted until .*debugging \\(by root\\).*hold remove ${id}`, 'ms'),
     )
     await removeHold(one.engine.context, root, id)
-    expect(await ask(one, key)).toMatch(/will be deleted after a waiting period \(quarantine\) of 15m.*has ended since/is)
+    expect(await ask(one, key)).toMatch(/after a waiting period \(quarantine\).*lasts 15m.*has ended since/is)
   })
 
   it('gives the time of the sweep that deletes an orphan', async () => {
@@ -160,7 +160,7 @@ eachStore('explain', (open) => {
     const { cloudID } = await one.orphan()
     one.fault('list', 'error-before', { kind: 'disk' })
     await one.sweep()
-    expect(await ask(one, keyOf(cloudID))).toMatch(/no deletion is scheduled.*could not list sim-a.*leasehold doctor/s)
+    expect(await ask(one, keyOf(cloudID))).toMatch(/a complete sweep decides.*could not list sim-a.*leasehold doctor/s)
   })
 
   it('says how to delete a group that sweeps only report', async () => {

@@ -57,7 +57,7 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
     ['failing reads', (one) => one.fault('get', 'error-before')],
   ])('still ends the machine during %s, as explain says', async (_what, arrange) => {
     const { one, lease } = await expired(arrange)
-    expect(await resultOf(one, lease.id)).toContain(`still runs at ${firesAt}, its backstop`)
+    expect(await resultOf(one, lease.id)).toContain(`still runs, it will be destroyed with its disk at ${firesAt} by its backstop`)
     await one.advance(301)
     expect(one.isRunning(lease.cloudID)).toBe(false)
   })

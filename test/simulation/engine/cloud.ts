@@ -35,6 +35,8 @@ export interface Nature {
   lateMs: number
   /** Others change a disk right after its machine is deleted. */
   rescues?: boolean
+  /** A returned box of a pool can be wiped. */
+  wipes?: boolean
   /** The engine may repeat an ambiguous create. */
   repeatable?: boolean
   /** Machines destroy themselves after their lifetime. `fixed`: that time cannot be moved. */
@@ -43,14 +45,10 @@ export interface Nature {
 
 export interface LyingCloud {
   provider: Provider
-  /** The provider without faults, for reads that must not change the world. */
-  truthful: Provider
   things: Thing[]
   /** Stops all faults and delays. */
   calm(): void
   exists(thing: Thing): boolean
-  /** How many calls have misbehaved. */
-  lied(): number
   /** How many disks were changed that way. */
   rescued(): number
   byImmutableId(id: string): Thing | undefined
@@ -69,9 +67,7 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
   const hung: ((error: Error) => void)[] = []
   const hangs = (): Promise<never> => new Promise((_, reject) => hung.push(reject))
   const visibilityMs = nature.visibilitySeconds * 1000
-  let lied = 0
-  let isTruthful = false
-  const lies = (): boolean => !calmed && !isTruthful && chance.chance(nature.lies) && ++lied > 0
+  const lies = (): boolean => !calmed && chance.chance(nature.lies)
   const backstops = new Map<Thing, NodeJS.Timeout>()
   const arm = (machine: Thing, ms: number): void => {
     clearTimeout(backstops.get(machine))
@@ -289,21 +285,14 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
     },
     ...(nature.disks === 'group' ? { topology: () => topology, inspect: ({ attemptToken }) => inspect(attemptToken) } : {}),
     ...(nature.backstop === 'fixed' ? {} : { rearm }),
+    ...(nature.wipes
+      ? { wipe: { clear: async () => ({ kind: 'wiped' }), leftovers: async () => ({ kind: 'complete', left: [], looked: 'everywhere' }) } }
+      : {}),
     access: (resource) => ({ kind: 'session', folder: `/nowhere/${resource.nativeId}`, machineID: 'none', bootID: 'none' }),
     doctor: async () => [],
   }
-  /** A call decides whether it lies before its first await. */
-  const truthfully =
-    (call) =>
-    (...given) => {
-      isTruthful = true
-      const answer = call(...given)
-      isTruthful = false
-      return answer
-    }
   return {
     provider,
-    truthful: { ...provider, read: truthfully(read), inspect: provider.inspect && truthfully(({ attemptToken }) => inspect(attemptToken)) },
     things,
     calm() {
       calmed = true
@@ -311,7 +300,6 @@ export const lyingCloud = (chance: Chance, nature: Nature, now: () => number): L
       for (const cut of hung.splice(0)) cut(new Error('connection reset'))
     },
     exists,
-    lied: () => lied,
     rescued: () => rescued,
     byImmutableId,
     meddle,

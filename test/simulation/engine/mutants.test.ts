@@ -14,7 +14,9 @@ afterAll(() => database.close())
 describe('generated worlds catch an engine that', () => {
   for (const { breaks, who, mutant, seed: recorded } of mutants)
     it(`${who} (${breaks})`, { timeout: 600_000 }, async () => {
-      const catches = async (seed) => (await playWorld(database, seed, mutant)).violations.some(({ invariant }) => invariant === breaks)
+      const ending = breaks === 'explain' ? 'forecast' : 'accounted'
+      const catches = async (seed) =>
+        (await playWorld(database, seed, { mutant, ending })).violations.some(({ invariant }) => invariant === breaks)
       if (await catches(recorded)) return
       for (let seed = 1; seed <= mutantDiesWithin; seed++)
         if (await catches(seed)) return console.warn(`Seed ${recorded} no longer catches this mutant. Record seed ${seed} in mutants.ts.`)

@@ -3,6 +3,7 @@ import type { CompiledQuery, QueryResult } from 'kysely'
 import type { FoundResource, ListedResource, Provider } from '../../../src/providers/contract.ts'
 import { kyselyOn } from '../../../src/store/connection.ts'
 import type { Db, Session, Store, Tx } from '../../../src/store/store.ts'
+import { sweepsAs } from '../../support/sweep-settings.ts'
 import type { Mutant } from './crew.ts'
 
 type Answer = QueryResult<never>
@@ -45,6 +46,10 @@ const rowsAs = (which: RegExp, change: (row: Record<string, unknown>) => Record<
     const answer = await go(query)
     return which.test(query.sql) ? { ...answer, rows: answer.rows.map(change) as never[] } : answer
   }),
+})
+
+const explainsRowsAs = (...given: Parameters<typeof rowsAs>): Mutant => ({
+  explain: (context) => ({ ...context, store: rowsAs(...given).store!(context.store) }),
 })
 
 /** Hides one of the things that can block a removal. */
@@ -193,9 +198,7 @@ export const mutants: readonly Named[] = [
     breaks: 'explain',
     who: 'explains a hold without its end',
     seed: 445,
-    mutant: {
-      explain: (context) => ({ ...context, store: rowsAs(/from "holds"/, (row) => ({ ...row, until_at: null })).store!(context.store) }),
-    },
+    mutant: explainsRowsAs(/from "holds"/, (row) => ({ ...row, until_at: null })),
   },
   {
     breaks: 'explain',
@@ -207,6 +210,30 @@ export const mutants: readonly Named[] = [
         providers: new Map([...context.providers].map(([name, one]) => [name, { ...one, backstop: 'none' }])),
       }),
     },
+  },
+  {
+    breaks: 'explain',
+    who: 'explains a lease as if it expired ten minutes later',
+    seed: 1,
+    mutant: explainsRowsAs(/from "leases"/, (row) => ({ ...row, expires_at: row.expires_at + 600_000 })),
+  },
+  {
+    breaks: 'explain',
+    who: 'explains an orphan as if sweeps only reported it',
+    seed: 1,
+    mutant: { explain: (context) => ({ ...context, sweepSettings: sweepsAs({ mode: 'report' }) }) },
+  },
+  {
+    breaks: 'explain',
+    who: 'explains a pool as if it had no surplus',
+    seed: 1,
+    mutant: explainsRowsAs(/from "fleets"/, (row) => ({ ...row, size: 10 })),
+  },
+  {
+    breaks: 'explain',
+    who: 'promises a deletion that a hold blocks',
+    seed: 1,
+    mutant: { explain: (context) => ({ ...context, store: leavesOut(/from "holds"/).store!(context.store) }) },
   },
   {
     breaks: 'explain',

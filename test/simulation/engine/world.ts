@@ -12,8 +12,10 @@ import { lyingCloud, providerName, type Nature } from './cloud.ts'
 import { makeCrew, type Mutant } from './crew.ts'
 import { nextDueAt, type Violation, type WorldDatabase } from './database.ts'
 import { judgeEnd } from './end.ts'
-import { openPromises } from './promises.ts'
+import { checkForecasts } from './forecasts.ts'
+import { makePool } from './pools.ts'
 import { chanceOf, type Chance } from './random.ts'
+import { ownerKind } from './things.ts'
 import { openUniverse } from './universe.ts'
 import { makePeople } from './people.ts'
 import { makeUsers } from './users.ts'
@@ -53,17 +55,21 @@ const unsweptNature = (nature: Nature): Nature => ({
   disks: nature.disks === 'left behind' ? 'cascade' : nature.disks,
 })
 
-export const playWorld = async (database: WorldDatabase, seed: number, mutant: Mutant = {}, log: Log = silentLog): Promise<Told> => {
+interface Options {
+  mutant?: Mutant
+  log?: Log
+  /** `forecast`: the world may have a pool, and it ends by checking what `explain` says. */
+  ending?: 'accounted' | 'forecast'
+}
+
+export const playWorld = async (
+  database: WorldDatabase,
+  seed: number,
+  { mutant = {}, log = silentLog, ending = 'accounted' }: Options = {},
+): Promise<Told> => {
   const chance = chanceOf(seed)
   database.reset(t0)
-  const time = openUniverse(seed, t0, (passed) => database.setClock(t0 + passed), mutant.monotonic)
-  const universe = {
-    ...time,
-    async leap(ms: number) {
-      await time.leap(ms)
-      await promises.check(3)
-    },
-  }
+  const universe = openUniverse(seed, t0, (passed) => database.setClock(t0 + passed), mutant.monotonic)
   const now = (): number => t0 + universe.now()
   const counts: Record<string, number> = {}
   const count = (what: string, many = 1): void => void (counts[what] = (counts[what] ?? 0) + many)
@@ -78,7 +84,8 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     ...(grouped ? { disks: 'group' } : {}),
     rescues: grouped && !routine,
     repeatable: kind.chance(30),
-    ...(seed % 5 === 0 ? { backstop: seed % 3 === 0 ? 'fixed' : 'movable' } : {}),
+    wipes: ending === 'forecast',
+    ...(seed % (ending === 'forecast' ? 2 : 5) === 0 ? { backstop: seed % 3 === 0 ? 'fixed' : 'movable' } : {}),
   }
   const findsOrphans = routine ? mode === 'delete' : mode !== 'off'
   const cloud = lyingCloud(chanceOf(seed ^ 0xc10d), findsOrphans ? nature : unsweptNature(nature), now)
@@ -88,13 +95,10 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
   const bounded = !routine && limits.perSweep < ample.perSweep
   const reviewed = !routine && mode === 'delete' && more.chance(50)
   const crew = makeCrew({ database, universe, cloud, watch, chance, sweeps: sweepsAs(settings), limits, mutant, log })
-  const promises = openPromises({ chance: chanceOf(seed ^ 0xe791), cloud, crew, database, watch, mutant, settings, now, count })
-
-  const ask = crew.ask.bind(crew)
-  crew.ask = (...request) => (promises.intervene(), ask(...request))
+  const third = chanceOf(seed ^ 0xe791)
+  const tendPool = ending === 'forecast' && third.chance(50) ? makePool(third, crew) : null
 
   const wait = async (ms: number, asleep: boolean): Promise<void> => {
-    if (asleep) promises.intervene(true)
     for (let left = ms; left > 0;) {
       const dueIn = (nextDueAt(database) ?? Number.POSITIVE_INFINITY) - now()
       const calling = crew.living().some((life) => life.calls > 0)
@@ -105,6 +109,12 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
   }
   const people = makePeople({ chance: more, cloud, crew, database, now, unswept: mode === 'off', count })
   const users = makeUsers({ chance, cloud, crew, settings, unswept: mode === 'off', routine, wait, count })
+
+  /** Switches termination protection of a random machine on or off. */
+  const protect = (): void => {
+    const machines = cloud.things.filter((one) => one.resource.kind === ownerKind && cloud.exists(one))
+    if (machines.length > 0) third.of(machines).locked = third.chance(80)
+  }
 
   /** Lets orphans be found, quarantined and reviewed while the faults continue. */
   const lookThrough = async (): Promise<void> => {
@@ -185,19 +195,21 @@ export const playWorld = async (database: WorldDatabase, seed: number, mutant: M
     for (let left = (reviewed ? 8 : 12) + chance.pick(reviewed ? 16 : 24); left > 0 && watch.violations.length === 0; left--) {
       await users.act()
       if (!routine) people.meanwhile()
-      if (!routine && nature.backstop) promises.protect()
+      if (!routine && nature.backstop && third.chance(15)) protect()
+      tendPool?.()
       await universe.drain()
       await universe.leap(momentMs)
       count('kills', crew.bury())
       if (crew.living().length === 0 && chance.chance(70)) await crew.start()
     }
-    if (watch.violations.length === 0) {
-      await promises.check(100)
+    if (ending === 'forecast') {
+      if (reviewed) await lookThrough()
+      await checkForecasts({ chance: third, cloud, crew, database, watch, mutant, now, wait, count })
+    } else if (watch.violations.length === 0) {
       // Long enough for holds to end and backstops to fire.
       if (nature.backstop) await wait(2_400_000, false)
       if (reviewed) await lookThrough()
       await calmDown()
-      await promises.check(100)
       await judgeEnd({ database, universe, cloud, watch, people, settings, routine, startedAt: t0, now })
     }
     const [rows] = database.rows<{ swept: number; removed: number; found: number; vanished: number; unanswered: number }>(

@@ -23,11 +23,11 @@ afterAll(() => database.close())
 
 if (replayed !== undefined) {
   it(`replays world ${replayed}`, { timeout: 60_000 }, async () => {
-    const told = await playWorld(database, Number(replayed), {}, aloud)
+    const told = await playWorld(database, Number(replayed), { log: aloud })
     expect(told.violations, failureOf(told)).toEqual([])
   })
 } else {
-  describe('invariants with engine crashes, stalls and a faulty cloud (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness; explain)', () => {
+  describe('invariants with engine crashes, stalls and a faulty cloud (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness)', () => {
     it.each([
       [180, 'a retained machine vanishes after the warning about its backstop'],
       [389, 'another machine takes the name of one that is being deleted'],
@@ -53,7 +53,6 @@ if (replayed !== undefined) {
       for (const what of ['routine', 'vanished', 'unanswered', 'survivor changed'])
         expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 50)
       for (const what of ['kept', 'abandoned', 'bounded', 'found']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 10)
-      for (const what of ['promised: stays', 'kept its time']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 2)
       // Rare: these need an orphan past its quarantine in a faulty cloud.
       for (const what of ['planned', 'approved']) expect(totals[what] ?? 0, what).toBeGreaterThan(worlds / 100)
     })

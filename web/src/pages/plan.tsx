@@ -13,19 +13,13 @@ const stateOf = (plan: PlanView, held: string[], { target }: PlannedRemoval): st
   return plan.pending.includes(target) ? 'pending' : 'started'
 }
 
-/** `states` has the form `KIND ID: STATE, ...; WARNING`. The orphan's own kind comes first. */
-const Resources = ({ removal: { states = '', kind } }: { removal: PlannedRemoval }): JSX.Element => {
-  const [list = '', warning] = states.split('; ')
-  const members = list.split(', ').toSorted((a, b) => Number(b.startsWith(`${kind} `)) - Number(a.startsWith(`${kind} `)))
-  return (
-    <div class="members">
-      {members.map((member) => (
-        <p>{member.replace(/: (.+)/, ' ($1)')}</p>
-      ))}
-      {warning && <strong>{sentence(warning)}</strong>}
-    </div>
-  )
-}
+/** Plans of older versions have only the text. */
+const Resources = ({ removal: { members, states, restarted } }: { removal: PlannedRemoval }): JSX.Element => (
+  <div class="members">
+    {members?.map(({ kind, nativeID, state }) => <p>{`${kind} ${nativeID} (${state})`}</p>) ?? <p>{states}</p>}
+    {restarted && <strong>Started after it was seen stopped</strong>}
+  </div>
+)
 
 const Reason = ({ removal: { why, rule, proof, provider } }: { removal: PlannedRemoval }): JSX.Element => (
   <>
@@ -65,7 +59,11 @@ const Details = ({ plan }: { plan: PlanView }): JSX.Element => {
               </>
             ),
             ...(plan.removals.some(({ states }) => states)
-              ? { Resources: (removal: PlannedRemoval) => <Resources removal={removal} /> }
+              ? {
+                  [plan.state === 'waiting' ? 'Resources' : 'Resources when planned']: (removal: PlannedRemoval) => (
+                    <Resources removal={removal} />
+                  ),
+                }
               : {}),
             'Why it may be deleted': (removal) => <Reason removal={removal} />,
             Deletion: (removal) => <Badge text={stateOf(plan, held, removal)} />,

@@ -30,7 +30,7 @@ const untouchedOf = async (session: Session, row: PlanRow): Promise<RemovalRow[]
   )
 
 /** Drops the pending entries, so that no sweep starts them. */
-const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, reason: string): Promise<void> => {
+const settle = async (tx: Tx, actor: Actor, row: PlanRow, waiting: readonly string[], untouched: number, reason: string): Promise<void> => {
   const pending = new Set(JSON.parse(row.pending) as string[])
   const by = `${actor.name}: ${reason}`
   const dropped = [...droppedOf(row), ...entriesOf(row).flatMap(({ target }) => (pending.has(target) ? [{ target, by }] : []))]
@@ -40,7 +40,10 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, rea
     .set({ state: isWhole ? 'dropped' : 'begun', pending: '[]', dropped: JSON.stringify(dropped), settled_at: row.settled_at ?? tx.now })
     .where('id', '=', row.id)
     .execute()
-  const ids = entriesOf(row).flatMap((one) => (pending.has(one.target) && one.findingID !== null ? [one.findingID] : []))
+  // An orphan that needs approval anyway keeps its quarantine, so that the next sweep has a plan for it.
+  const ids = entriesOf(row).flatMap(({ target, ref, findingID }) =>
+    pending.has(target) && !waiting.includes(ref) ? (findingID ?? []) : [],
+  )
   await restartQuarantineOf(tx, ids)
   // The next sweep reports any plan that is then waiting.
   if (row.state === 'waiting') await resolveAbout(tx, 'backend', [`${row.project}/${row.backend}`], 'plan-waiting')
@@ -58,8 +61,8 @@ const settle = async (tx: Tx, actor: Actor, row: PlanRow, untouched: number, rea
 }
 
 /**
- * Drops the pending entries and closes the removals that have made no delete call. Their quarantine starts from zero. Removals that have
- * called the provider continue; a freeze stops them.
+ * Drops the pending entries and closes the removals that have made no delete call. Their quarantine starts from zero, unless they
+ * still need approval. Removals that have called the provider continue; a freeze stops them.
  * @throws LeaseholdError forbidden, not_found, bad_request, plan_not_waiting if nothing can be cancelled any more
  */
 export const dropPlan = async (context: EngineContext, actor: Actor, key: string, reason: string): Promise<PlanView> => {
@@ -83,8 +86,9 @@ export const dropPlan = async (context: EngineContext, actor: Actor, key: string
     if (isOver && untouched.length === 0)
       throw new LeaseholdError('plan_not_waiting', `plan ${id} is ${row.state}, and none of its removals can be cancelled any more`)
     // A plan of an earlier version is the only record that its resources need approval.
-    await saveWait(tx, row, await loadWait(tx, row, row.project === noProject ? context.limits : orphanLimits(context)))
-    await settle(tx, actor, row, untouched.length, why)
+    const wait = await loadWait(tx, row, row.project === noProject ? context.limits : orphanLimits(context))
+    await saveWait(tx, row, wait)
+    await settle(tx, actor, row, wait.keys, untouched.length, why)
     return untouched.map((one) => one.id)
   })
   await eachBounded(began, atOnce, async (removal) => {

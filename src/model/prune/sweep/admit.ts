@@ -25,6 +25,8 @@ export interface Watched extends PlanEntry {
   quarantine: Quarantine
   /** The hold, freeze or stop that blocks it; null if there is none. */
   blockedBy: string | null
+  /** When that ends by itself, in ms; null or missing if it does not. */
+  blockedUntil?: number | null
   /** A hold excludes a unit from deletion. A freeze or a stop only postpones it. */
   isHeld: boolean
 }
@@ -59,7 +61,7 @@ export interface Admitted {
   wait: ApprovalWait
   begin: { one: Watched; plan: string; by: 'person' | 'limits' }[]
   /** The units that start only after approval. */
-  waiting: { id: string; entries: readonly Watched[]; why: string } | null
+  waiting: { id: string; entries: readonly Watched[]; why: string; freesItself: boolean } | null
 }
 
 const canariesAfter = ({ past, graceMs, now }: AdmitInput): PlanContext['canaries'] =>
@@ -151,10 +153,11 @@ export const admit = (input: AdmitInput): Admitted => {
   // Units that need approval for another reason keep waiting too if there are too many, because that reason can end.
   const reviewed = entries.filter(({ unit }) => unit.needsPerson !== null)
   const joining = keepsWaiting(decision) || reviewed.length > allowedFor(reviewed, input) ? entries.map(({ unit }) => keyOf(unit)) : []
+  const freesItself = !keepsWaiting(decision)
   return {
     granted,
     begin,
     wait: joining.length === 0 ? wait : joinWait(wait, joining, limits),
-    waiting: entries.length === 0 ? null : { id: planId(entries, input.hash), entries, why: [...whys].join('; ') },
+    waiting: entries.length === 0 ? null : { id: planId(entries, input.hash), entries, why: [...whys].join('; '), freesItself },
   }
 }

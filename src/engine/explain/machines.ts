@@ -1,9 +1,11 @@
 /** Lists the running machines, each under a name that resolves to it. */
 import { iso } from '../../lib/iso-time.ts'
-import { machineEnds, storedPrice } from '../../model/cost.ts'
-import { orphanEnd } from '../../model/keeping/report.ts'
+import { storedPrice } from '../../model/cost.ts'
+import { forecastOf, type Outlook } from '../../model/explain/forecast.ts'
+import { forecastView } from '../../model/explain/forecast-text.ts'
+import { isLive } from '../../model/lease/index.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
-import type { MachineView } from '../../model/wire/index.ts'
+import type { ForecastView, MachineView } from '../../model/wire/index.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import { withOwnerNames } from '../../store/owner-names.ts'
@@ -12,8 +14,12 @@ import { existingBearers } from '../../store/slugs.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { loadWatched, type Watched } from '../groups/watched.ts'
-import { backstopAt } from '../keeping/deadline.ts'
 import { requireKnown } from '../reports/validate-filters.ts'
+import { liveOutlook } from './conclude.ts'
+import { explainNamed } from './index.ts'
+import { resolveKey } from './resolve.ts'
+import { backstopOf } from './scene.ts'
+import { sharingReads } from './shared-reads.ts'
 
 /** The ids of the live leases whose slug no other machine has had, so that every command resolves it to them. */
 const soleBearers = async (
@@ -34,35 +40,37 @@ const loadMachines = async (context: EngineContext, rows: readonly MachineRow[],
   return loadWatched(context, await context.store.read((session) => rowsIn(session, 'attempts', 'id', ids)), now)
 }
 
-/** By attempt id. */
-const orphanEnds = async (context: EngineContext, rows: readonly MachineRow[], now: number): Promise<Map<string, string>> => {
-  const orphans = await loadMachines(
-    context,
-    rows.filter(({ kind }) => kind === 'orphan'),
-    now,
-  )
-  return new Map(
-    orphans.map((one) => {
-      const { attempt, provider } = one
-      const isKept = attempt.kept_since !== null
-      const isArmed = attempt.power !== 'stopped' && (!isKept || attempt.backstop === 'fixed')
-      const sweepsDelete = context.sweepSettings(provider.name).mode.value === 'delete'
-      return [attempt.id, orphanEnd({ isKept, sweepsDelete, backstopAt: isArmed ? backstopAt(provider, one) : null, now })]
-    }),
-  )
+/** Most machines have a live lease and nothing that keeps them, so their outlooks are read together. By attempt id. */
+const plainOutlooks = async (context: EngineContext, rows: readonly MachineRow[], now: number): Promise<Map<string, Outlook>> => {
+  const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
+  const leased = rows.filter(({ kind }) => kind === 'lease')
+  const outlooks = new Map<string, Outlook>()
+  for (const machine of await loadMachines(context, leased, now)) {
+    const { attempt, instance, lease, provider, target } = machine
+    if (!lease || !isLive(lease.state) || instance?.state !== 'busy' || instance.not_found_since !== null) continue
+    if (blockedBy(target, holds, frozenScopes) !== null) continue
+    const backstop = backstopOf(provider, machine)
+    outlooks.set(attempt.id, { ...liveOutlook(lease, provider), backstop: backstop && { ...backstop, isPostponed: false } })
+  }
+  return outlooks
 }
 
-/** The hold or freeze on each machine whose kind does not show one, by attempt id. */
-const blocksOf = async (context: EngineContext, rows: readonly MachineRow[], now: number): Promise<Map<string, string | null>> => {
-  const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
-  const freezes = frozenScopes.filter((one) => typeof one === 'string')
-  if (holds.length === 0 && freezes.length === 0) return new Map()
-  const machines = await loadMachines(
-    context,
-    rows.filter(({ kind }) => kind !== 'held' && kind !== 'orphan'),
-    now,
-  )
-  return new Map(machines.map(({ attempt, target }) => [attempt.id, blockedBy(target, holds, freezes)]))
+/** What `explain` would say from the records alone, in the order of the rows. */
+const forecastsOf = async (context: EngineContext, actor: Actor, rows: readonly MachineRow[], now: number): Promise<ForecastView[]> => {
+  const plain = await plainOutlooks(context, rows, now)
+  return context.store.read(async (own) => {
+    const session = sharingReads(own)
+    const explainedOutlook = async (row: MachineRow): Promise<Outlook | undefined> => {
+      const named = await resolveKey(session, actor, row.attempt_id, now)
+      return (await explainNamed(session, context, actor, named, now))?.outlook
+    }
+    const forecasts: ForecastView[] = []
+    for (const row of rows) {
+      const outlook = plain.get(row.attempt_id) ?? (await explainedOutlook(row))
+      forecasts.push(forecastView(forecastOf(outlook ?? { next: [] }), now))
+    }
+    return forecasts
+  })
 }
 
 /** The machines that `costs.running` counts. @throws LeaseholdError forbidden, not_found */
@@ -77,18 +85,12 @@ export const listMachines = async (
   )
   const now = await context.store.now()
   const sole = await soleBearers(context, actor, rows, now)
-  const ends = await orphanEnds(context, rows, now)
-  const blocks = await blocksOf(context, rows, now)
-  const endOf = ({ kind, attempt_id: id }: MachineRow): string => {
-    if (kind === 'orphan') return ends.get(id) ?? machineEnds.orphan
-    const block = blocks.get(id)
-    return block ? `${machineEnds[kind]} (blocked by ${block})` : machineEnds[kind]
-  }
-  return rows.map((row) => ({
+  const forecasts = await forecastsOf(context, actor, rows, now)
+  return rows.map((row, at) => ({
     kind: row.kind,
     name: row.stray_key ?? (sole.has(row.subject) ? row.name : row.subject),
     title: row.name,
-    endedBy: endOf(row),
+    ...(forecasts[at] && { endedBy: forecasts[at].brief, forecast: forecasts[at] }),
     project: row.project,
     owner: row.owner,
     ...(row.ownerName ? { ownerName: row.ownerName } : {}),

@@ -1,12 +1,15 @@
 /** What the backend's sweeps will do with a reported resource, by their own schedule, quarantine and plan. */
 import { sha256 } from '../../lib/sha256.ts'
-import { step, type Blocker, type ExplainInput } from '../../model/explain/outlook.ts'
+import type { Blocker } from '../../model/explain/forecast.ts'
+import { step } from '../../model/explain/next-step.ts'
+import type { ExplainInput } from '../../model/explain/sweep-outlook.ts'
 import type { PlanDecision, PlanEntry } from '../../model/sweep/limits.ts'
 import { planWith } from '../../model/sweep/plans.ts'
 import { eligibleAt } from '../../model/sweep/quarantine.ts'
 import { circuitOf } from '../../store/circuits.ts'
 import { findBackend } from '../../store/backends.ts'
 import type { FindingRow } from '../../store/findings.ts'
+import { planById } from '../../store/plans.ts'
 import { unfinishedRemovalsOf } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
 import { listSweeps } from '../../store/sweeps.ts'
@@ -19,6 +22,7 @@ import { sweepWork, type SweepWork } from '../sweep/load.ts'
 import { removalHistory } from '../sweep/plan.ts'
 import type { SweepReport } from '../sweep/report.ts'
 import { checkAccount, type Scene } from './scene.ts'
+import { once } from './shared-reads.ts'
 import { storedVerdictOf, type OrphanStatus } from './verdicts.ts'
 
 /** Why the latest sweep does not count for this resource's quarantine. */
@@ -39,26 +43,28 @@ const listingProblems = (report: SweepReport | null, { provider, backend }: Swee
   return report.guard.startsWith('tripped') ? problem(`the inventory check ${report.guard}`, override) : []
 }
 
-/** The plan of the first sweep that may delete this orphan, with every orphan that is eligible by then. Null: nothing in it delays the orphan. */
-const planAt = async (
-  session: Session,
-  work: SweepWork,
-  row: FindingRow,
-  { now, at }: { now: number; at: number },
-  oursInScope: number,
-): Promise<PlanDecision | null> => {
-  const scope = row.scope ?? ''
+interface PlanInput {
+  scope: string
+  now: number
+  /** When the sweep begins. */
+  at: number
+  oursInScope: number
+  /** The refs that wait for approval. */
+  waiting: ReadonlySet<string>
+}
+
+/** The plan of a coming sweep, with every orphan that is eligible by then. */
+const planAt = async (session: Session, work: SweepWork, { scope, now, at, oursInScope, waiting }: PlanInput) => {
   const orphans = (await openFindingsOf(session, work, scope)).filter(({ code }) => code === 'orphan')
   const removals = await unfinishedRemovalsOf(
     session,
     orphans.flatMap((one) => one.attempt_id ?? []),
   )
   const stateOf = new Map(removals.map((one) => [one.attempt_id as string | null, one.state]))
-  const waiting = new Set((await orphanWait(session, work, scope, oursInScope)).keys)
   const eligible = orphans.flatMap((one): PlanEntry[] => {
     const [quarantine, rule, removal] = [quarantineOf(one), storedVerdictOf(one)?.verdict.reason, stateOf.get(one.attempt_id)]
     const graceMs = work.settings.graceMs.value
-    // A cancelled plan's quarantine has not restarted yet, but its orphans still need approval.
+    // An orphan whose quarantine has not restarted yet still needs approval.
     const restartsAt = waiting.has(one.ref ?? '') ? now : Infinity
     const dueAt = quarantine ? eligibleAt(quarantine, graceMs) : restartsAt + graceMs
     if (!rule || (removal && removal !== 'gave-up') || dueAt > at) return []
@@ -79,7 +85,11 @@ const planAt = async (
     pending: plan.pending.map(({ states: _states, ...entry }) => entry),
   }))
   const past = await removalHistory(session, scope, work.provider.ownerKind, at)
-  const { decision, granted } = planWith(eligible, approved, () => true, at, { ...past, oursInScope, hash: sha256 }, work.limits)
+  return planWith(eligible, approved, () => true, at, { ...past, oursInScope, hash: sha256 }, work.limits)
+}
+
+/** Null: nothing in the plan delays the orphan. */
+const delayOf = ({ decision, granted }: Awaited<ReturnType<typeof planAt>>, row: FindingRow): PlanDecision | null => {
   for (const { id, dropped } of granted) {
     const later = dropped.filter(({ target }) => target === row.target_id)
     if (later.length > 0)
@@ -89,9 +99,9 @@ const planAt = async (
   return delayed.some(({ target }) => target === row.target_id) ? decision : null
 }
 
-export type Forecast = Partial<Pick<ExplainInput, 'sweeps' | 'plan' | 'manual'>>
+type ComingSweeps = Partial<Pick<ExplainInput, 'sweeps' | 'plan' | 'manual' | 'awaitsApproval'>>
 
-export const forecast = async (session: Session, scene: Scene, row: FindingRow, status: OrphanStatus): Promise<Forecast> => {
+export const comingSweeps = async (session: Session, scene: Scene, row: FindingRow, status: OrphanStatus): Promise<ComingSweeps> => {
   const [project, name, { context, now }] = [row.project ?? '', row.backend ?? '', scene]
   const cleanup = await session.db.selectFrom('cleanups').selectAll().where('id', '=', `${project}/${name}`).executeTakeFirst()
   const backend = await findBackend(session, project, name)
@@ -107,9 +117,25 @@ export const forecast = async (session: Session, scene: Scene, row: FindingRow, 
     sweeps: { nextAt, intervalMs: work.settings.intervalMs.value, problems },
     manual: members.every((one) => one.immutableId) ? manualSteps(members, work.provider, work.config) : '',
   }
-  if (row.code !== 'orphan' || scene.mode !== 'delete' || problems.length > 0) return base
+  if (scene.mode !== 'delete') return base
+  const [scope, oursInScope] = [row.scope ?? '', report?.counts.oursInScope ?? 0]
+  const waiting = await once(
+    session,
+    `wait ${cleanup.id} ${scope}`,
+    async () => new Set((await orphanWait(session, work, scope, oursInScope)).keys),
+  )
+  const isWaiting = waiting.has(row.ref ?? '')
+  if (row.code !== 'orphan') return { ...base, awaitsApproval: isWaiting }
   const at = Math.max(nextAt ?? now, (status.quarantine?.firstSeenAt ?? now) + work.settings.graceMs.value)
-  const plan = await planAt(session, work, row, { now, at }, report?.counts.oursInScope ?? 0)
-  // Only a plan that a sweep has saved can be approved.
-  return { ...base, plan: plan?.kind !== 'wait' ? plan : status.plan?.kind === 'wait' ? status.plan : { ...plan, id: '' } }
+  const planned = await once(session, `plan ${cleanup.id} ${scope} ${at}`, () =>
+    planAt(session, work, { scope, now, at, oursInScope, waiting }),
+  )
+  const plan = delayOf(planned, row)
+  const isApproved = planned.granted.some(({ begin }) => begin.some(({ target }) => target === row.target_id))
+  const awaitsApproval = isWaiting && !isApproved
+  if (plan?.kind !== 'wait') return { ...base, plan, awaitsApproval }
+  // Only a plan that a sweep has saved, and that nobody has cancelled, can be approved.
+  const id = status.plan?.kind === 'wait' ? status.plan.id : ''
+  const saved = await once(session, `saved ${id}`, () => planById(session, id))
+  return { ...base, awaitsApproval, plan: { ...plan, id: saved?.state === 'waiting' ? id : '' } }
 }

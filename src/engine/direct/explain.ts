@@ -1,0 +1,72 @@
+/** `explain` in direct mode, where the guard and cleanup take the place of expiry, sweeps and the backstop. */
+import { notesOf } from '../../model/direct/auto-cleanup.ts'
+import type { BoxRead } from '../../model/direct/cleanup.ts'
+import { isKeptOnRecord } from '../../model/direct/expiry.ts'
+import { movingLabels } from '../../model/direct/labels.ts'
+import { directOutlook } from '../../model/explain/direct-outlook.ts'
+import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
+import { step } from '../../model/explain/next-step.ts'
+import { hardEnd } from '../../model/lease/clocks.ts'
+import type { ExplanationView } from '../../model/wire/index.ts'
+import { providerOf } from '../context.ts'
+import { explainSubject, explanationView } from '../explain/index.ts'
+import { leaseFacts } from '../facts.ts'
+import { dueAtOf } from './auto-cleanup.ts'
+import { readBox } from './box.ts'
+import { removalOf } from './cleanup.ts'
+import { findRecord, isGone, leaseOfRef, type LeaseRecord } from './record.ts'
+import type { DirectRuntime } from './runtime.ts'
+
+const unclaimed: Outlook = {
+  standing: 'needs-review',
+  notes: ['It has no valid claim on this machine, so cleanup leaves it. Its guard may still end it.'],
+  next: [step('cleanup --dry-run', 'see how to recover it')],
+}
+
+/** @param recorded gives the holds and signs, which are the same in both modes */
+const outlookOf = async (
+  runtime: DirectRuntime,
+  record: LeaseRecord,
+  recorded: Outlook,
+  graceMs: number | null,
+  now: number,
+): Promise<Outlook> => {
+  const { lease, instance } = record
+  const file = runtime.claims.read(lease.id)
+  if (file.kind !== 'claim') return unclaimed
+  const { claim } = file
+  const [facts, provider, read] = [leaseFacts(lease), providerOf(runtime.context, lease.provider), await readBox(runtime, record)]
+  const assumed: BoxRead = {
+    kind: 'present',
+    labels: { ...claim.labels, ...movingLabels({ ...facts, state: notesOf(claim).boxState === 'running' ? 'running' : 'ready' }) },
+    guard: provider.backstop === 'none' ? null : { kind: 'armed' },
+  }
+  const { blocks = [], stays = [], backstop } = recorded
+  const outlook = directOutlook({
+    claim,
+    removal: removalOf(record),
+    sight: read.kind === 'unreadable' ? assumed : read,
+    isKept: isKeptOnRecord(facts),
+    nowMs: now,
+    backstop: provider.backstop,
+    hasFixedLifetime: provider.backstop !== 'none' && provider.rearm === undefined,
+    obeysKeepLabel: backstop === undefined && blocks.some(({ kind }) => kind === 'sign'),
+    keepsFiles: provider.stopped !== undefined,
+    ttlEndsAt: hardEnd(facts),
+    autoCleanupAt: graceMs !== null && notesOf(claim).autoCleanup ? dueAtOf(claim, lease, instance.state, graceMs) : null,
+  })
+  const unread = read.kind === 'unreadable' ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
+  return withNotes({ ...outlook, blocks, stays }, ...unread)
+}
+
+/** @param graceMs of automatic cleanup; null if that is off */
+export const explainDirect = async (runtime: DirectRuntime, key: string, graceMs: number | null): Promise<ExplanationView> => {
+  const context = { ...runtime.context, direct: true } as const
+  const { explained, ref, now } = await explainSubject(context, runtime.actor, key, new AbortController().signal, {})
+  const record = await findRecord(runtime, (await leaseOfRef(runtime, ref)) ?? '')
+  const { outlook } = explained
+  if (record === null || isGone(record) || outlook === undefined || outlook.standing === 'saved')
+    return explanationView(key, explained, now)
+  const heldBack = explained.heldBack.filter(({ kind }) => kind !== undefined && kind !== 'mode')
+  return explanationView(key, { ...explained, heldBack, outlook: await outlookOf(runtime, record, outlook, graceMs, now) }, now)
+}

@@ -1,0 +1,75 @@
+/** What ends a box without a coordinator: its guard, then automatic cleanup or `cleanup`. */
+import { unsavedUntil } from '../direct/auto-cleanup.ts'
+import { changesSomething, decideCleanup, type CleanupFacts } from '../direct/cleanup.ts'
+import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
+import { firesWithinMs } from '../keeping/backstop.ts'
+import type { Cause, Outlook } from './forecast.ts'
+import { step, stopStep, type Step } from './next-step.ts'
+
+export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 'sight' | 'isKept' | 'nowMs'> {
+  /** What ending the machine does to its files. */
+  backstop: 'none' | 'stops' | 'destroys'
+  /** The cloud itself limits the machine's lifetime, and nothing can move that limit. */
+  hasFixedLifetime: boolean
+  /** The machine has a keep label that its guard obeys. */
+  obeysKeepLabel: boolean
+  /** `leasehold cp` reads the box after it has stopped. */
+  keepsFiles: boolean
+  ttlEndsAt: number
+  /** By `cleanupDueAt`; null if automatic cleanup is off, or leaves this box. */
+  autoCleanupAt: number | null
+}
+
+const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEndsAt }: DirectFacts): Cause[] => {
+  if (sight.kind !== 'present' || sight.labels === null || sight.guard?.kind === 'ended' || obeysKeepLabel) return []
+  const { labels, guard } = sight
+  const [deadline, lifetime, onlyStops] = [directDeadlineMs(labels), directLifetimeSeconds(labels), backstop === 'stops']
+  if (deadline !== null && guard?.kind === 'armed') {
+    const renewableUntil = deadline < ttlEndsAt ? ttlEndsAt : undefined
+    return [{ condition: 'box-expired', dueAt: deadline, latest: deadline + firesWithinMs, onlyStops, renewableUntil }]
+  }
+  if (lifetime === null || !hasFixedLifetime) return []
+  return [{ condition: 'still-running', dueAt: (Number(labels['created_at']) + lifetime) * 1000, onlyStops }]
+}
+
+const guardNotes = ({ sight }: DirectFacts): string[] => {
+  if (sight.kind === 'absent') return ['Its machine no longer exists.']
+  if (sight.kind !== 'present' || !sight.guard || sight.guard.kind === 'armed') return []
+  return [`${sight.guard.kind === 'ended' ? 'The box has stopped' : 'No guard will end the box'}: ${sight.guard.why}.`]
+}
+
+export const directOutlook = (facts: DirectFacts): Outlook => {
+  const { claim, sight, autoCleanupAt, nowMs: now } = facts
+  const id = claim.leaseID
+  const decideAt = (nowMs: number) =>
+    decideCleanup({ ...facts, nowMs, isUnsaved: nowMs < unsavedUntil(claim), listingGap: null, blockedBy: null, liveRun: false })
+  const [present, eventual] = [decideAt(now), decideAt(Number.MAX_SAFE_INTEGER)]
+  const guard = guardCauses(facts)
+  const notes = guardNotes(facts)
+  const stop = stopStep(id, 'delete the box now')
+  if (eventual.reason === 'keep') return { causes: guard, standing: 'kept', notes, next: [stop] }
+  if (!changesSomething(eventual))
+    return {
+      causes: guard,
+      standing: 'needs-review',
+      notes: [...notes, `"leasehold cleanup" leaves it, because ${eventual.why}.`],
+      next: [stop],
+    }
+
+  const box = sight.kind === 'present' ? sight : null
+  // The table counts whole seconds, and says `delete` from the one after the deadline.
+  const expiredAt = (directDeadlineMs(box?.labels ?? {}) ?? 0) + 1000
+  const dueAt = changesSomething(present) ? now : Math.max(now, expiredAt, unsavedUntil(claim))
+  const hasStopped = box?.guard?.kind === 'ended'
+  // Automatic cleanup deletes no box for its expiry while that box runs.
+  const willStop = hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
+  const automatic: Cause[] = autoCleanupAt !== null && willStop ? [{ condition: 'next-box', dueAt: Math.max(autoCleanupAt, dueAt) }] : []
+  const next: Step[] = [
+    ...(guard[0]?.renewableUntil !== undefined && dueAt > now ? [step(`heartbeat ${id}`, 'renew the lease')] : []),
+    ...(hasStopped && facts.keepsFiles ? [step(`cp ${id}:PATH .`, 'save its files')] : []),
+    ...(guard.length > 0 && dueAt > now ? [step(`stop ${id} --retain`, 'keep the box indefinitely')] : []),
+    stop,
+  ]
+  if (unsavedUntil(claim) > now) notes.push('A run could not save its results, so its files stay for a week.')
+  return { causes: [...guard, { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
+}

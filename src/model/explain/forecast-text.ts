@@ -1,0 +1,204 @@
+/** Puts a forecast into words. No code reads them. */
+import { iso, isoOrNull } from '../../lib/iso-time.ts'
+import { shortPlanId } from '../sweep/limits.ts'
+import type { ForecastView } from '../wire/forecast.ts'
+import type { Blocker, Condition, End, Forecast, Standing } from './forecast.ts'
+
+const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+
+const timer = "its backstop (the machine's own shutdown timer)"
+const ended = ({ action }: End): string => (action === 'stop' ? 'stopped, keeping its files,' : 'destroyed with its disk')
+
+/** A latest time is always marked as one. */
+const when = ({ dueAt, latest }: End, now: number): string => {
+  if (latest === null) return dueAt > now ? `at ${iso(dueAt)} at the earliest` : 'at any time'
+  if (latest <= dueAt) return `at ${iso(latest)}`
+  return `${dueAt > now ? `at ${iso(dueAt)} at the earliest, and ` : ''}at ${iso(latest)} at the latest`
+}
+
+/** Each continues "It ...". */
+const predicates: Record<Condition, (end: End, now: number) => string> = {
+  'not-renewed': ({ dueAt }) => `will be deleted when the lease expires at ${iso(dueAt)}`,
+  'create-fails': () => 'is still being created, and will be deleted if that fails',
+  'machine-missing': () => 'is probably gone already; once another check confirms that, its remaining resources are cleaned up',
+  ordered: (end, now) => `will be deleted ${when(end, now)}`,
+  'under-way': () => 'is being deleted now',
+  'call-sent': () => 'may be deleted despite any block: its delete call was already sent',
+  'retry-succeeds': ({ dueAt, latest }) => `will be deleted if the retry at ${iso(latest ?? dueAt)} succeeds`,
+  'disks-wait-ends': ({ dueAt }) => `will be deleted at ${iso(dueAt)}, when the waiting time of the disks ends`,
+  'wait-ends': () => 'will be deleted as soon as the wait below ends',
+  'if-found': () => 'will be deleted as soon as it is found, if it exists',
+  unchanged: (end, now) => `will be deleted by a sweep ${when(end, now)}, if it is unchanged`,
+  'quarantine-ends': (end, now) => `will be deleted by a sweep after a waiting period (quarantine), ${when(end, now)}`,
+  'found-orphaned': (end, now) => `may be deleted ${when(end, now)}, if sweeps find that it is an orphan`,
+  'within-limits': (end, now) =>
+    `may be deleted by a sweep ${when(end, now)}, but will be deleted only with approval if that sweep exceeds the deletion limits, as it would now`,
+  'its-turn': (end, now) => `will be deleted by a sweep ${when(end, now)}, once the cause below has cleared by itself`,
+  'fleet-surplus': (end, now) => `will be deleted ${when(end, now)} as a surplus of its fleet, unless it is leased first`,
+  'fleet-old': (end, now) => `will be deleted and replaced ${when(end, now)}, because it is then too old for a full lease`,
+  'fleet-deleted': () => 'is being deleted now, with its fleet',
+  'wipe-fails': () => 'will return to its fleet if the wipe is verified, and be deleted otherwise',
+  'host-idle': () => 'will be released on request, or once it is idle if automatic release is on',
+  'still-undeclared': (end, now) => `will be pruned ${when(end, now)}, unless it is declared again`,
+  'prune-waits': (end, now) => `may be pruned ${when(end, now)}, once its wait has ended`,
+  'prune-continues': (end, now) => `is being pruned, and will be deleted ${when(end, now)}`,
+  'still-running': (end, now) =>
+    end.dueAt > now
+      ? `will be ${ended(end)} at ${iso(end.dueAt)} by ${timer}`
+      : `may already be ${ended(end)} by ${timer}, which was set for ${iso(end.dueAt)}`,
+  'block-ended': (end) => `may be ${ended(end)} by ${timer} once the block has expired at ${iso(end.dueAt)}`,
+  'coordinator-down': (end) => `would be ${ended(end)} at ${iso(end.dueAt)} by its backstop`,
+  'box-expired': (end, now) =>
+    `${end.dueAt > now ? 'will be' : 'has expired, and is'} ${ended(end)} by its guard ${end.dueAt > now ? 'at' : 'as of'} ${iso(end.dueAt)}`,
+  'next-box': ({ dueAt }, now) =>
+    `will be deleted by automatic cleanup, when a command next asks its backend for a box${dueAt > now ? ` after ${iso(dueAt)}` : ''}`,
+  'cleanup-run': ({ dueAt }, now) => `will be deleted if you run "leasehold cleanup"${dueAt > now ? ` after ${iso(dueAt)}` : ''}`,
+}
+
+const standingTexts: Record<Standing, string> = {
+  deleted: 'already deleted',
+  'never-created': 'nothing to delete',
+  returned: 'the lease has ended, and its box was wiped for reuse instead of deleted',
+  unmanaged: 'will never be deleted by this installation',
+  'needs-review': 'will not be deleted automatically, and needs manual review',
+  'reported-only': 'will not be deleted automatically: sweeps only report this group, for the cause below',
+  retained: 'will not be deleted automatically: the box is retained until you stop it',
+  kept: 'will not be deleted automatically: the box is kept, and never expires',
+  saved: 'will not be deleted: it was saved from its machine',
+  'in-use': 'will not be deleted while it is in use',
+  'in-pool': 'will stay in its pool until it is leased, fails a check, or its fleet changes or takes another box back',
+  'no-effect': 'this finding causes no deletion by itself',
+}
+
+const blockText = ({ kind, id }: Blocker, end: End | undefined): string => {
+  switch (kind ?? 'hold') {
+    case 'sign':
+      return `will not be deleted${end?.by === 'expiry' ? ', even when its lease ends,' : ''} until the cause below is removed`
+    case 'mode':
+      return `will not be deleted automatically while the ${end?.by === 'prune' ? 'prune' : 'sweep'} mode is "${id}"`
+    case 'approval':
+      return id === undefined
+        ? 'will be deleted only with approval, of a plan that a coming sweep saves'
+        : `will be deleted only after plan ${shortPlanId(id)} is approved, by the sweep that follows the approval`
+    case 'review':
+      return 'will not be deleted until it has had a manual review'
+    case 'refusal':
+      return 'will not be deleted until the provider stops refusing that, for the cause below'
+    case 'account':
+      return 'will not be deleted until the problem below is fixed'
+    case 'hold':
+    case 'freeze':
+    case 'stop':
+      return 'will not be deleted until the block is lifted (no end time is set)'
+  }
+}
+
+/** The first is a predicate, and the others are sentences. */
+const endTexts = (end: End, now: number): string[] => {
+  const { blockedBy, dueAt, earliest, latest, renewableUntil } = end
+  const own = predicates[end.condition](end, now)
+  if (earliest === dueAt) {
+    const renewal =
+      renewableUntil === dueAt
+        ? 'This is its TTL, which heartbeats cannot extend.'
+        : `Heartbeats can postpone this until ${isoOrNull(renewableUntil)}.`
+    return [own, ...(renewableUntil === null ? [] : [renewal]), ...(blockedBy.length > 0 ? ['The hold expires earlier.'] : [])]
+  }
+  if (earliest !== null) {
+    const after = latest === null ? `it ${predicates[end.condition]({ ...end, dueAt: earliest }, now)}` : 'deletion resumes within a minute'
+    const assumption = end.by === 'expiry' ? [`This assumes that the lease expires at ${iso(dueAt)}.`] : []
+    return [`will not be deleted before ${iso(earliest)}, when the hold expires`, `After that, ${after}.`, ...assumption]
+  }
+  const [first, second] = new Set(blockedBy.filter(({ until }) => until === null).map((one) => blockText(one, end)))
+  const isFinal = second === undefined && blockedBy.some(({ kind }) => kind === 'mode' || kind === 'approval')
+  const after = second ? `it ${second}` : dueAt <= now && end.by !== 'sweep' && end.by !== 'cleanup' ? 'deletion resumes' : `it ${own}`
+  return isFinal ? [first ?? own] : [first ?? own, `After that, ${after}.`]
+}
+
+/** How a sentence about a later end begins. */
+const leadIn = (end: End | null, first: End | null): string => {
+  if (end?.by === 'backstop') return 'If it still runs, it'
+  if (first?.by === 'guard') return first.action === 'stop' ? 'The stopped box' : 'What remains of it'
+  if (first?.by === 'backstop') return first.action === 'stop' ? 'Apart from that, it' : 'If it is stopped before then, it'
+  return 'Otherwise it'
+}
+
+/** Sentences, of which the first gives the first end, or says why there is none. */
+export const forecastText = (forecast: Forecast, now: number): string[] => {
+  const { ends, standing, goneAt, blockedBy, remaining, stays, readAt, notes } = forecast
+  const lasting = blockedBy.find(({ until }) => until === null)
+  const own = standing === null ? [] : [standingTexts[standing]]
+  const standingPart = lasting && standing === 'retained' ? [blockText(lasting, undefined), `After that, it ${own.join()}.`] : own
+  const parts = [
+    ...ends.filter(({ condition }) => condition !== 'coordinator-down').map((end) => ({ end, texts: endTexts(end, now) })),
+    ...(standingPart.length > 0 ? [{ end: null, texts: standingPart }] : []),
+  ]
+  const subject = remaining.length > 0 ? `The box's own machine is gone, and what remains (${remaining.join(', ')}) ` : ''
+  const sentences = parts.flatMap(({ end, texts: [predicate = '', ...more] }, at) => {
+    // Two ends behind the same block read the same.
+    if (parts.slice(0, at).some(({ texts }) => texts[0] === predicate)) return []
+    return [at === 0 ? capital(`${subject}${predicate}.`) : `${leadIn(end, parts[0]?.end ?? null)} ${predicate}.`, ...more]
+  })
+  const unattended = ends.filter(({ condition }) => condition === 'coordinator-down')
+  return [
+    ...sentences,
+    ...(goneAt === null ? [] : [`Deletion was verified at ${iso(goneAt)}.`]),
+    ...(stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []),
+    ...notes,
+    ...(readAt === null ? [] : [`This is based on a read of the provider at ${iso(readAt)}.`]),
+    ...unattended.map(
+      (end) =>
+        `${end.latest === null ? 'Without a running coordinator' : 'If that fails or no coordinator runs'}, it ${predicates[end.condition](end, now)}.`,
+    ),
+  ]
+}
+
+const standingBriefs: Partial<Record<Standing, string>> = {
+  retained: '"leasehold stop"',
+  kept: '"leasehold stop"',
+  'in-pool': 'a change to its fleet',
+}
+
+const enderNames: Record<End['by'], string> = {
+  expiry: 'expiry',
+  removal: 'its pending deletion',
+  sweep: 'a sweep',
+  fleet: 'its fleet',
+  'host-release': '"leasehold admin hosts release"',
+  prune: 'prune',
+  backstop: 'its backstop',
+  guard: 'its guard',
+  'auto-cleanup': 'automatic cleanup',
+  cleanup: '"leasehold cleanup"',
+}
+
+/** The first end in a few words, for a table. */
+const briefText = ({ ends, standing, blockedBy }: Forecast, now: number): string => {
+  const end = ends.find(({ condition }) => condition !== 'coordinator-down')
+  const blocks = (end?.blockedBy ?? blockedBy).filter(({ until }) => until === null).map(({ kind }) => kind)
+  const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
+  if (end === undefined) return `${(standing && standingBriefs[standing]) ?? 'manual deletion'}${blocked}`
+  const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderNames[end.by]
+  if (end.earliest === null || end.earliest <= now) return `${name}${blocked}`
+  const isExact = end.latest === end.earliest || end.condition === 'still-running'
+  return `${name} ${isExact ? 'at' : 'from'} ${iso(end.earliest)}`
+}
+
+export const forecastView = (forecast: Forecast, now: number): ForecastView => ({
+  summary: forecastText(forecast, now),
+  brief: briefText(forecast, now),
+  ends: forecast.ends.map(({ by, action, condition, earliest, latest, renewableUntil, blockedBy }) => ({
+    by,
+    action,
+    condition,
+    earliest: isoOrNull(earliest),
+    latest: isoOrNull(latest),
+    renewableUntil: isoOrNull(renewableUntil),
+    blockedBy: blockedBy.map(({ kind = 'review', id = null, what, until }) => ({ kind, id, what, until: isoOrNull(until) })),
+  })),
+  standing: forecast.standing,
+  remaining: [...forecast.remaining],
+  stays: [...forecast.stays],
+  readAt: isoOrNull(forecast.readAt),
+  next: forecast.next.map(({ command, text }) => ({ command, text })),
+})

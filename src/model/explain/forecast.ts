@@ -1,0 +1,218 @@
+/**
+ * A forecast lists each thing that can end a resource if nobody acts and nothing fails. `forecast-text.ts` puts it into words, and
+ * `test/simulation` checks it against what then happens. Times are in ms.
+ */
+import type { FleetRemovalCause } from '../fleet/index.ts'
+import { firesWithinMs } from '../keeping/backstop.ts'
+import { blockedRecheckMs } from '../removal/retry.ts'
+import { advice, step, type Step } from './next-step.ts'
+
+export const blockKinds = ['hold', 'freeze', 'stop', 'sign', 'mode', 'approval', 'review', 'account', 'refusal'] as const
+
+export interface Blocker {
+  what: string
+  /** When the block ends; null if it does not expire. */
+  until: number | null
+  /** The command that lifts the block. */
+  lift?: Step
+  /** Missing for what `explain` only mentions, such as an active lease. */
+  kind?: (typeof blockKinds)[number]
+  /** The plan that needs approval, or the sweep mode. */
+  id?: string
+}
+
+/** What ends the resource, by the condition under which it does. */
+export const enders = {
+  'not-renewed': 'expiry',
+  'create-fails': 'removal',
+  'machine-missing': 'removal',
+  ordered: 'removal',
+  'under-way': 'removal',
+  'call-sent': 'removal',
+  'retry-succeeds': 'removal',
+  'disks-wait-ends': 'removal',
+  'wait-ends': 'removal',
+  'if-found': 'removal',
+  unchanged: 'sweep',
+  'quarantine-ends': 'sweep',
+  'found-orphaned': 'sweep',
+  'within-limits': 'sweep',
+  'its-turn': 'sweep',
+  'fleet-surplus': 'fleet',
+  'fleet-old': 'fleet',
+  'fleet-deleted': 'fleet',
+  'wipe-fails': 'fleet',
+  'host-idle': 'host-release',
+  'still-undeclared': 'prune',
+  'prune-waits': 'prune',
+  'prune-continues': 'prune',
+  'still-running': 'backstop',
+  'block-ended': 'backstop',
+  'coordinator-down': 'backstop',
+  'box-expired': 'guard',
+  'next-box': 'auto-cleanup',
+  'cleanup-run': 'cleanup',
+} as const satisfies Record<string, string> & Record<FleetRemovalCause, 'fleet'>
+export type Condition = keyof typeof enders
+
+/** One way in which the resource can end, before the blocks are applied. */
+export interface Cause {
+  condition: Condition
+  /** It does not happen before this time. */
+  dueAt: number
+  /** It has begun by this time. Missing: there is no such promise. */
+  latest?: number | null | undefined
+  /** Heartbeats can move `dueAt` up to this time. */
+  renewableUntil?: number | undefined
+  /** The machine is only stopped, and its files stay. */
+  onlyStops?: boolean
+  blockedBy?: readonly Blocker[]
+}
+
+export interface End {
+  by: (typeof enders)[Condition]
+  action: 'delete' | 'stop'
+  condition: Condition
+  /** The earliest time without the blocks. */
+  dueAt: number
+  /** Null: not until someone lifts a block. */
+  earliest: number | null
+  latest: number | null
+  renewableUntil: number | null
+  blockedBy: readonly Blocker[]
+}
+
+/** Why Leasehold has no deletion scheduled. */
+export const standings = [
+  'deleted',
+  'never-created',
+  'returned',
+  'unmanaged',
+  'needs-review',
+  'reported-only',
+  'retained',
+  'kept',
+  'saved',
+  'in-use',
+  'in-pool',
+  'no-effect',
+] as const
+export type Standing = (typeof standings)[number]
+
+export interface Backstop {
+  at: number
+  onlyStops: boolean
+  /** The coordinator can postpone it. */
+  moves: boolean
+  /** The coordinator keeps postponing it, whatever the blocks. */
+  isPostponed: boolean
+  /** A hold on this target would postpone it. */
+  holdTarget?: string | undefined
+}
+
+/** The facts of a forecast. Each part of `explain` adds those that it knows. */
+export interface Outlook {
+  causes?: readonly Cause[]
+  standing?: Standing
+  /** When the deletion was verified. */
+  goneAt?: number | null
+  /** These block every deletion by Leasehold that has not been sent yet. */
+  blocks?: readonly Blocker[]
+  backstop?: Backstop | undefined
+  /** The machine is gone, and the forecast is about these resources. */
+  remaining?: readonly string[]
+  /** Members of the group that outlast every end. */
+  stays?: readonly string[]
+  /** When the provider was read, if that was before now and the forecast depends on it. */
+  readAt?: number | undefined
+  /** Sentences that promise nothing. */
+  notes?: readonly string[]
+  next: readonly Step[]
+}
+
+export interface Forecast {
+  /** The first end comes first. */
+  ends: readonly End[]
+  standing: Standing | null
+  goneAt: number | null
+  blockedBy: readonly Blocker[]
+  remaining: readonly string[]
+  stays: readonly string[]
+  readAt: number | null
+  notes: readonly string[]
+  next: readonly Step[]
+}
+
+export const withNotes = (outlook: Outlook, ...notes: string[]): Outlook => ({ ...outlook, notes: [...(outlook.notes ?? []), ...notes] })
+export const withBlocks = (outlook: Outlook, blocks: readonly Blocker[]): Outlook => ({
+  ...outlook,
+  blocks: [...blocks, ...(outlook.blocks ?? [])],
+})
+
+/** When the last of the blocks ends: Infinity if one does not expire, and -Infinity without any. */
+export const endOfBlocks = (blocks: readonly Blocker[]): number => Math.max(...blocks.map(({ until }) => until ?? Infinity))
+
+const endOf = (cause: Cause, shared: readonly Blocker[]): End => {
+  const { condition, dueAt, latest = null } = cause
+  const by = enders[condition]
+  const isBlockable = by !== 'backstop' && by !== 'guard' && condition !== 'call-sent' && condition !== 'machine-missing'
+  const blockedBy = [...(isBlockable ? shared : []), ...(cause.blockedBy ?? [])]
+  const freeAt = endOfBlocks(blockedBy)
+  // A blocked removal checks again every minute. A sweep or a fleet that meets a block starts over.
+  const resumesAt = latest !== null && (by === 'expiry' || by === 'removal') ? Math.max(latest, freeAt + blockedRecheckMs) : null
+  return {
+    by,
+    action: cause.onlyStops ? 'stop' : 'delete',
+    condition,
+    dueAt,
+    earliest: freeAt === Infinity ? null : Math.max(dueAt, freeAt),
+    latest: freeAt <= dueAt ? latest : freeAt === Infinity ? null : resumesAt,
+    renewableUntil: cause.renewableUntil ?? null,
+    blockedBy,
+  }
+}
+
+/** The blocks for which the coordinator postpones a backstop. It may not while its database could be a copy. */
+const postponing = (blocks: readonly Blocker[]): Blocker[] =>
+  blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze' || kind === 'sign')
+
+const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]): Cause[] => {
+  if (backstop === undefined) return []
+  const { at, onlyStops } = backstop
+  const timer = { dueAt: at, latest: at + firesWithinMs, onlyStops }
+  const moves = backstop.moves && blocks.every(({ kind }) => kind !== 'stop')
+  const postponedUntil = backstop.isPostponed ? Infinity : endOfBlocks(postponing(blocks))
+  const isPostponed = moves && postponedUntil > -Infinity
+  const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= at))
+  if (!isPostponed) return [isTooLate ? { ...timer, condition: 'coordinator-down' } : { ...timer, condition: 'still-running' }]
+  const postponed: Cause = { dueAt: at, onlyStops, condition: 'coordinator-down' }
+  if (isTooLate || postponedUntil === Infinity) return [postponed]
+  // The end of the last block restores the original deadline, which may be earlier than the postponed one.
+  return [{ dueAt: postponedUntil, onlyStops, condition: 'block-ended' }, postponed]
+}
+
+const rankOf = ({ condition, earliest }: End): number =>
+  condition === 'coordinator-down' ? Number.MAX_VALUE : (earliest ?? Number.MAX_SAFE_INTEGER)
+
+const nextOf = (outlook: Outlook, [first]: readonly End[]): Step[] => {
+  const { blocks = [], next, backstop } = outlook
+  const isDelayed = first === undefined || first.by === 'backstop' || first.by === 'guard' || first.earliest !== first.dueAt
+  const lifts = blocks.flatMap(({ lift }) => lift ?? [])
+  // A box without a deletion time, such as a retained one, must also be stopped.
+  const afterLifts = outlook.causes?.length ? [] : next
+  const own = blocks.length === 0 ? next : isDelayed && lifts.length > 0 ? [...lifts, ...afterLifts] : next.filter((one) => !one.deletes)
+  const rescue =
+    backstop?.moves && backstop.holdTarget
+      ? step(`hold add ${backstop.holdTarget} --reason TEXT`, 'keep the machine and postpone its backstop')
+      : advice('Copy any data that you need before then: the backstop is not being postponed.')
+  const all = first?.condition === 'still-running' && first.action === 'delete' ? [rescue, ...own] : own
+  return all.filter((one, at) => all.findIndex((other) => (other.command ?? other.text) === (one.command ?? one.text)) === at)
+}
+
+export const forecastOf = (outlook: Outlook): Forecast => {
+  const { causes = [], blocks = [], standing = null, goneAt = null, remaining = [], stays = [], readAt = null, notes = [] } = outlook
+  const own = causes.map((cause) => endOf(cause, blocks))
+  const timers = backstopCauses(outlook, own).map((cause) => endOf(cause, blocks))
+  const ends = [...own, ...timers].toSorted((a, b) => rankOf(a) - rankOf(b))
+  return { ends, standing, goneAt, blockedBy: blocks, remaining, stays, readAt, notes, next: nextOf(outlook, ends) }
+}

@@ -1,0 +1,207 @@
+/** What sweeps will do with a resource, by its verdict and their own quarantine and plan functions. */
+import { briefDuration } from '../../lib/duration.ts'
+import { iso } from '../../lib/iso-time.ts'
+import type { SweepMode } from '../settings/sweep.ts'
+import { fullSweepMs, nextDue } from '../sweep/index.ts'
+import { shortPlanId, type PlanDecision } from '../sweep/limits.ts'
+import { advance, eligibleAt, isEligible, type Quarantine } from '../sweep/quarantine.ts'
+import type { Verdict } from '../sweep/verdict-case.ts'
+import { reasonOf } from '../sweep/verdict-reasons.ts'
+import { endOfBlocks, withBlocks, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
+import { advice, enableDeleteMode, step, type Step } from './next-step.ts'
+
+export interface SweepFacts {
+  mode: SweepMode
+  graceMs: number
+  now: number
+}
+
+export interface ExplainInput extends SweepFacts {
+  subject: string
+  /** `provider/location/native-id` */
+  target: string
+  verdict: Verdict
+  judgedAt: number
+  quarantine: Quarantine | null
+  /** The plan that the resource is, or would be, in; null if there is none. Its id is empty until a sweep has saved it. */
+  plan: PlanDecision | null
+  /** The resource was in a plan that exceeded a limit, so it needs approval whatever happens to the others. */
+  awaitsApproval?: boolean
+  /** The hold or freeze that blocks its removal. */
+  stoppedBy: string | null
+  /** The same holds and freezes in detail, if known. */
+  stops?: readonly Blocker[]
+  /** When the backend's next sweep is due, in ms, and what kept the last one from listing the resource. */
+  sweeps?: { nextAt: number | null; intervalMs: number; problems: readonly Blocker[] } | undefined
+  /** The provider's commands that delete the group. */
+  manual?: string
+}
+
+export const modeBlocks = (mode: SweepMode): Blocker[] =>
+  mode === 'delete' ? [] : [{ kind: 'mode', id: mode, what: `sweep mode "${mode}", which deletes nothing`, until: null }]
+
+export const reportOnlySteps = [enableDeleteMode, advice('Or delete the resource manually at the provider.')]
+
+/** For a resource whose quarantine cannot start before `from`. */
+export const afterQuarantine = (
+  { mode, graceMs, now }: SweepFacts,
+  condition: 'quarantine-ends' | 'found-orphaned',
+  from: number = now,
+): Cause => ({ condition, dueAt: Math.max(from, now) + graceMs, blockedBy: modeBlocks(mode) })
+
+export const undecided = (facts: SweepFacts): Outlook => ({
+  causes: [afterQuarantine(facts, 'found-orphaned')],
+  next: [step('sweep', 'evaluate it now')],
+})
+
+export const outlooks = {
+  foreign: { standing: 'unmanaged', next: [advice('No action is needed. If the resource is unwanted, delete it at the provider.')] },
+  contradiction: {
+    standing: 'needs-review',
+    next: [
+      advice('Check who owns the resource. If it is unwanted, delete it at the provider.'),
+      step('sweep', 'resolves the finding once the resource is gone'),
+    ],
+  },
+} satisfies Record<string, Outlook>
+
+/** @param planId empty if no sweep has saved the plan yet */
+export const approvalOutlook = (planId: string, dueAt: number): Outlook => {
+  const id = shortPlanId(planId)
+  const block: Blocker = { kind: 'approval', what: 'a plan that needs approval', until: null, ...(planId === '' ? {} : { id: planId }) }
+  return {
+    causes: [{ condition: 'unchanged', dueAt, blockedBy: [block] }],
+    next:
+      planId === ''
+        ? [step('sweep', 'save the plan, once the quarantine has ended'), step('plans', 'find the plan, and approve it')]
+        : [step(`plans ${id}`, 'review the plan'), step(`plans approve ${id} --reason TEXT`, 'approve it')],
+  }
+}
+
+const keep = (target: string): Step => step(`hold add ${target} --reason TEXT`, 'keep the resource; otherwise no action is needed')
+
+const fixListing = (problems: readonly Blocker[]): Step[] => [
+  ...problems.flatMap(({ lift }) => lift ?? []),
+  step('sweep', 'retry once it is fixed'),
+]
+
+/** When the sweep that ends the quarantine begins at the latest. */
+const lastSweepAt = ({ sweeps, graceMs, now }: ExplainInput, quarantine: Quarantine): number | null => {
+  if (sweeps?.nextAt == null) return null
+  const at = sweeps.nextAt
+  const then = advance(quarantine, { kind: 'orphan', fingerprint: quarantine.fingerprint, at, complete: true })
+  if (then.kind === 'again' && isEligible(then.quarantine, graceMs, at)) return at
+  return nextDue(Math.max(eligibleAt(quarantine, graceMs), at, now), sweeps.intervalMs, 0, 1)
+}
+
+/** @param from when the quarantine can start, if it is not running */
+const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from: number): Outlook => {
+  const { target, mode, graceMs, plan, sweeps, now } = input
+  const cause: Cause =
+    quarantine === null
+      ? afterQuarantine(input, 'quarantine-ends', from)
+      : { condition: 'unchanged', dueAt: Math.max(now, eligibleAt(quarantine, graceMs)), blockedBy: modeBlocks(mode) }
+  if (mode !== 'delete') return { causes: [cause], next: reportOnlySteps }
+  if (input.awaitsApproval || (plan?.kind === 'wait' && plan.limit === 'restarted'))
+    return approvalOutlook(plan?.kind === 'wait' ? plan.id : '', cause.dueAt)
+  // A failed listing may succeed next time, so it only withdraws the latest time.
+  if (sweeps?.problems.length)
+    return { causes: [cause], notes: ['That needs a complete sweep, after the problem below is fixed.'], next: fixListing(sweeps.problems) }
+  const next = quarantine === null || cause.dueAt <= now ? [step('sweep', 'sweep now'), keep(target)] : [keep(target)]
+  const notes = sweeps?.nextAt == null ? [] : [`The next sweep is scheduled for ${iso(sweeps.nextAt)}.`]
+  if (plan?.kind === 'wait' && plan.limit !== 'day')
+    return {
+      causes: [{ ...cause, condition: 'within-limits' }],
+      notes,
+      next: [step('plans', 'approve the plan after that sweep'), keep(target)],
+    }
+  if (plan?.kind === 'wait' || (plan?.kind === 'begin' && plan.later.length > 0))
+    return { causes: [{ ...cause, condition: 'its-turn' }], notes, next }
+  if (quarantine === null)
+    return { causes: [cause], notes: [`The quarantine lasts ${briefDuration(graceMs)}, from the next complete sweep.`, ...notes], next }
+  return { causes: [{ ...cause, latest: lastSweepAt(input, quarantine) }], next }
+}
+
+/** A sweep that meets a hold ends the quarantine. */
+const heldOutlook = (input: ExplainInput, blocks: readonly Blocker[]): Outlook => {
+  const { verdict, quarantine, now } = input
+  const holdsEnd = endOfBlocks(blocks.filter(({ kind }) => kind === 'hold'))
+  if (verdict.kind !== 'orphan') return orphanOutlook(input, null, Number.isFinite(holdsEnd) ? holdsEnd : now)
+  const outlook = orphanOutlook(input, quarantine, now)
+  return holdsEnd > now ? { ...outlook, causes: (outlook.causes ?? []).map((cause) => ({ ...cause, latest: null })) } : outlook
+}
+
+/** The end of an expiry label triggers no sweep, so only the periodic full sweep is certain to notice it. */
+const expiryOutlook = (input: ExplainInput, until: number): Outlook => {
+  const delay = `On an idle account, the sweep that starts the quarantine can be up to ${briefDuration(fullSweepMs)} late.`
+  const after = withNotes(orphanOutlook({ ...input, sweeps: undefined }, null, until), ...(input.mode === 'delete' ? [delay] : []))
+  if (until <= input.now) return after
+  return {
+    ...withNotes(after, `Its expiry label protects it until ${iso(until)}.`),
+    readAt: input.judgedAt,
+    next: [
+      advice('To allow deletion sooner, remove the label at the provider.'),
+      step('sweep', 'then, or after that time, start the quarantine'),
+    ],
+  }
+}
+
+/** A sign that the last sweep read. */
+const signOutlook = (input: ExplainInput, signs: readonly Blocker[], remedy: string): Outlook => ({
+  ...orphanOutlook({ ...input, sweeps: undefined }, null, input.now),
+  blocks: signs.map(({ what }) => ({ kind: 'sign', what, until: null })),
+  notes: [],
+  readAt: input.judgedAt,
+  next: [advice(remedy), step('sweep', 'then evaluate the resource again')],
+})
+
+const unblockedOutlook = (input: ExplainInput, blocks: readonly Blocker[], causes: readonly Blocker[]): Outlook => {
+  const { kind, reason, until } = input.verdict
+  if (kind === 'orphan' || reason === 'protected.hold') return heldOutlook(input, blocks)
+  if (kind === 'settling' && until !== null)
+    return {
+      causes: [afterQuarantine(input, 'found-orphaned', until)],
+      notes: [`It is too young to be classified before ${iso(until)}.`],
+      next: [step('sweep', 'classify it after that time')],
+    }
+  if (reason === 'contradiction.unknown-ref-of-ours' || reason === 'contradiction.newer-epoch') {
+    const purpose = 'check whether this database is a copy, then adopt or fork it; after a restore, delete this box manually'
+    return { ...outlooks.contradiction, next: [step('admin installation', purpose)] }
+  }
+  if (kind === 'foreign' || kind === 'contradiction') return outlooks[kind]
+  if (reason === 'protected.keep')
+    return signOutlook(input, causes, 'To allow deletion, remove the label at the provider or set it to false.')
+  if (reason === 'protected.provider') return signOutlook(input, causes, 'To allow deletion, turn the protection off at the provider.')
+  if (reason === 'protected.saved') return { standing: 'saved', next: [step(`discard ${input.target} --reason TEXT`, 'delete it')] }
+  if (reason === 'protected.expiry' && until !== null) return expiryOutlook(input, until)
+  if (reason === 'protected.report-only' && input.sweeps?.problems.length)
+    return {
+      ...withNotes(undecided(input), 'The problem below may hide part of the group, so a complete sweep decides.'),
+      next: fixListing(input.sweeps.problems),
+    }
+  if (reason === 'protected.report-only' || reason === 'protected.attached-outside' || reason === 'protected.removal-closed')
+    return {
+      standing: 'reported-only',
+      readAt: input.judgedAt,
+      next: [
+        advice(`If it is unwanted, delete it at the provider${input.manual ? `: ${input.manual}` : '.'}`),
+        ...(reason === 'protected.attached-outside' ? [advice('Or detach it, and sweeps will delete it after a quarantine.')] : []),
+      ],
+    }
+  if (kind === 'inFlight') {
+    const isCreating = reason === 'inFlight.pending' || reason === 'inFlight.stuck' || reason === 'inFlight.attempt-open'
+    return { causes: [{ condition: isCreating ? 'create-fails' : 'if-found', dueAt: input.now }], next: [] }
+  }
+  if (kind === 'held' || kind === 'tracked')
+    return { standing: 'in-use', notes: [`What would change this: ${reasonOf(reason).change}.`], next: [] }
+  return undecided(input)
+}
+
+/**
+ * @param blocks the holds and freezes that apply to the resource now
+ * @param causes what the verdict names as its cause
+ */
+export const verdictOutlook = (input: ExplainInput, blocks: readonly Blocker[], causes: readonly Blocker[]): Outlook => {
+  const outlook = unblockedOutlook(input, blocks, causes)
+  return outlook.causes || input.verdict.kind === 'protected' ? withBlocks(outlook, blocks) : outlook
+}

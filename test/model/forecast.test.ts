@@ -1,0 +1,97 @@
+import { describe, expect, it } from 'vitest'
+import { directOutlook } from '../../src/model/explain/direct-outlook.ts'
+import { fleetCauses } from '../../src/model/explain/fleet-outlook.ts'
+import { forecastOf } from '../../src/model/explain/forecast.ts'
+import { forecastText } from '../../src/model/explain/forecast-text.ts'
+import { undecided } from '../../src/model/explain/sweep-outlook.ts'
+
+const [now, minute, hour] = [Date.UTC(2026, 5, 1, 12), 60_000, 3_600_000]
+const endsOf = (outlook) => forecastOf(outlook).ends.map(({ condition, earliest }) => [condition, earliest && (earliest - now) / minute])
+const backstop = { at: now + 8 * hour, onlyStops: false, moves: true, isPostponed: false }
+
+describe('a forecast', () => {
+  const orphan = { ...undecided({ mode: 'delete', graceMs: minute, now }), backstop }
+
+  it('leads with a sweep that may come before the backstop', () => {
+    expect(endsOf(orphan)).toEqual([
+      ['found-orphaned', 1],
+      ['still-running', 480],
+    ])
+    expect(forecastText(forecastOf(orphan), now)[0]).toMatch(/^May be deleted at \S+12:01:00.000Z at the earliest/)
+  })
+
+  it.each([
+    [
+      'a lasting hold',
+      null,
+      true,
+      [
+        ['found-orphaned', null],
+        ['coordinator-down', 480],
+      ],
+    ],
+    [
+      'a hold that cannot move the backstop',
+      null,
+      false,
+      [
+        ['still-running', 480],
+        ['found-orphaned', null],
+      ],
+    ],
+    [
+      'an hour of hold',
+      now + hour,
+      true,
+      [
+        ['found-orphaned', 60],
+        ['block-ended', 60],
+        ['coordinator-down', 480],
+      ],
+    ],
+  ])('applies %s', (_, until, moves, ends) => {
+    expect(endsOf({ ...orphan, backstop: { ...backstop, moves }, blocks: [{ kind: 'hold', what: 'hold', until }] })).toEqual(ends)
+  })
+})
+
+it('gives the time at which a pool deletes the older of two returned boxes', () => {
+  const fleet = { size: 1, ttlSeconds: 600, changedAt: now - hour, paused: false, held: false, deleted: false }
+  const idle = { state: 'idle', taken: false, wiping: false, aside: false, served: 1, changedAt: now, checkedAt: now, deadAt: now + hour }
+  const boxes = ['old', 'new'].map((id, at) => ({ ...idle, id, createdAt: now - hour + at }))
+  expect([...fleetCauses(fleet, boxes, true, now)]).toMatchObject([['old', { condition: 'fleet-surplus', dueAt: now + 10 * minute }]])
+  expect(fleetCauses({ ...fleet, size: 2 }, boxes, true, now).size).toBe(0)
+})
+
+describe('without a coordinator', () => {
+  const claim = { leaseID: 'lh_000000000001', slug: 'dev', provider: 'docker', cloudID: 'c', labels: { state: 'ready' } }
+  const ask = ({ labels = {}, guard = { kind: 'armed' }, ...rest }) => {
+    const all = {
+      leasehold: 'true',
+      created_by: 'leasehold',
+      leasehold_door: 'direct',
+      lease: claim.leaseID,
+      slug: 'dev',
+      provider: 'docker',
+      state: 'ready',
+      expires_at: String(now / 1000 + 600),
+      ...labels,
+    }
+    const facts = { claim, removal: 'none', nowMs: now, backstop: 'stops', ttlEndsAt: now + hour, autoCleanupAt: now + 2 * hour }
+    return endsOf(directOutlook({ ...facts, sight: { kind: 'present', labels: all, guard }, ...rest })).map(
+      ([one, at]) => `${one} ${Math.floor(at)}`,
+    )
+  }
+
+  it.each([
+    ['an idle box', {}, ['box-expired 10', 'cleanup-run 10', 'next-box 120']],
+    ['a running command', { labels: { state: 'running' } }, ['box-expired 730', 'cleanup-run 730', 'next-box 730']],
+    ['an unarmed guard', { guard: { kind: 'unarmed', why: 'paused' } }, ['cleanup-run 10']],
+    ['no automatic cleanup', { autoCleanupAt: null }, ['box-expired 10', 'cleanup-run 10']],
+    [
+      'unsaved results',
+      { claim: { ...claim, labels: { state: 'ready', unsavedAt: String(now) } } },
+      ['box-expired 10', 'cleanup-run 10080', 'next-box 10080'],
+    ],
+    ['a kept box', { labels: { keep: 'true' }, isKept: true }, []],
+  ])('foresees %s', (_, facts, ends) => expect(ask(facts)).toEqual(ends))
+})

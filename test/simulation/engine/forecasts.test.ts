@@ -1,0 +1,30 @@
+/** `LEASEHOLD_FORECAST_SEED` is the first of `LEASEHOLD_FORECASTS` worlds. */
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { tier } from '../../support/tiers.ts'
+import { openWorldDatabase, type WorldDatabase } from './database.ts'
+import { playWorld } from './world.ts'
+
+const worlds = Number(process.env['LEASEHOLD_FORECASTS'] ?? { quick: 4, merge: 12, release: 500 }[tier])
+const first = Number(process.env['LEASEHOLD_FORECAST_SEED'] ?? 1)
+
+let database: WorldDatabase
+beforeAll(async () => {
+  database = await openWorldDatabase()
+})
+afterAll(() => database.close())
+
+it(`every forecast comes true in ${worlds} worlds`, { timeout: 60_000 + worlds * 3_000 }, async () => {
+  const totals: Record<string, number> = {}
+  const broken: string[] = []
+  for (let seed = first; seed < first + worlds; seed++) {
+    const { violations, counts } = await playWorld(database, seed, { ending: 'forecast' })
+    broken.push(...violations.map(({ invariant, what }) => `seed ${seed}, ${invariant}: ${what}`))
+    for (const [what, count] of Object.entries(counts)) totals[what] = (totals[what] ?? 0) + count
+  }
+  expect(broken).toEqual([])
+  if (worlds >= 4) expect(totals['promised to go']).toBeGreaterThan(0)
+  if (worlds < 100) return
+  // Checks that the promises are not vacuously kept.
+  for (const what of ['expiry', 'removal', 'sweep', 'fleet', 'in-pool', 'backstop', 'retained', 'member', 'coordinator down'])
+    expect(totals[`forecast: ${what}`] ?? 0, what).toBeGreaterThan(worlds / 100)
+})

@@ -1,0 +1,116 @@
+/**
+ * Holds `explain` to its word. All people and faults stop, every resource is forecast, and the world runs on, with or without a
+ * coordinator. Nothing may end before its earliest time, and what was promised to go must be gone.
+ */
+import { explainKey } from '../../../src/engine/explain/index.ts'
+import type { ForecastEndView, ForecastView } from '../../../src/model/wire/index.ts'
+import { root } from '../../support/engine.ts'
+import { providerName, type LyingCloud } from './cloud.ts'
+import type { Crew, Mutant } from './crew.ts'
+import type { WorldDatabase } from './database.ts'
+import type { Chance } from './random.ts'
+import { rescuer } from './strangers.ts'
+import { ownerKind, type Thing } from './things.ts'
+import type { Watch } from './watch.ts'
+
+interface Stage {
+  chance: Chance
+  cloud: LyingCloud
+  crew: Crew
+  database: WorldDatabase
+  watch: Watch
+  mutant: Mutant
+  now: () => number
+  wait: (ms: number, asleep: boolean) => Promise<void>
+  count: (what: string) => void
+}
+
+const minute = 60_000
+/** For the pipelines to poll, and for a group's members to be deleted in turn. */
+const toleranceMs = 2 * minute
+/** Past the longest TTL of these worlds and its backstop. */
+const attendedMs = 80 * minute
+/** Past a postponed backstop. */
+const unattendedMs = 26 * 60 * minute
+/** An end that "will" come, without a latest time, must come within this time of its earliest. */
+const eventuallyMs = 45 * minute
+const certain = new Set(['ordered', 'under-way', 'retry-succeeds', 'unchanged', 'quarantine-ends', 'its-turn'])
+
+const timeOf = (time: string | null): number => (time === null ? Infinity : Date.parse(time))
+const firstOf = (ends: ForecastEndView[], time: (end: ForecastEndView) => number): number => Math.min(...ends.map(time))
+
+const deadlineOf = ({ condition, earliest, latest }: ForecastEndView): number =>
+  latest === null && certain.has(condition) ? timeOf(earliest) + eventuallyMs : timeOf(latest) + toleranceMs
+
+export const checkForecasts = async ({ chance, cloud, crew, database, watch, mutant, now, wait, count }: Stage): Promise<void> => {
+  const attend = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= minute) await wait(Math.min(left, minute), false)
+  }
+  const groupOf = ({ ref }: Thing): Thing[] => cloud.things.filter((one) => one.ref === ref)
+  /** Someone did something to the group that only a sweep or a delete call would show. */
+  const isMeddled = (thing: Thing): boolean =>
+    groupOf(thing).some(
+      (one) =>
+        one.locked ||
+        one.maker !== 'ours' ||
+        one.endedBy === 'stranger' ||
+        one.attachedTo.includes(rescuer) ||
+        one.tags.installation === rescuer ||
+        'keep' in one.labels ||
+        'team' in one.labels,
+    )
+
+  const locked = cloud.things.filter((thing) => thing.locked)
+  cloud.calm()
+  for (const thing of locked) thing.locked = true
+  for (const life of crew.living()) life.resume()
+  if (crew.living().length === 0) await crew.start()
+  await attend(chance.of([1, 5, 40, 100, 200, 400]) * 1000)
+
+  const context = { ...crew.context()!, store: database.store, providers: new Map([[providerName, cloud.provider]]) }
+  const promises = new Map<Thing, ForecastView & { reason: string }>()
+  for (const thing of cloud.things) {
+    const { location, nativeId } = thing.resource
+    const isAmbiguous = cloud.things.some((other) => other !== thing && other.resource.nativeId === nativeId)
+    if (!cloud.exists(thing) || thing.endsAt !== null || thing.visibleAt > now() || isAmbiguous) continue
+    const key = `${providerName}/${location}/${nativeId}`
+    const view = await explainKey(mutant.explain?.(context) ?? context, root, key, new AbortController().signal).catch((error) => {
+      if (error.code !== 'not_found') throw error
+    })
+    if (view?.forecast) promises.set(thing, { ...view.forecast, reason: view.reason ?? view.verdict })
+  }
+
+  const askedAt = now()
+  const isAttended = chance.chance(70)
+  if (!isAttended) crew.end()
+  if (isAttended) await attend(attendedMs)
+  else for (let left = unattendedMs; left > 0; left -= 10 * minute) await wait(10 * minute, true)
+
+  for (const [thing, { ends, standing, summary, reason }] of promises) {
+    const { kind, nativeId } = thing.resource
+    const broken = (how: string): void => {
+      const said = `at ${new Date(askedAt).toISOString()} (${isAttended ? 'coordinator up' : 'coordinator down'}, ${reason}): ${summary.join(' ')}`
+      watch.violations.push({ invariant: 'explain', what: `${kind} ${nativeId} ${how}, and explain said ${said}` })
+    }
+    // Only a delete call shows this cloud's termination protection, and its refusal is a failure.
+    const isDeletable = isAttended && !groupOf(thing).some(({ locked }) => locked)
+    const timers = ends.filter(({ by, condition }) => by === 'backstop' && !(isAttended && condition === 'coordinator-down'))
+    const deletions = ends.filter(({ by }) => by !== 'backstop')
+    const possible = isDeletable
+      ? timers
+      : ends.filter(({ by, latest }) => by === 'backstop' && (!isAttended || latest !== null || timers.length > 0))
+    const endedAt = thing.endsAt ?? Infinity
+    const ending = thing.endsAt === null ? 'is still there' : `was ended by the ${thing.endedBy} at ${new Date(endedAt).toISOString()}`
+    if (endedAt < firstOf(thing.endedBy === 'backstop' ? possible : deletions, ({ earliest }) => timeOf(earliest))) broken(ending)
+    // A disk ends with its machine only if it is set to.
+    const withMachine = kind === ownerKind || thing.cascades
+    const isDeleted = isAttended && !isMeddled(thing) && (withMachine || cloud.provider.topology !== undefined)
+    const due = [...(isDeleted ? deletions : []), ...(withMachine ? timers : [])]
+    const deadline = firstOf(due, deadlineOf)
+    if (deadline < now() && endedAt > deadline) broken(ending)
+    count(deadline < now() ? 'promised to go' : thing.endsAt === null ? 'stayed' : 'ended in time')
+    count(`forecast: ${ends[0]?.by ?? standing}`)
+    if (kind !== ownerKind) count('forecast: member')
+    if (!isAttended) count('forecast: coordinator down')
+  }
+}

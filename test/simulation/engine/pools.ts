@@ -1,0 +1,32 @@
+/** A warm pool in a generated world: it is scaled, and its boxes are leased and returned. */
+import { createFleet, scaleFleet } from '../../../src/engine/admin/index.ts'
+import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
+import { ann, root } from '../../support/engine.ts'
+import type { Crew } from './crew.ts'
+import type { Chance } from './random.ts'
+
+const name = 'warm'
+
+/** @returns a function that does one thing to the pool */
+export const makePool = (chance: Chance, crew: Crew): (() => void) => {
+  const leases: string[] = []
+  const ttlSeconds = chance.of([600, 1_800])
+  const requests = {
+    nothing: async () => {},
+    create: (context) => createFleet(context, root, { name, size: 1 + chance.pick(2), ttlSeconds }),
+    scale: (context) => scaleFleet(context, root, name, { size: chance.pick(3), paused: chance.chance(15) }),
+    async lease(context) {
+      const leaseID = `lh_${String(chance.pick(1e9)).padStart(12, '0')}`
+      leases.push(leaseID)
+      await createLease(context, ann, { leaseID, fleet: name, ttlSeconds: 600 })
+    },
+    giveBack: (context) => releaseLease(context, ann, leases.shift() ?? '', {}),
+  }
+  return () => {
+    const request = requests[chance.weighted({ nothing: 8, create: 4, scale: 1, lease: 3, giveBack: 3 })]
+    crew.ask(
+      ({ engine }) => request(engine.context),
+      () => {},
+    )
+  }
+}
