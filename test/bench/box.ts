@@ -103,7 +103,7 @@ const crowd = async (options, count: number): Promise<Row> => {
 
 export const box = async (database: BenchDatabase): Promise<Row[]> => {
   if (database.name !== 'sqlite') return []
-  const engine = await startDocker('own', undefined, 'default')
+  const engine = await startDocker('own', undefined, 'default-and-bridge')
   const worlds = []
   try {
     const prepare = () => ({ provider: 'docker', settings: { host: engine.host, image, pull: 'never' } })

@@ -9,6 +9,7 @@ import { azureSweep } from './azure.ts'
 import { box } from './box.ts'
 import { commands } from './commands.ts'
 import { drain } from './drain.ts'
+import { editLoop } from './edit-loop.ts'
 import { exec } from './exec.ts'
 import { gcpSweep } from './gcp.ts'
 import { heartbeats, heartbeatsApart } from './heartbeats.ts'
@@ -31,6 +32,7 @@ import { tunnel } from './tunnel.ts'
 /** `open`: another fresh database of the same kind. */
 type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]>
 const benches: Record<string, Bench> = {
+  run: editLoop,
   commands,
   sync,
   tunnel,

@@ -192,7 +192,7 @@ const forwardInto = (network: string, port: number): Server => {
 export const startDocker = async (
   networking: 'shared' | 'own' = 'shared',
   engine = defaultEngine,
-  pools: 'small' | 'default' = 'small',
+  pools: 'small' | 'default' | 'default-and-bridge' = 'small',
   features: Record<string, boolean> = {},
 ): Promise<RunningEngine> => {
   const folder = mkdtempSync(join(tmpdir(), 'leasehold-docker-'))
@@ -213,7 +213,7 @@ export const startDocker = async (
       'data-root': join(folder, 'data'),
       'exec-root': join(folder, 'run'),
       pidfile: join(folder, 'pid'),
-      bridge: 'none',
+      ...(pools !== 'default-and-bridge' && { bridge: 'none' }),
       iptables: 'false',
       'ip-masq': 'false',
       'userland-proxy': 'false',
