@@ -100,6 +100,7 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
     const handle = await (options.id === undefined
       ? acquireWithProgress(cli, flags, holder, leaseRequest(flags, session.settings), {
           intent: options.reclaim ? 'reclaim' : 'use',
+          isForCommand: true,
           signal: interrupts.abortOnNext(),
         })
       : findLease(holder, options.id, purpose))

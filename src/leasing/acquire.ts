@@ -19,6 +19,8 @@ export interface AcquireOptions {
   fixedID?: string | null
   /** For a reused lease that another repository has claimed. */
   intent?: 'use' | 'reclaim'
+  /** The caller is about to run a command, and marks the box as idle afterwards. */
+  isForCommand?: boolean
   /** The request's image, if the user named it and not a repository's file. */
   usersImage?: string | undefined
   /** Cancels the create, which then throws the signal's reason. */
@@ -71,7 +73,7 @@ const createDirectly = async (
   request: LeaseRequest,
   options: AcquireOptions & { id: string },
 ): Promise<Created> => {
-  const { fixedID, signal, id, intent } = options
+  const { fixedID, signal, id, intent, isForCommand } = options
   if (process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(holder)
   if (options.usersImage) direct.usersImages.add(options.usersImage)
   const graceMs = autoCleanupMs(holder)
@@ -82,7 +84,7 @@ const createDirectly = async (
     const tookMs = performance.now() - startedAt
     if (graceMs !== null) await direct.cleanBeside(request, graceMs + tookMs, (line) => holder.reporter.info(line)).catch(() => {})
   }
-  const input = { ...request, intent, graceMs, ...(fixedID && { leaseID: fixedID }) }
+  const input = { ...request, intent, isForCommand, graceMs, ...(fixedID && { leaseID: fixedID }) }
   const answer = await direct.create(input, signal, id).catch(async (error: unknown) => {
     // Old boxes may have used up the disk or the networks.
     if (error instanceof ApiError && error.code === 'create_failed' && !signal.aborted) await clean()

@@ -5,7 +5,7 @@ import type { BoxContext } from '../box/context.ts'
 import { replaceDetached } from '../box/detached/index.ts'
 import { type BoxError, hasCode } from '../box/errors.ts'
 import { explainEnd } from '../box/lease/explain-end.ts'
-import { checkAccess, isGone } from '../box/lease/get.ts'
+import { checkAccess, isGone, keepsFiles } from '../box/lease/get.ts'
 import { programName, recordRun } from '../box/lease/record-run.ts'
 import { ensureServices, warnOfStoppedServices } from '../box/services.ts'
 import type { Confinement } from '../box/transfer/confine.ts'
@@ -18,6 +18,7 @@ import { syncBack, takeTree, type Tree } from '../box/tree/index.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
 import { messageOf } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
+import { notesOf } from '../model/direct/auto-cleanup.ts'
 import type { Install } from '../model/repo/defaults.ts'
 import type { LeaseHandle } from './handle.ts'
 import type { UseOptions } from './use.ts'
@@ -169,6 +170,20 @@ const endReporter = ({ holder, lease }: LeaseHandle) => {
   }
 }
 
+/**
+ * A renewal has usually marked an existing box. The claim shows whether another run has ended since, and left it idle. A cloud's machine
+ * waits for the sync, because a client that dies leaves it the long grace period, which is billed.
+ */
+const markRunning = async (handle: LeaseHandle, preparing: Promise<unknown>): Promise<void> => {
+  if (!handle.isNew || !handle.holder.direct) return
+  if (!keepsFiles(handle.lease)) await preparing
+  else {
+    const read = handle.holder.claims.read(handle.lease.id)
+    if (read.kind === 'claim' && notesOf(read.claim).boxState === 'running') return
+  }
+  await handle.mark('running')
+}
+
 /** @throws only before the command starts: a BoxError, or the reason of `signal` */
 export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promise<RunResult> => {
   const { holder } = handle
@@ -179,10 +194,12 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
   let tree: Tree | undefined
   try {
     const { subfolder, since, command } = await use.call(options.signal, async (signal) => {
-      const prepared = await syncOrCheck(handle, connection, { ...options, signal })
+      const preparing = syncOrCheck(handle, connection, { ...options, signal })
+      const marking = markRunning(handle, preparing)
+      await Promise.allSettled([preparing, marking])
+      const prepared = await preparing
       tree = prepared.tree
-      // An existing lease was marked when it was renewed.
-      if (handle.isNew) await handle.mark('running')
+      await marking
       const began = handle.reused && options.download ? await fileTimeNow(connection.shell(signal)) : null
       handle.checkTimeout(options.timeoutMs)
       signal.throwIfAborted()

@@ -110,7 +110,9 @@ export const editLoop = async (database: BenchDatabase): Promise<Row[]> => {
     for (let round = 0; round < 3 * rounds; round++) {
       const [first, second] = ['cp', 'download'].map((name) => join(world.root, `${name}-${round}`))
       theirs.push(await timed(`docker cp files-${downloaded}:/work/src ${first}`, folder))
-      ours.push(await timed(`${program} run --provider docker --reuse files-${downloaded} --download src --download-to ${second} -- true`, folder))
+      ours.push(
+        await timed(`${program} run --provider docker --reuse files-${downloaded} --download src --download-to ${second} -- true`, folder),
+      )
       const [expected, saved] = [first, join(second, 'src')].map((copy) => readdirSync(copy, { recursive: true }).length)
       if (saved !== expected) throw new Error(`the download has ${saved} paths, not ${expected}`)
     }

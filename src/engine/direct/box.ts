@@ -56,7 +56,7 @@ export const outOfReach = async (
   return null
 }
 
-const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<BoxRead> => {
+const observe = async (runtime: DirectRuntime, record: LeaseRecord, isForHolder: boolean): Promise<BoxRead> => {
   const { lease, instance, attempt, config } = record
   const provider = providerOf(runtime.context, lease.provider)
   const identity = attempt.outcome === 'open' ? null : identityOf(attempt)
@@ -66,7 +66,7 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Box
   const from = absenceCountsFrom({ deadlineAt: attempt.deadline_at, knownAt: instance.changed_at }, provider.visibilitySeconds)
   const until = await consistencyWindowEnd(runtime.context.store, from)
   const read = await callProvider(provider, `reading ${identity.nativeId}`, (call) =>
-    provider.read(identity, config, { ...call, skipsDependents: true, readsRemains: true }),
+    provider.read(identity, config, { ...call, skipsDependents: true, readsRemains: true, isForHolder }),
   )
   if (read.kind === 'present') return present(runtime, record, identity, read.found)
   if (read.kind === 'replaced') return { kind: 'not_ours', why: read.why }
@@ -75,9 +75,12 @@ const observe = async (runtime: DirectRuntime, record: LeaseRecord): Promise<Box
   return until !== null ? { kind: 'absence_unproved', why: notVisibleYetText(until) } : { kind: 'absent', proof: read.proof }
 }
 
-/** Checks the account first, because a not-found in another account proves nothing. */
-export const readBox = (runtime: DirectRuntime, record: LeaseRecord): Promise<BoxRead> =>
-  observe(runtime, record).catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
+/**
+ * Checks the account first, because a not-found in another account proves nothing.
+ * @param reader for its `holder`, a running box may report its own labels, which is faster
+ */
+export const readBox = (runtime: DirectRuntime, record: LeaseRecord, reader?: 'holder'): Promise<BoxRead> =>
+  observe(runtime, record, reader === 'holder').catch((error: unknown) => ({ kind: 'unreadable', why: errorText(error) }))
 
 export const boxEnded = (leaseID: string, why: string): LeaseholdError =>
   new LeaseholdError('lease_ended', `${leaseID} has ended: ${why}. "leasehold stop ${leaseID}" deletes its remaining resources`)

@@ -7,6 +7,7 @@ import { errorText } from '../../lib/redact.ts'
 import { withNotes } from '../../model/direct/auto-cleanup.ts'
 import { defaultBootDeadlineSeconds } from '../../model/provision/boot.ts'
 import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
+import { readySinceCreation } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { asksForSshKey } from '../../model/provision/machine.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -33,6 +34,8 @@ export interface DirectCreated {
 export interface DirectInput extends CreateInput {
   /** For a reused lease that another repository has claimed. */
   intent?: 'use' | 'reclaim' | undefined
+  /** A command follows, so the renewal of a reused box also marks it as running. A create never does. */
+  isForCommand?: boolean | undefined
   /** Of automatic cleanup. */
   graceMs?: number | null
 }
@@ -102,7 +105,10 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
     if (signal.aborted) throw new Error('the create was interrupted')
     if (record.lease.state !== 'active')
       throw new Error(record.lease.failure_error ?? record.attempt.error ?? 'the box was not ready in time')
-    const isArmed = await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'ready', lastTouchedAt: await store.now() })
+    const [facts, now] = [leaseFacts(record.lease), await store.now()]
+    // A container may have started with these labels, which saves the write.
+    const first = providerOf(runtime.context, record.lease.provider).isEngine ? readySinceCreation(facts, now) : null
+    const isArmed = await updateLabels(runtime, record, first ?? { ...facts, state: 'ready', lastTouchedAt: now })
     file.write(claim, withNotes(claimFor(runtime, record, 'ready', await store.now()), notes))
     return isArmed
   } catch (error) {
@@ -117,7 +123,7 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
  */
 export const createDirect = async (
   runtime: DirectRuntime,
-  { intent = 'use', graceMs = null, ...input }: DirectInput,
+  { intent = 'use', isForCommand = false, graceMs = null, ...input }: DirectInput,
   signal: AbortSignal,
   newID = `lh_${hex(6)}`,
 ): Promise<DirectCreated> => {
@@ -135,7 +141,7 @@ export const createDirect = async (
             context,
             actor,
             { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` },
-            namedDirectly(runtime, intent, graceMs),
+            namedDirectly(runtime, { intent, isForCommand, graceMs }),
           )
         : putLease(context, actor, leaseID, { ...input, ...key })
     const { lease, warnings, reused } = await reserve({}).catch((error: unknown) => {

@@ -74,7 +74,7 @@ export interface DirectRelease {
 
 const isKept = async (runtime: DirectRuntime, record: LeaseRecord): Promise<boolean> => {
   if (isKeptOnRecord(leaseFacts(record.lease))) return true
-  const observed = await readBox(runtime, record)
+  const observed = await readBox(runtime, record, 'holder')
   return observed.kind === 'present' && decideDirect(observed.labels, 0).reason === 'keep'
 }
 

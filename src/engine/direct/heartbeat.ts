@@ -68,7 +68,7 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
       )
     const use = input.intent === undefined ? null : claimUse(claim, runtime.repoRoot, input.intent)
     if (use?.kind === 'refused') throw new LeaseholdError('claim_refused', claimRefusal(leaseID, use.owner))
-    const observed = await readBox(runtime, record)
+    const observed = await readBox(runtime, record, 'holder')
     if (observed.kind === 'absent') throw boxEnded(leaseID, 'its box no longer exists')
     if (observed.kind !== 'present' || observed.labels === null)
       throw labelsNotUpdated(leaseID, 'why' in observed ? observed.why : 'the labels cannot be read')

@@ -6,6 +6,8 @@ import { decideTouch } from '../../model/direct/touch.ts'
 import type { Life } from '../../model/lease/reuse.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
+import { isRemote } from '../backends/remote-access.ts'
+import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { hasCode, type NamedBoxes } from '../leases/named-boxes.ts'
 import { readStopped } from '../leases/stopped.ts'
@@ -41,8 +43,14 @@ const lifeOf = async (runtime: DirectRuntime, file: LockedClaim): Promise<Life> 
   return decision.to.keep ? 'endless' : 'limited'
 }
 
-/** @param graceMs of automatic cleanup; null if that is off */
-export const namedDirectly = (runtime: DirectRuntime, intent: 'use' | 'reclaim', graceMs: number | null): NamedBoxes => ({
+interface NamedOptions {
+  intent: 'use' | 'reclaim'
+  isForCommand: boolean
+  /** Of automatic cleanup; null if that is off. */
+  graceMs: number | null
+}
+
+export const namedDirectly = (runtime: DirectRuntime, { intent, isForCommand, graceMs }: NamedOptions): NamedBoxes => ({
   keepIsEndless: true,
   life: ({ lease }) => withClaim(runtime, lease.id, (file) => lifeOf(runtime, file)),
   async renew(box, { ttlSeconds, idleSeconds }, keep) {
@@ -51,7 +59,15 @@ export const namedDirectly = (runtime: DirectRuntime, intent: 'use' | 'reclaim',
     if (stopped?.outcome === 'dead') return stopped
     // One write of the box's labels claims, renews and extends it.
     const beat: DirectHeartbeat = { intent, keep, idleTimeoutSeconds: idleSeconds, onlyIfDue: true }
-    await heartbeatDirect(runtime, id, ttlSeconds > before ? { ...beat, bySeconds: ttlSeconds - before } : beat).catch((error: unknown) => {
+    // A cloud's machine is marked after the sync, because a client that dies leaves it the long grace period, which is billed.
+    const marks = isForCommand && !isRemote(providerOf(runtime.context, box.lease.provider))
+    const whole: DirectHeartbeat = {
+      ...beat,
+      ...(marks && { state: 'running' }),
+      ...(ttlSeconds > before && { bySeconds: ttlSeconds - before }),
+    }
+    await heartbeatDirect(runtime, id, whole).catch((error: unknown) => {
+      // The box may now be replaced, so it is not marked.
       if (hasCode(error, 'cannot_extend')) return heartbeatDirect(runtime, id, beat)
       throw error
     })

@@ -3,8 +3,9 @@
  * provision and removal steps for that lease only, so any number of commands can share the database.
  */
 import { directAddress } from '../../model/direct/claim-file.ts'
-import { directLabels } from '../../model/direct/labels.ts'
+import { directLabels, movingLabels } from '../../model/direct/labels.ts'
 import type { DirectTime } from '../../model/direct/time.ts'
+import { readySinceCreation } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { ClaimStore, LockedClaim } from '../../store/claims.ts'
@@ -53,8 +54,10 @@ const asDirect =
     const user = JSON.parse(lease.labels) as Record<string, string>
     const labels = directLabels({ ...leaseFacts(lease), state: 'provisioning', leaseId, slug, provider }, user)
     const requested = requestedCountLabel(request.config, user)
+    const ready = readySinceCreation(leaseFacts(lease), nowMs)
+    const direct = { guard, nowMs, ...(ready && { readyLabels: movingLabels(ready) }) }
     // No server exists that would accept a lease token.
-    return { ...request, labels: { ...labels, ...requested }, secretEnvironment: {}, direct: { guard, nowMs } }
+    return { ...request, labels: { ...labels, ...requested }, secretEnvironment: {}, direct }
   }
 
 /** @param engine must never be started: its pipelines would work on leases without locking their claims */

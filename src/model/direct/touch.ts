@@ -19,11 +19,22 @@ export type TouchDecision =
   /** Its TTL is over. The table's 12-hour grace period is for an unreachable owner, so it does not apply to one who is renewing. */
   | { kind: 'expire' }
 
+const isRecent = ({ lastTouchedAt, idleSeconds }: Clocks, atMs: number): boolean =>
+  Math.abs(lastTouchedAt - atMs) < (idleSeconds * 1000) / 100
+
+/** Far longer than a create, during which the guard must not stop the box. */
+const leastSecondsToStartReady = 600
+
+/** The labels of a new box that is ready, counted from the lease's creation. Null once that would cost 1% of its idle timeout. */
+export const readySinceCreation = (lease: Omit<MovingFacts, 'state'>, nowMs: number): MovingFacts | null => {
+  const ready = { ...lease, state: 'ready', lastTouchedAt: lease.createdAt } as const
+  return Math.min(lease.idleSeconds, lease.ttlSeconds) >= leastSecondsToStartReady && isRecent(ready, nowMs) ? ready : null
+}
+
 /** Whether a renewal changes only the time of the last use, and by less than 1% of the idle timeout. */
 export const isNegligible = (labels: Readonly<Record<string, string>>, from: Clocks, to: MovingFacts): boolean => {
   const unmoved = Object.entries(movingLabels({ ...to, lastTouchedAt: from.lastTouchedAt }))
-  const isRecent = Math.abs(to.lastTouchedAt - from.lastTouchedAt) < (to.idleSeconds * 1000) / 100
-  return isRecent && unmoved.every(([key, value]) => labels[key] === value)
+  return isRecent(to, from.lastTouchedAt) && unmoved.every(([key, value]) => labels[key] === value)
 }
 
 /** @param labels as just read from the box, so that a `keep` label that was set there is not overwritten */

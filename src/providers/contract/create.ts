@@ -1,4 +1,5 @@
 /** Creating a box. */
+import type { MovingLabels } from '../../model/direct/labels.ts'
 import type { InstallationId, LeaseId, Ref } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
 import type { Services } from '../../model/provision/services.ts'
@@ -50,6 +51,8 @@ export interface DirectRequest {
   guard: string
   /** The time on the clock that the labels were made with. The guard counts from it. */
   nowMs: number
+  /** What `relabel` will write if the create is quick. A provider may start the guard with these, and then skip that write. */
+  readyLabels?: MovingLabels
 }
 
 export interface PrepareContext extends CallContext {

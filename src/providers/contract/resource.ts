@@ -19,6 +19,8 @@ export interface CallContext {
   bootAgeMs?: number
   /** The caller excludes a removal, so the read may create what it needs to reach the labels in a box's remains. */
   readsRemains?: boolean
+  /** The lease's holder wants the labels of its direct box. No removal relies on this read, so the box itself may answer it. */
+  isForHolder?: boolean
   /**
    * For providers that set `countsRequests`: await this before each request to the service. It counts the request against the rate
    * budget of that location and delays it when the budget is used up.

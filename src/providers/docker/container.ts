@@ -3,7 +3,7 @@ import { labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
 import { isRootUser } from '../../model/provision/user.ts'
 import type { CreateRequest } from '../contract.ts'
-import type { Image } from './api.ts'
+import type { Image, Labels } from './api.ts'
 import type { DockerConfig } from './config.ts'
 import { guardedScript } from './direct-scripts.ts'
 import { guardVolumeOf, labelsOf, partName } from './identity.ts'
@@ -47,12 +47,17 @@ export const limitsOf = (config: DockerConfig): object => ({
   ...(config.cpus === null ? {} : { NanoCpus: Math.round(config.cpus * 1e9) }),
 })
 
+/** A box that has yet to wait for services or a setup script starts as `provisioning`. */
+export const readyLabelsOf = ({ request, services = [] }: Pick<ContainerPlan, 'request' | 'services'>): Labels | undefined =>
+  services.length > 0 || request.setup ? undefined : request.direct?.readyLabels
+
 /** What the Engine is asked for. */
 export const containerBody = ({ request, config, user, image, network, proxies, services = [] }: ContainerPlan): unknown => {
   const lifetime = Math.max(1, Math.ceil(request.maximumLifetimeSeconds))
   const grace = String(Math.ceil(config.graceSeconds))
   const labels = labelsOf(request, { network, folder: config.folder, user, services })
   const { direct } = request
+  const firstLabels = { ...request.labels, ...readyLabelsOf({ request, services }) }
   const memory = { [privateFolder]: 'rw,nosuid,nodev,noexec,size=1m,mode=1777' }
   const loose = 'rw,nosuid,nodev,exec,mode=1777'
   return {
@@ -61,7 +66,7 @@ export const containerBody = ({ request, config, user, image, network, proxies, 
     // The backstop runs as root, whichever user commands run as.
     User: '0:0',
     Entrypoint: direct
-      ? ['/bin/sh', '-c', guardedScript(direct.guard), 'leasehold', labelTime(direct.nowMs), grace, labelLines(request.labels)]
+      ? ['/bin/sh', '-c', guardedScript(direct.guard), 'leasehold', labelTime(direct.nowMs), grace, labelLines(firstLabels)]
       : ['/bin/sh', '-c', clockScript, 'leasehold', String(lifetime), grace],
     ...(direct ? { OpenStdin: true } : {}),
     Cmd: [],

@@ -13,9 +13,9 @@ import { mayRunAs } from '../../model/provision/user.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import { setupVariable, startSetup } from '../../model/provision/setup.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
-import type { Api, Container, Image } from './api.ts'
+import type { Api, Container, Image, Labels } from './api.ts'
 import type { DockerConfig } from './config.ts'
-import { containerBody } from './container.ts'
+import { containerBody, readyLabelsOf } from './container.ts'
 import { furnish, startUntilReport } from './furnish.ts'
 import { guardVolumeOf, isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
 import { findImage } from './image.ts'
@@ -145,8 +145,10 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
   }
 }
 
-const startContainer = async (making: Making, container: string): Promise<void> => {
+/** @returns whether its guard has reported that it is armed */
+const startContainer = async (making: Making, container: string): Promise<boolean> => {
   const { api, request, config, user } = making
+  let isArmed: boolean
   const needs = `a box image needs /bin/sh, sleep, mv${request.direct ? ', rm' : ''} and chmod${user === '' ? '' : `, and here chown and the user ${user}`}`
   try {
     const env = exportLines({ ...making.proxies.secret, ...request.secretEnvironment })
@@ -154,8 +156,8 @@ const startContainer = async (making: Making, container: string): Promise<void> 
     const isBare = request.direct !== undefined && env === '' && user === '' && !request.setup && making.made.container !== null
     if (!isBare) await start()
     // A bare direct box needs no set-up, which saves a command.
-    if (!isBare || !(await startUntilReport(api, container, start, step())))
-      await furnish(api, container, { env, folder: config.folder, user, awaitsGuard: request.direct !== undefined }, step())
+    isArmed = isBare && (await startUntilReport(api, container, start, step()))
+    if (!isArmed) await furnish(api, container, { env, folder: config.folder, user, awaitsGuard: request.direct !== undefined }, step())
     if (request.setup) {
       const spec = { command: ['/bin/sh', '-c', startSetup], env: { [setupVariable]: request.setup.program }, user: '0:0', folder: '/' }
       if ((await runExec(api.client, container, spec, step())).status !== 0) throw new Error('its setup script could not be started')
@@ -166,6 +168,7 @@ const startContainer = async (making: Making, container: string): Promise<void> 
   }
   const now = await api.container(container, step())
   if (now?.State.Running !== true) throw new Refusal('box_start_failed', `the box exited immediately after starting; ${needs}`)
+  return isArmed
 }
 
 /** Most services are ready by then. The engine polls the others, because a create has a deadline. */
@@ -238,14 +241,17 @@ const imageFor = async (api: Api, { image: name, host, platform }: DockerConfig,
   return image
 }
 
-/** Creates a box, or finds the one that this token created. Never creates a second one. */
+/**
+ * Creates a box, or finds the one that this token created. Never creates a second one.
+ * @param onArmed called with the box's id if it has started with the request's `readyLabels`, and its guard is armed
+ */
 export const createBox = async (
   api: Api,
   scope: ScopeId,
   request: CreateRequest,
   config: DockerConfig,
   proxies: ProxyVariables,
-  { signal }: CallContext,
+  { signal, onArmed }: CallContext & { onArmed?: (id: string, labels: Labels) => void },
 ): Promise<CreateOutcome> => {
   const bad = unsettable(request.secretEnvironment)
   if (bad !== null)
@@ -294,13 +300,15 @@ export const createBox = async (
     goOn(making)
     const container = before?.container?.Id ?? (await makeContainer(making, network))
     goOn(making)
-    await startContainer(making, container)
+    const isArmed = await startContainer(making, container)
     const ready = services.length === 0 || (await startServices(making, container, network, before))
     const box = await ownBox(making)
     if (box?.container?.Id !== container)
       return { kind: 'uncertain', message: 'the box was created but is not listed', resource: box ? resourceOf(box, scope) : null }
     const resource = resourceOf(box, scope)
     if (making.made.warning) resource.facts['warning'] = making.made.warning
+    const readyLabels = readyLabelsOf(making)
+    if (isArmed && readyLabels) onArmed?.(resource.immutableId, readyLabels)
     return { kind: 'created', resource, ready }
   } catch (error) {
     return takeBack(making, scope, error instanceof Error ? error : new Error(errorText(error)))

@@ -51,6 +51,15 @@ until [ -s ${status} ]; do
 done
 `
 
+/** Prints the labels and the status, each with a NUL after it. It needs no program, because an image may lack `cat`. */
+export const showScript = `
+for file in ${labels} ${status}; do
+  [ -f $file ] && [ ! -h $file ] || exit 1
+  while IFS= read -r line; do printf '%s\\n' "$line"; done < $file
+  printf '%s\\0' "$line"
+done
+`
+
 /** The exit status of `relabelScript` for a box that its guard is ending. */
 export const endingStatus = 9
 

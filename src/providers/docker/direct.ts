@@ -6,13 +6,13 @@
 import { errorText } from '../../lib/redact.ts'
 import { segment } from '../../lib/docker/client.ts'
 import { isStatus } from '../../lib/docker/errors.ts'
-import { runExec } from '../../lib/docker/exec.ts'
 import { currentLabels, guardFiles, guardState, labelLines, largestGuardFile } from '../../model/direct/guard-files.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { labelTime } from '../../model/labels/index.ts'
 import type { FoundResource, RelabelOutcome, RelabelRequest, CallContext } from '../contract.ts'
 import type { Api } from './api.ts'
-import { endingStatus, relabelScript } from './direct-scripts.ts'
+import { endingStatus, relabelScript, showScript } from './direct-scripts.ts'
+import { takeShell } from './label-shell.ts'
 import { type Box, labelsIn, stateOf } from './look.ts'
 import { createReader } from './reader.ts'
 import { tarEntries } from './tar.ts'
@@ -40,12 +40,28 @@ const filesOf = async (api: Api, container: string, signal: AbortSignal): Promis
   }
 }
 
+/** After this, the Engine reads the files. A shell that was left open may have lost its connection. */
+const shellReadMs = 2000
+
+/** The labels and status files of a running box; empty if they cannot be read from inside. */
+const readInside = async (api: Api, container: string, signal: AbortSignal): Promise<string[]> => {
+  try {
+    const shell = await takeShell(api, container, signal)
+    const result = await shell.run(showScript, [], AbortSignal.any([signal, AbortSignal.timeout(shellReadMs)]))
+    shell.putBack()
+    return result?.status === 0 ? result.output.split('\0') : []
+  } catch {
+    signal.throwIfAborted()
+    return []
+  }
+}
+
 /** The current labels of a direct box, which replace those from its creation in a read. Nothing for a brokered box. @throws on abort */
 export const directSight = async (
   api: Api,
   box: Box,
   signal: AbortSignal,
-  { readsRemains }: Pick<CallContext, 'readsRemains'> = {},
+  { readsRemains, isForHolder }: Pick<CallContext, 'readsRemains' | 'isForHolder'> = {},
 ): Promise<Sight> => {
   if (!isGuarded(box)) return {}
   const [created, state] = [labelsIn(box), stateOf(box)]
@@ -55,6 +71,11 @@ export const directSight = async (
     labels,
     guard: isUnclear ? { kind: 'unarmed', why: `the state of its container is ${state}` } : guardState({ process, labels, status }),
   })
+  if (isForHolder && box.container?.State === 'running') {
+    const [file = null, status = null] = await readInside(api, box.container.Id, signal)
+    const labels = currentLabels(created, file)
+    if (labels !== null) return sight(labels, status)
+  }
   const readThrough = async (container: string): Promise<Sight> => {
     // An archive that is made while a file is replaced can come out torn.
     for (let tries = 2; ; tries--) {
@@ -83,13 +104,17 @@ export const relabelBox = async (api: Api, box: Box, { labels, nowMs }: RelabelR
   const ended: RelabelOutcome = { kind: 'ended', why: `${box.nativeId} is no longer running` }
   if (box.container === null) return ended
   const asks = decideDirect(labels, nowMs).action === 'skip' ? 'ask' : ''
-  const command = ['/bin/sh', '-c', relabelScript, 'leasehold', labelTime(nowMs), labelLines({ ...labelsIn(box), ...labels }), asks]
+  const words = [labelTime(nowMs), labelLines({ ...labelsIn(box), ...labels }), asks]
   let failure: string
   try {
-    const { status, stdout, stderr } = await runExec(api.client, box.container.Id, { command, user: '0:0', folder: '/' }, signal)
-    if (status === 0) return { kind: 'moved', guardIsArmed: stdout === 'armed\n' }
-    if (status === endingStatus) return ended
-    failure = `status ${status} ${stderr.slice(0, 300)}`.trim()
+    const shell = await takeShell(api, box.container.Id, signal)
+    const result = await shell.run(relabelScript, words, signal)
+    // The end of the command writes the labels again.
+    if (labels.state === 'running') shell.putBack()
+    else shell.close()
+    if (result?.status === 0) return { kind: 'moved', guardIsArmed: result.output === 'armed\n' }
+    if (result?.status === endingStatus) return ended
+    failure = result ? `status ${result.status} ${result.output.slice(0, 300)}`.trim() : 'its shell ended without an answer'
   } catch (error) {
     if (!isStatus(error, 404, 409, 500)) throw error
     failure = errorText(error)

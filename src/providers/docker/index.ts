@@ -12,11 +12,12 @@ import { errorText } from '../../lib/redact.ts'
 import { addressText } from '../../lib/docker/address.ts'
 import { loginsFrom } from '../../lib/docker/logins.ts'
 import { EngineUnreachable } from '../../lib/docker/errors.ts'
+import { labelLines } from '../../model/direct/guard-files.ts'
 import type { InstallationId } from '../../model/ids.ts'
 import { oneMember } from '../../model/removal/topology.ts'
 import type { Access } from '../../model/wire/index.ts'
 import type { Provider, ResourceIdentity } from '../contract.ts'
-import { type Api, type Container, createApis, deleteLimitMs } from './api.ts'
+import { type Api, type Container, createApis, deleteLimitMs, type Labels } from './api.ts'
 import { moveClock } from './clock.ts'
 import { type DockerConfig, addressOf, parseDockerConfig } from './config.ts'
 import { createBox } from './create.ts'
@@ -26,7 +27,7 @@ import { checkEngine, remedyFor } from './doctor.ts'
 import { driftOf } from './drift.ts'
 import { withFoundEngine } from './find-engine.ts'
 import { findBoxes, listBoxes } from './list.ts'
-import { type Located, locate } from './locate.ts'
+import { type Located, locate, locateForUse } from './locate.ts'
 import { foundOf, type Box, stateProblem } from './look.ts'
 import { proxyVariables } from './proxies.ts'
 import { pullIfMissing } from './pull.ts'
@@ -94,6 +95,8 @@ const endText = (state: Container['State'] | undefined): string => {
 export const createDockerProvider = ({ installation, environment, usersImages }: DockerProviderOptions = {}): Provider => {
   const variables = (): NodeJS.ProcessEnv => ({ ...process.env, ...environment?.() })
   const apiAt = createApis()
+  /** By the box's id, from its create until its first `relabel`: the labels with which its guard has reported that it is armed. */
+  const firstLabels = new Map<string, string>()
   const open = (given: Record<string, unknown>): { api: Api; config: DockerConfig } => {
     const config = parseDockerConfig(given)
     return { api: apiAt(addressOf(config)), config }
@@ -165,7 +168,11 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       if (typeof asked === 'string') return { kind: 'rejected', code: 'engine_unavailable', message: asked }
       const proxies = proxyVariables(config, request.direct ? 'direct' : 'brokered', variables())
       const { image = config.image, workdir: folder = config.folder } = request.machine
-      return createBox(api, asked.scope, request, { ...config, image, folder, platform: platformOf(config) }, proxies, context)
+      const onArmed = (id: string, labels: Labels): void => void firstLabels.set(id, labelLines(labels))
+      return createBox(api, asked.scope, request, { ...config, image, folder, platform: platformOf(config) }, proxies, {
+        ...context,
+        onArmed,
+      })
     },
     async find(ref, given, { signal }) {
       try {
@@ -174,10 +181,10 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
         return { kind: 'incomplete', why: errorText(error) }
       }
     },
-    async read(resource, given, { signal, skipsDependents, readsRemains = false, bootAgeMs }) {
+    async read(resource, given, { signal, skipsDependents, readsRemains = false, isForHolder = false, bootAgeMs }) {
       try {
         const { api } = open(given)
-        const located = await locate(api, resource, signal)
+        const located = await (isForHolder ? locateForUse : locate)(api, resource, signal)
         if (located.kind !== 'box') return located
         const problem = stateProblem(located.box)
         if (problem !== null) return { kind: 'unknown', error: problem }
@@ -186,7 +193,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
           ...foundOf(located.box, resource.scope),
           dependents,
           ...(bootAgeMs !== undefined && (await readinessOf(api, located.box, { bootAgeMs, signal }))),
-          ...(await directSight(api, located.box, signal, { readsRemains })),
+          ...(await directSight(api, located.box, signal, { readsRemains, isForHolder })),
         }
         // Returns the requested identity, because a box without its container is known only by its record.
         return {
@@ -219,9 +226,12 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       await moveClock(api, located.box, lifetimeSeconds, rearming)
     },
     async relabel(resource, request, given, { signal }) {
+      const isWritten = firstLabels.get(resource.immutableId) === labelLines(request.labels)
+      firstLabels.delete(resource.immutableId)
+      if (isWritten) return { kind: 'moved', guardIsArmed: true }
       try {
         const { api } = open(given)
-        const located = await locate(api, resource, signal)
+        const located = await locateForUse(api, resource, signal)
         if (located.kind === 'absent') return { kind: 'ended', why: located.proof }
         return located.kind === 'box' ? await relabelBox(api, located.box, request, signal) : located
       } catch (error) {

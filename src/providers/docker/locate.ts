@@ -3,7 +3,7 @@ import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, ResourceIdentity } from '../contract.ts'
 import type { Api } from './api.ts'
 import { guardVolumeOf, isEngineId, parsePartName, refOfNativeId } from './identity.ts'
-import { type Box, contradictionOf, lookAt } from './look.ts'
+import { assemble, type Box, contradictionOf, lookAt } from './look.ts'
 import { scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { engineLocation, ownerKind } from './words.ts'
@@ -61,6 +61,9 @@ const leftOf = async (
   return con === null ? null : `container ${con.Name.replace(/^\//, '')}`
 }
 
+const isOfOtherAttempt = (box: Box, { nativeId, facts }: ResourceIdentity): boolean =>
+  box.nativeId !== nativeId || (facts['attemptToken'] ?? box.token) !== box.token || (facts['volume'] ?? box.volumeName) !== box.volumeName
+
 /** @throws if a call fails, since nothing is known then */
 export const locate = async (api: Api, resource: ResourceIdentity, signal: AbortSignal): Promise<Located> => {
   const name = named(resource)
@@ -83,12 +86,7 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
       contradictions,
     }
   }
-  const token = resource.facts['attemptToken']
-  if (
-    box.nativeId !== resource.nativeId ||
-    (token !== undefined && token !== box.token) ||
-    (name.volume ?? box.volumeName) !== box.volumeName
-  )
+  if (isOfOtherAttempt(box, resource))
     return { kind: 'replaced', why: `network ${name.network} belongs to box ${box.nativeId}, which another attempt created` }
   if (name.container === undefined || box.container === null || box.container.Id === name.container)
     return { kind: 'box', box, contradictions }
@@ -104,6 +102,21 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
       { nativeId: `container:${box.container.Id.slice(0, 12)}`, location: engineLocation, ref: box.ref, why: stray },
     ],
   }
+}
+
+/**
+ * Like `locate`, but finds a running box with one call, and then reports only its container. No other Engine has a container with the
+ * recorded random id. This is enough to use a box, and never to delete one.
+ */
+export const locateForUse = async (api: Api, resource: ResourceIdentity, signal: AbortSignal): Promise<Located> => {
+  const name = named(resource)
+  if (name?.container === undefined) return locate(api, resource, signal)
+  const containers = await api.containers({ id: [name.container] }, signal)
+  const [box] = assemble({ containers, networks: [], volumes: [] }, [name.container]).boxes
+  const isRunning = box?.container?.Id === name.container && box.container.State === 'running'
+  return isRunning && box.network === name.network && !isOfOtherAttempt(box, resource)
+    ? { kind: 'box', box, contradictions: [] }
+    : locate(api, resource, signal)
 }
 
 /** Null if it is the expected Engine. Otherwise the reason why the resource cannot be checked here. */
