@@ -44,7 +44,7 @@ export const connectUnchecked = async (context: BoxContext, latest: () => LeaseV
     },
     shell: (signal, subfolder) => link.shell(signal, subfolder),
     start: (command) => link.start(command),
-    prepareCommand: () => link.prepareCommand(),
+    prepareCommand: (need) => link.prepareCommand(need),
     dialer: (signal) => link.dialer(signal),
     close: () => link.close(),
     checkBox: (end) => checkBox(context, link, connection.lease, end),

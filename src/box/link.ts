@@ -40,7 +40,7 @@ export interface Link {
   open: Open
   shell: (signal: AbortSignal, subfolder?: string) => Shell
   start(options: StartOptions): Started
-  prepareCommand(): void
+  prepareCommand(need?: 'certain'): void
   dialer(signal: AbortSignal): Promise<Dialer | null>
   close(): void
 }
@@ -123,9 +123,9 @@ export const createLink = (transport: Transport, access: Access, options: EnterO
       signal,
     }),
     start: (start) => remoteCommands()?.start({ ...start, folder: folderOf(start.subfolder) }) ?? startLocally(start),
-    prepareCommand() {
+    prepareCommand(need) {
       try {
-        remoteCommands()?.prepare?.()
+        remoteCommands()?.prepare?.(need)
       } catch {
         // The start of the command reports this.
       }

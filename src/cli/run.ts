@@ -83,8 +83,9 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   const { flags } = defaulted
   const options = readRunOptions(defaulted, purpose, cli.io)
   const folder = options.startFolder ?? cli.io.folder
-  // Bad input must not cost a box. With an existing one, the work tree is read only once, during the sync.
-  if (options.id === undefined && options.sync) await checkSync({ folder, environment: cli.io.environment }, options.sync)
+  // Bad input must not cost a box. With an existing one, the work tree is read during the sync.
+  if (options.id === undefined && options.sync)
+    options.sync.checked = await checkSync({ folder, environment: cli.io.environment }, options.sync)
   const session = await cli.session(flags).catch(ownFailure)
   const holder = holderOf(cli, session, flags, folder)
   reportMode(holder, { isChosen: flags['direct'] === true })

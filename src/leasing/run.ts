@@ -18,6 +18,7 @@ import { syncBack, takeTree, type Tree } from '../box/tree/index.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
 import { messageOf } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
+import { usesTerminal } from '../lib/remote/relay.ts'
 import { notesOf } from '../model/direct/auto-cleanup.ts'
 import type { Install } from '../model/repo/defaults.ts'
 import type { LeaseHandle } from './handle.ts'
@@ -68,11 +69,13 @@ export interface RunResult extends CommandResult {
 }
 
 /** The command's session opens meanwhile. @returns the place and the variables for the command, and the tree to release */
-const syncOrCheck = async (handle: LeaseHandle, connection: Connection, options: PrepareOptions) => {
+const syncOrCheck = async (handle: LeaseHandle, connection: Connection, options: PrepareOptions & Partial<Pick<RunOptions, 'stdio'>>) => {
   const { sync, install, signal } = options
   const variables = { ...gitVariables(connection, sync?.git === true), ...options.variables }
+  // A detached command, or one with a terminal, opens a session of its own.
+  const need = options.stdio === undefined || usesTerminal(options.stdio) ? undefined : 'certain'
   // The sync's own session and git go first.
-  const preparing = setTimeout(() => connection.prepareCommand(), sync ? 30 : 0)
+  const preparing = setTimeout(() => connection.prepareCommand(need), sync ? 30 : 0)
   try {
     if (!sync) await connection.check(signal)
     if (!sharingOf(handle).isUnused)

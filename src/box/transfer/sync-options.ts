@@ -14,6 +14,14 @@ export interface SyncOptions {
   limitBytes?: number | undefined
   /** As in .gitignore. */
   excludes?: readonly string[]
+  /** From `checkSync`, for the first sync. */
+  checked?: CheckedTree | undefined
+}
+
+export interface CheckedTree {
+  tree: WorkTree
+  /** When its reading began, in ms. */
+  readAt: number
 }
 
 export const defaultLimitBytes = 500e6
@@ -33,11 +41,19 @@ export const readSyncTree = async (
   return tree
 }
 
-/** Checks a sync before a box exists. Its `.git` is built only to be measured. @throws BoxError invalid_input */
-export const checkSync = async (place: { folder: string; environment: Environment }, options: SyncOptions): Promise<void> => {
+/**
+ * Checks a sync before a box exists. Its `.git` is built only to be measured.
+ * @returns the tree, if a sync can send it as it is. @throws BoxError invalid_input
+ */
+export const checkSync = async (
+  place: { folder: string; environment: Environment },
+  options: SyncOptions,
+): Promise<CheckedTree | undefined> => {
+  const readAt = Date.now()
   const gitFolder = options.git ? mkdtempSync(join(tmpdir(), 'leasehold-git-')) : null
   try {
-    await readSyncTree(place, options, gitFolder, 'measure')
+    const tree = await readSyncTree(place, options, gitFolder, 'measure')
+    return options.git || options.back ? undefined : { tree, readAt }
   } finally {
     if (gitFolder !== null) rmSync(gitFolder, { recursive: true })
   }

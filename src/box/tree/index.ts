@@ -1,5 +1,5 @@
 /** A caller's use of the tree in a box: the sync and the install, and afterwards `--sync-back`. */
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,7 +15,7 @@ import { installIfChanged } from '../install.ts'
 import { runScript } from '../script.ts'
 import { reportTransfer } from '../transfer/report.ts'
 import { defaultLimitBytes, readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
-import { readWorkTree } from '../transfer/work-tree.ts'
+import { readWorkTree, type WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
 import { parseHistory, stateFolder } from './box-list.ts'
 import { recordInstall } from './installed.ts'
@@ -101,6 +101,22 @@ const returnEarlierEdits = async (context: BoxContext, connection: Connection, o
 
 export const retryAdvice = (lease: string): string => `Retry with "leasehold run --id ${lease} --sync-back"`
 
+const checkedTreeMs = 5000
+/** How far a file's time may lag behind the clock. */
+const fileTimeLagMs = 1000
+
+/**
+ * The tree that was read to check the sync, for one use. After a slow create or a wait it may lack edits, and after another sync from this
+ * checkout it may lack files that the box already has.
+ */
+const takeCheckedTree = (sync: SyncOptions, record: string): WorkTree | null => {
+  const { checked } = sync
+  sync.checked = undefined
+  if (!checked || Date.now() - checked.readAt > checkedTreeMs) return null
+  const syncedAt = statSync(record, { throwIfNoEntry: false })?.mtimeMs ?? 0
+  return syncedAt + fileTimeLagMs < checked.readAt ? checked.tree : null
+}
+
 const send = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Synced> => {
   const { sync, signal } = options
   const root = repositoryRoot(context.folder)
@@ -110,7 +126,8 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
   const pairing = { ...pairingOf(context, connection, options.isUnused), waits: options.waits }
   try {
     if (sync.back) await returnEarlierEdits(context, connection, options)
-    const syncing = connection.retrying(signal, (shell) => syncTree(shell, () => readSyncTree(context, sync, gitFolder), pairing, run))
+    const readTree = async (): Promise<WorkTree> => takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, gitFolder))
+    const syncing = connection.retrying(signal, (shell) => syncTree(shell, readTree, pairing, run))
     const synced = await context.reporter.during('sync', syncing)
     reportTransfer(context.reporter, synced)
     return synced
@@ -178,7 +195,7 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
 export const takeTree = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Tree> => {
   const { install, signal } = options
   if (isProcessBox(connection.access)) {
-    await readSyncTree(context, options.sync, null)
+    if (!options.sync.checked) await readSyncTree(context, options.sync, null)
     if (install) await installIfChanged(context, connection, install, options)
     return { subfolder: '', release: () => Promise.resolve(false), abandon() {} }
   }

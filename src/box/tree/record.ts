@@ -20,6 +20,8 @@ export interface SyncRecord {
   foreign: [string, Signature][] | null
   /** Commits of the box that have been saved on this machine. */
   savedCommits: string[]
+  /** The last check found no copy of the project in the image. */
+  lacksImageCopy?: boolean
 }
 
 /** Version 0.1 wrote only the first two fields, so its files are sent once more. */

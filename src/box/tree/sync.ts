@@ -177,7 +177,12 @@ const attempt = async (
   if (found.isListLost) warnings.push(lostListWarning)
   const fromImage = remove.filter((path) => imageFiles.has(path))
   if (fromImage.length > 0) warnings.push(`deleted the image's files that your tree lacks: ${someOf(fromImage)}`)
-  warnings.push(...(await imageCopyWarning(session, tree)))
+  // The image does not change, so only new paths can change the answer.
+  if (!record.lacksImageCopy || send.some((path) => !record.sent.has(path))) {
+    const copyWarnings = await imageCopyWarning(session, tree)
+    record.lacksImageCopy = copyWarnings.length === 0
+    warnings.push(...copyWarnings)
+  }
   const { foreign, excludes } = record
   const problem = await noteForeignFiles(session, tree, record, pairing)
   if (problem !== null && wishes.returns) throw new Error(`cannot list all files in the box, which --sync-back needs: ${problem}`)

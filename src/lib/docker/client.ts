@@ -127,9 +127,11 @@ export const createEngineClient = (address: EngineAddress): EngineClient => {
       const isArchive = body instanceof Uint8Array
       const text = isArchive ? body : (JSON.stringify(body) ?? null)
       const type = isArchive ? 'application/x-tar' : 'application/json'
-      const options: RequestOptions = {
+      const options: RequestOptions & { servername: string } = {
         method,
         path,
+        // Without this, Node.js compiles its expression for IPv6 addresses, which takes milliseconds.
+        servername: '',
         signal,
         headers: {
           Host: 'docker',

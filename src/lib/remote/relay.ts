@@ -53,6 +53,8 @@ export const useTerminal = (channel: Channel & { resize?(columns: number, rows: 
   resize()
 }
 
+export const usesTerminal = (stdio: CommandSpec['stdio']): boolean => stdio === 'inherit' && isatty(0) && isatty(1)
+
 /** Node writes to a terminal synchronously, so a paused terminal would stop the heartbeats. */
 const ownOutput = (fd: number, output: Output): Writable => (isatty(fd) ? createWriteStream('', { fd, autoClose: false }) : process[output])
 
@@ -115,7 +117,7 @@ const brokenPipeStatus = 141
 /** Lost output is never status 0. */
 export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay: Relay) => Promise<CommandEnd>): StartedCommand => {
   const stdio = given === 'inherit' ? ownStdio() : given
-  const tty = given === 'inherit' && isatty(0) && isatty(1)
+  const tty = usesTerminal(given)
   const writer = writerTo(stdio)
   const [done, abandoned] = [new AbortController(), new AbortController()]
   const sender = Promise.withResolvers<SendSignal | null>()

@@ -124,8 +124,8 @@ export interface StartedCommand {
 
 export interface Commands {
   start(spec: CommandSpec): StartedCommand
-  /** Opens the session of the next command ahead, which saves it a round trip. */
-  prepare?(): void
+  /** Opens the session of the next command ahead, which saves it a round trip. @param need whether that command is sure to come */
+  prepare?(need?: 'certain'): void
   /** Closes a prepared session. */
   close?(): void
 }

@@ -58,7 +58,11 @@ export const commands = (access: Access, options: TransportOptions): Commands =>
     explainKill: () => explainKill(container),
   }
   const marked = markedCommands(endpoint, options)
-  return { start: (spec) => marked.start(spec) }
+  return {
+    ...marked,
+    // An exec is too costly for the Engine to open one that may stay unused.
+    prepare: (need) => (need === 'certain' ? marked.prepare?.() : undefined),
+  }
 }
 
 /** Streams a path of a container, which need not run, as a tar archive. Does nothing if the path does not exist. */
