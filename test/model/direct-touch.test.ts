@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { movingLabels } from '../../src/model/direct/labels.ts'
-import { isNegligible } from '../../src/model/direct/touch.ts'
+import { isNegligible, readySinceCreation } from '../../src/model/direct/touch.ts'
 
 const from = { createdAt: 0, lastTouchedAt: 60_000, ttlSeconds: 5400, idleSeconds: 1800, state: 'ready', keep: false }
 
@@ -14,4 +14,13 @@ it.each([
   [false, {}, { expires_at: '61' }],
 ])('isNegligible is %s for the renewal %j and the labels %j', (expected, change, labels) => {
   expect(isNegligible({ ...movingLabels(from), ...labels }, from, { ...from, ...change })).toBe(expected)
+})
+
+it.each([
+  [17_999, {}, 0],
+  [18_000, {}, undefined],
+  [1000, { idleSeconds: 599 }, undefined],
+  [1000, { ttlSeconds: 599 }, undefined],
+])('after %i ms, a new box with %j is ready since %s', (nowMs, change, since) => {
+  expect(readySinceCreation({ ...from, ...change }, nowMs)?.lastTouchedAt).toBe(since)
 })

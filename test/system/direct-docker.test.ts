@@ -66,11 +66,12 @@ withDocker('direct leases on Docker', () => {
     expect([await boxes.parts(`lease=${leaseID}`), operator.claims()]).toEqual([nothing, []])
   })
 
-  it.each(['/containers/create', '/exec'])(
+  // At the second step, the container has started with the labels of a ready box.
+  it.each([/containers\/create/, /containers\/\w{64}\/json/])(
     'are left alone while their create is at %s, and deleted once it is killed there',
     async (step) => {
       const reached = Promise.withResolvers<void>()
-      boxes.proxy.before = (call) => (call.includes(step) ? new Promise(() => reached.resolve()) : undefined)
+      boxes.proxy.before = (call) => (step.test(call) ? new Promise(() => reached.resolve()) : undefined)
       const { child, ended } = operator.start([main, 'warmup'])
       await reached.promise
       boxes.proxy.before = null

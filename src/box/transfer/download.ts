@@ -1,7 +1,7 @@
 /** `--download`: copies paths out of a box. The box is not trusted: only regular files and folders below the requested paths are written. */
 import { existsSync, mkdirSync, readdirSync, realpathSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import type { ReadEntry } from 'tar'
+import type { EntryData } from 'tar'
 import { counted } from '../../lib/counted.ts'
 import { isCovered } from '../../model/repo/sync.ts'
 import { checkDestination, confinedAdvice, isInGitFolder, isInWorkTree, type Confinement } from './confine.ts'
@@ -12,6 +12,7 @@ import { isStaged } from './merge.ts'
 import { isWithin, relativePath } from './paths.ts'
 import { someOf, type Transferred } from './report.ts'
 import { moveIntoPlace, nameChecker, withStage } from './stage.ts'
+import { type Unpacked, unpackInto } from './unpack.ts'
 
 export const isSame = (a: string, b: string): boolean => existsSync(a) && existsSync(b) && realpathSync(a) === realpathSync(b)
 
@@ -57,36 +58,39 @@ const extractInto = async (
   tops: ReadonlySet<string>,
   saved: Saved,
 ): Promise<string[]> => {
-  const { extract } = await import('tar')
   const [files, folders, links] = [new Set<string>(), new Set<string>(), [] as string[]]
   const wanted = (name: string): string | null => {
     const path = relativePath(name)
     return path !== null && isCovered(path, tops) ? path : null
   }
   const namesState = [...tops].some(isInState)
-  const filter = (name: string, entry: ReadEntry): boolean => {
+  const choose = ({ path: name, type, linkpath = '' }: EntryData): Unpacked | null => {
     const path = wanted(name)
     if (path === null) throw new Error(`the box sent ${name}, which was not requested`)
-    if (isStaged(path) || (isInState(path) && !namesState)) return false
+    if (isStaged(path) || (isInState(path) && !namesState)) return null
     if (isConfined && isInGitFolder(path)) {
       saved.skipped.set(path, `inside .git; ${confinedAdvice}`)
-      return false
+      return null
     }
     saved.checkName(path)
-    // Build tools make their outputs read-only, which would block the next download and the deletion of this one.
-    if (entry.mode !== undefined) entry.mode = (entry.mode & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
-    const isFile = entry.type === 'File' || (entry.type === 'Link' && files.has(wanted(entry.linkpath ?? '') ?? ''))
-    if (entry.type === 'Directory') folders.add(path)
-    else if (isFile) files.add(path)
+    if (type === 'Directory') {
+      folders.add(path)
+      return { kind: 'folder', path }
+    }
+    const target = type === 'Link' ? (wanted(linkpath) ?? '') : ''
+    if (type === 'File' || files.has(target)) {
+      files.add(path)
+      return type === 'File' ? { kind: 'file', path } : { kind: 'hard-link', path, target }
+    }
     // A hard link that is left refers to a symbolic link or a special file.
-    else if (entry.type === 'SymbolicLink' || entry.type === 'Link') links.push(path)
+    if (type === 'SymbolicLink' || type === 'Link') links.push(path)
     else saved.skipped.set(path, 'a special file')
-    return isFile || entry.type === 'Directory'
+    return null
   }
-  await extract({ input, cwd: stage, filter, strict: true, preserveOwner: false })
+  await unpackInto(stage, input, choose)
   const arrived = [...folders, ...files]
   await saved.protect({ stage, files, folders })
-  moveIntoPlace(stage, folder, { files, folders })
+  moveIntoPlace(stage, folder, { files, folders, isWholeStage: files.size + folders.size === arrived.length })
   for (const path of files) saved.files.add(path)
   // A path that was spared on purpose is not missing.
   for (const path of arrived) if (!files.has(path)) saved.folders.add(path)

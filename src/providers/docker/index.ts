@@ -228,10 +228,10 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     async relabel(resource, request, given, { signal }) {
       const isWritten = firstLabels.get(resource.immutableId) === labelLines(request.labels)
       firstLabels.delete(resource.immutableId)
-      if (isWritten) return { kind: 'moved', guardIsArmed: true }
       try {
         const { api } = open(given)
         const located = await locateForUse(api, resource, signal)
+        if (isWritten && located.kind === 'box' && located.box.container?.State === 'running') return { kind: 'moved', guardIsArmed: true }
         if (located.kind === 'absent') return { kind: 'ended', why: located.proof }
         return located.kind === 'box' ? await relabelBox(api, located.box, request, signal) : located
       } catch (error) {

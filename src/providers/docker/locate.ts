@@ -4,7 +4,7 @@ import type { Contradiction, ResourceIdentity } from '../contract.ts'
 import type { Api } from './api.ts'
 import { guardVolumeOf, isEngineId, parsePartName, refOfNativeId } from './identity.ts'
 import { assemble, type Box, contradictionOf, lookAt } from './look.ts'
-import { scopeNow } from './scope.ts'
+import { lastScopeOf, scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { engineLocation, ownerKind } from './words.ts'
 
@@ -105,12 +105,12 @@ export const locate = async (api: Api, resource: ResourceIdentity, signal: Abort
 }
 
 /**
- * Like `locate`, but finds a running box with one call, and then reports only its container. No other Engine has a container with the
- * recorded random id. This is enough to use a box, and never to delete one.
+ * Like `locate`, but finds a running box with one call, and then reports only its container. An Engine that has replaced the last
+ * one lacks the recorded random id. This is enough to use a box, and never to delete one.
  */
 export const locateForUse = async (api: Api, resource: ResourceIdentity, signal: AbortSignal): Promise<Located> => {
   const name = named(resource)
-  if (name?.container === undefined) return locate(api, resource, signal)
+  if (name?.container === undefined || lastScopeOf(api) !== resource.scope) return locate(api, resource, signal)
   const containers = await api.containers({ id: [name.container] }, signal)
   const [box] = assemble({ containers, networks: [], volumes: [] }, [name.container]).boxes
   const isRunning = box?.container?.Id === name.container && box.container.State === 'running'

@@ -27,8 +27,7 @@ const markerOf = async ({ client }: Api, signal: AbortSignal): Promise<string> =
   })
 }
 
-/** @throws if the Engine does not report its identity */
-export const scopeNow = async (api: Api, signal: AbortSignal): Promise<{ scope: ScopeId; description: string }> => {
+const readScope = async (api: Api, signal: AbortSignal): Promise<{ scope: ScopeId; description: string }> => {
   if (await api.client.isPodman(signal)) {
     const id = await markerOf(api, signal)
     if (!id) throw new Error(`Podman did not report the id of its secret ${marker.Name}`)
@@ -37,4 +36,16 @@ export const scopeNow = async (api: Api, signal: AbortSignal): Promise<{ scope: 
   const info = await api.info(signal)
   if (typeof info.ID !== 'string' || info.ID === '') throw new Error('the Docker Engine did not report its id')
   return { scope: scopeOf(info), description: `the Docker Engine on ${info.Name} (${info.ID})` }
+}
+
+const lastScopes = new WeakMap<Api, ScopeId>()
+
+/** The Engine may have been replaced since. */
+export const lastScopeOf = (api: Api): ScopeId | undefined => lastScopes.get(api)
+
+/** @throws if the Engine does not report its identity */
+export const scopeNow: typeof readScope = async (api, signal) => {
+  const answer = await readScope(api, signal)
+  lastScopes.set(api, answer.scope)
+  return answer
 }
