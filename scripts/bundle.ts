@@ -59,6 +59,14 @@ const plugins: Plugin[] = [
         Object.keys(manifest.peerDependencies).some((peer) => id.startsWith(peer)) ? `${verb}(["${id}"].join())` : call,
       ),
   },
+  {
+    name: 'ascii',
+    // One other character makes Node.js decode the whole chunk, and keep it at two bytes a character.
+    generateBundle(_options, bundle) {
+      const escaped = (one: string): string => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`
+      for (const file of Object.values(bundle)) if (file.type === 'chunk') file.code = file.code.replaceAll(/[\u0080-\uffff]/g, escaped)
+    },
+  },
 ]
 const external = (id: string): boolean => !/^[./]/.test(id) && !isBuiltin(id) && !inlined.includes(id.split('/')[0] ?? '')
 

@@ -34,8 +34,13 @@ export interface Streams {
 export interface Script {
   /** @throws BoxError box_unreachable, connection_lost, or script_failed with the script's stderr */
   finish(streams?: Streams): Promise<{ output: Buffer; errors: string; boot: string }>
-  /** Ends the script if it is still running. */
-  cancel(): void
+  /** Ends the script if it is still running. @param output `confirmed` if the script has done what `confirmInScript` asks */
+  cancel(output?: 'confirmed'): void
+  /**
+   * Saves the command of `confirmOutput`, for a caller that has read all but a short rest of the output.
+   * @returns the pid to which the script must send URG before it exits, if any
+   */
+  confirmInScript(): number | undefined
 }
 
 const mostErrorText = 1_000_000
@@ -110,7 +115,8 @@ export const startScript = (box: Shell, script: string, words: string[] = []): S
   box.signal.throwIfAborted()
   const failed = Promise.withResolvers<never>()
   failed.promise.catch(() => {})
-  const state = { started: false, errors: '' }
+  const state = { started: false, errors: '', confirmsInScript: false }
+  let received: Marks | undefined
   const started = Promise.withResolvers<void>()
   const noAnswer = (): void => failed.reject(new BoxError(state.started ? 'connection_lost' : 'box_unreachable', 'the box did not answer'))
   const late = box.startMs && setTimeout(() => state.started || noAnswer(), box.startMs)
@@ -122,25 +128,26 @@ export const startScript = (box: Shell, script: string, words: string[] = []): S
     started.resolve()
   }
   const opening = openSession(box, script, words, onStart).then((session) => {
+    received = session.marks
     session.stderr.on('data', (text: string) => {
       if (state.errors.length < mostErrorText) state.errors += text
     })
     session.channel.stdout.on('data', () => silence?.refresh())
     return session
   })
-  const cancelled = Promise.withResolvers<void>()
+  const cancelled = Promise.withResolvers<'confirmed' | undefined>()
   Promise.all([opening, cancelled.promise])
-    .then(([{ channel, marks }]) => {
+    .then(([{ channel, marks }, output]) => {
       channel.close()
-      if (box.mode === 'hold') confirmOutput(box.open, marks)
+      if (box.mode === 'hold' && output !== 'confirmed') confirmOutput(box.open, marks)
     })
     .catch(() => {})
   opening.catch((error: Error) => failed.reject(new BoxError('box_unreachable', error.message)))
-  const cancel = (): void => {
+  const cancel: Script['cancel'] = (output) => {
     clearTimeout(late)
     clearTimeout(silence)
     box.signal.removeEventListener('abort', abort)
-    cancelled.resolve()
+    cancelled.resolve(output)
   }
   const failure = (status: number | null, { preamble }: Marks): Error => {
     const why =
@@ -172,6 +179,11 @@ export const startScript = (box: Shell, script: string, words: string[] = []): S
   }
   return {
     cancel,
+    confirmInScript() {
+      const pid = box.mode === 'hold' ? received?.ready?.pid : undefined
+      state.confirmsInScript = pid !== undefined
+      return pid
+    },
     async finish(streams = {}) {
       const { input = '', onStart } = streams
       void started.promise.then(onStart)
@@ -186,7 +198,7 @@ export const startScript = (box: Shell, script: string, words: string[] = []): S
         ])
       } finally {
         source.destroy()
-        cancel()
+        cancel(state.confirmsInScript && received?.end?.status === 0 ? 'confirmed' : undefined)
       }
     },
   }
@@ -196,12 +208,11 @@ export const startScript = (box: Shell, script: string, words: string[] = []): S
 export const runScript = async (box: Shell, script: string, words: string[] = [], streams?: Streams): Promise<string> =>
   (await startScript(box, script, words).finish(streams)).output.toString()
 
-export interface Dialogue {
+export interface Dialogue extends Omit<Script, 'finish'> {
   /** The script's input. */
   input: PassThrough
   /** The script's output up to its next `printf %s "$1"`. @throws as `finish` */
   reply(): Promise<Buffer>
-  cancel(): void
 }
 
 /** Starts a script that answers several requests in one session. */
@@ -229,7 +240,8 @@ export const startDialogue = (box: Shell, script: string): Dialogue => {
   const iterator = replies[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>
   return {
     input,
-    cancel: () => running.cancel(),
+    cancel: (output) => running.cancel(output),
+    confirmInScript: () => running.confirmInScript(),
     async reply() {
       const { value } = await iterator.next()
       if (value) return value

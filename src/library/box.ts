@@ -4,6 +4,7 @@ import { BoxError } from '../box/errors.ts'
 import { runScript } from '../box/script.ts'
 import { ensureServices } from '../box/services.ts'
 import { isProcessBox } from '../box/transport.ts'
+import { watchReplacements } from '../box/tree/replacements.ts'
 import { openTunnel } from '../box/tunnel/index.ts'
 import { type LeaseHandle, leaveIdle } from '../leasing/handle.ts'
 import type { ReleaseOptions } from '../leasing/release.ts'
@@ -56,6 +57,7 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     io: opening.io,
     subfolder: opening.cwd ?? '',
     variables: opening.variables,
+    replacements: watchReplacements(inUse.connection, inUse.ended),
     calls: 0,
     call(signal, code, work) {
       use.calls += 1

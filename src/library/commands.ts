@@ -4,7 +4,6 @@ import { type CommandOptions, startCommand } from '../box/command.ts'
 import { warnOfStoppedServices } from '../box/services.ts'
 import { keepTail } from '../box/tail.ts'
 import { replacedWarning } from '../box/transfer/report.ts'
-import { wereFilesReplaced } from '../box/tree/index.ts'
 import { messageOf } from '../client/errors.ts'
 import { unlessAborted } from '../lib/deadline.ts'
 import { droppedOutput, failedStatus, mostUnreadBytes, type Stdio } from '../lib/remote/transport.ts'
@@ -36,6 +35,7 @@ const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal
   const variables = { ...use.variables, ...command.variables }
   const { result } = startCommand(use.connection, { ...command, variables, subfolder: use.subfolder, stdio, signal: either })
   use.connection.prepareCommand()
+  if (synced && !use.handle.isOwn && !signal.aborted) use.replacements.prepare()
   const { status, problem, failure, endedBy } = await result
   if (failure) throw failure
   if (problem !== null) use.context.reporter.warn(problem)
@@ -45,7 +45,7 @@ const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal
   if (!synced || use.handle.isOwn) return exit
   const warnUnknown = (error: unknown): void =>
     use.context.reporter.warn(`could not check whether another checkout replaced the box's files: ${messageOf(error)}`)
-  if (!(await wereFilesReplaced(use.connection, synced.record, signal).catch(warnUnknown))) return exit
+  if (!(await use.replacements.since(synced.record, signal).catch(warnUnknown))) return exit
   use.context.reporter.warn(replacedWarning)
   return { ...exit, filesReplaced: true }
 }

@@ -4,6 +4,7 @@ import type { BoxContext } from '../box/context.ts'
 import type { BoxErrorCode } from '../box/errors.ts'
 import type { SyncOptions } from '../box/transfer/sync-options.ts'
 import type { SyncRecord } from '../box/tree/record.ts'
+import type { Replacements } from '../box/tree/replacements.ts'
 import type { Surroundings } from '../leasing/caller.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
 
@@ -18,6 +19,7 @@ export interface Use {
   variables: Record<string, string>
   /** The last sync to a remote box. */
   synced?: { folder: string; settings: SyncOptions; record: SyncRecord }
+  replacements: Replacements
   /** How many of the caller's calls have started, the current one included. */
   calls: number
   /** `BoxUse.call` with public errors. @param code for a failure that has none */

@@ -120,11 +120,11 @@ describe('a sync', () => {
   })
 
   it('warns of a copy of the project in the image, but not of its manifests', async () => {
-    sh(root, 'mkdir -p app/src; touch app/package.json home/package.json')
+    sh(root, 'mkdir -p app/src; touch app/package.json app/src/new home/package.json')
     box = localBox(there, { ...process.env, LEASEHOLD_IMAGE_WORKDIR: join(root, 'app') })
     expect(await warningsOf(home.sync())).toBe('')
-    sh(root, 'touch app/src/b')
-    expect(await warningsOf(home.sync())).toContain(`--workdir ${root}/app`)
+    sh(root, 'touch home/src/new')
+    for (let syncs = 0; syncs < 2; syncs++) expect(await warningsOf(home.sync())).toContain(`--workdir ${root}/app`)
   })
 })
 

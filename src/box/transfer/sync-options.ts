@@ -20,8 +20,9 @@ export interface SyncOptions {
 
 export interface CheckedTree {
   tree: WorkTree
-  /** When its reading began, in ms. */
-  readAt: number
+  /** When its reading began and ended, in ms. */
+  beganAt: number
+  endedAt: number
 }
 
 export const defaultLimitBytes = 500e6
@@ -49,11 +50,11 @@ export const checkSync = async (
   place: { folder: string; environment: Environment },
   options: SyncOptions,
 ): Promise<CheckedTree | undefined> => {
-  const readAt = Date.now()
+  const beganAt = Date.now()
   const gitFolder = options.git ? mkdtempSync(join(tmpdir(), 'leasehold-git-')) : null
   try {
     const tree = await readSyncTree(place, options, gitFolder, 'measure')
-    return options.git || options.back ? undefined : { tree, readAt }
+    return options.git || options.back ? undefined : { tree, beganAt, endedAt: Date.now() }
   } finally {
     if (gitFolder !== null) rmSync(gitFolder, { recursive: true })
   }

@@ -12,12 +12,10 @@ import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
 import { installIfChanged } from '../install.ts'
-import { runScript } from '../script.ts'
 import { reportTransfer } from '../transfer/report.ts'
 import { defaultLimitBytes, readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
 import { readWorkTree, type WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
-import { parseHistory, stateFolder } from './box-list.ts'
 import { recordInstall } from './installed.ts'
 import { checkoutFolder, pairingOf, protectionOf } from './pairing.ts'
 import { storeRunCopy, type SyncRecord, withLock } from './record.ts'
@@ -54,13 +52,6 @@ export interface Tree {
 }
 
 /** @throws if that is unknown */
-export const wereFilesReplaced = async (connection: Connection, record: SyncRecord, signal: AbortSignal): Promise<boolean> => {
-  const history = await runScript(connection.shell(signal), '[ ! -f "$1" ] || cat "$1"', [`${stateFolder}/history`])
-  const wereReplaced = wereReplacedSince(record, parseHistory(history))
-  if (wereReplaced === null) throw new Error('the box has lost its list of sent files, as after "git clean -x"')
-  return wereReplaced
-}
-
 /** A process box already edits the checkout. */
 export const syncBack = async (
   context: BoxContext,
@@ -101,7 +92,7 @@ const returnEarlierEdits = async (context: BoxContext, connection: Connection, o
 
 export const retryAdvice = (lease: string): string => `Retry with "leasehold run --id ${lease} --sync-back"`
 
-const checkedTreeMs = 5000
+const checkedTreeMs = 3000
 /** How far a file's time may lag behind the clock. */
 const fileTimeLagMs = 1000
 
@@ -112,9 +103,9 @@ const fileTimeLagMs = 1000
 const takeCheckedTree = (sync: SyncOptions, record: string): WorkTree | null => {
   const { checked } = sync
   sync.checked = undefined
-  if (!checked || Date.now() - checked.readAt > checkedTreeMs) return null
+  if (!checked || Date.now() - checked.endedAt > checkedTreeMs) return null
   const syncedAt = statSync(record, { throwIfNoEntry: false })?.mtimeMs ?? 0
-  return syncedAt + fileTimeLagMs < checked.readAt ? checked.tree : null
+  return syncedAt + fileTimeLagMs < checked.beganAt ? checked.tree : null
 }
 
 const send = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Synced> => {

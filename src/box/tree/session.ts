@@ -127,19 +127,19 @@ export interface SyncSession {
 }
 
 /** Each part costs a round trip, so they grow. A small first one lets the box start unpacking early. */
-const partBytes = { first: 1024 ** 2, most: 16 * 1024 ** 2 }
+const partBytes = { first: 1024 ** 2, mostLocal: 2 * 1024 ** 2, most: 16 * 1024 ** 2 }
 
 /** Sends a stream without closing the script's input, which a run still needs. */
-const sendInParts = async (dialogue: Dialogue, source: AsyncIterable<Buffer>): Promise<void> => {
+const sendInParts = async (dialogue: Dialogue, source: AsyncIterable<Buffer>, mostBytes: number): Promise<void> => {
   let chunks: Buffer[] = []
   let bytes = 0
   let limit = partBytes.first
   const send = async (which: 'more' | 'last'): Promise<void> => {
     if (limit > partBytes.first) await dialogue.reply()
-    dialogue.input.write(Buffer.concat([Buffer.from(`${bytes} ${which}\n`), ...chunks]))
+    for (const chunk of [`${bytes} ${which}\n`, ...chunks]) dialogue.input.write(chunk)
     chunks = []
     bytes = 0
-    limit = Math.min(2 * limit, partBytes.most)
+    limit = Math.min(2 * limit, mostBytes)
   }
   for await (const chunk of source) {
     if (bytes >= limit) await send('more')
@@ -194,6 +194,7 @@ export const startSession = (shell: Shell): SyncSession => {
       await sendInParts(
         dialogue,
         pipeline(Readable.from(batched(archive), { highWaterMark: 2 }), compressor(compression), () => {}),
+        shell.isLocal ? partBytes.mostLocal : partBytes.most,
       )
       const moved = (await dialogue.reply()).toString()
       if (moved === 'outdated') return null
@@ -208,10 +209,15 @@ export const startSession = (shell: Shell): SyncSession => {
     },
     poll: async () => parseUse(await say('poll')),
     renew: () => void input.write('renew\n'),
-    release() {
-      const answer = say('release')
+    async release() {
+      const answer = say(`release ${dialogue.confirmInScript() ?? ''}`)
       input.end()
-      return answer.then(parseUse).finally(() => dialogue.cancel())
+      const text = await answer.catch((error: unknown) => {
+        dialogue.cancel()
+        throw error
+      })
+      dialogue.cancel('confirmed')
+      return parseUse(text)
     },
     cancel: () => dialogue.cancel(),
   }

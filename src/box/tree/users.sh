@@ -26,12 +26,13 @@ print_users() {
   echo detached
 } 2> /dev/null
 
-# After its turn, a session only renews its run and reports on the others.
+# After its turn, a session only renews its run and reports on the others. A release also tells the wrapper that the client has
+# read the large answers.
 follow_run() {
-  while read -r request; do
+  while read -r request wrapper; do
     case $request in
       renew) register_run; continue ;;
-      release) rm -rf "$run" ;;
+      release) rm -rf "$run"; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
     esac
     print_users
     printf %s "$mark"
