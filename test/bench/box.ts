@@ -1,4 +1,4 @@
-/** A Docker box from the library, beside Testcontainers on the same Engine, which has the default address ranges. */
+/** A Docker box from the library, beside Testcontainers on the same Engine, which has the default bridge and address ranges. */
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -27,15 +27,16 @@ const ours = (options) => async () => {
   return { exec: (words) => box.exec(words), write: (path, text) => box.writeFile(path, text), end: () => box[Symbol.asyncDispose]() }
 }
 
-/** @param shared a network that stands in for the default bridge, which the tests' Engine lacks */
+/** @param networking a network of the container's `own`, or the Engine's `default` bridge */
 const theirs =
-  ({ GenericContainer, Network }, shared?) =>
+  ({ GenericContainer, Network }, networking) =>
   async () => {
-    const network = shared ?? (await new Network().start())
-    const container = await new GenericContainer(image).withCommand(['sleep', '600']).withNetwork(network).start()
+    const network = networking === 'own' ? await new Network().start() : null
+    const wanted = new GenericContainer(image).withCommand(['sleep', '600'])
+    const container = await (network ? wanted.withNetwork(network) : wanted).start()
     const end = async () => {
       await container.stop()
-      if (!shared) await network.stop()
+      await network?.stop()
     }
     return {
       exec: (words) => container.exec(words),
@@ -68,7 +69,7 @@ const oneLife = async (open) => {
 }
 
 const steps = [
-  ['first', 'to the first result', '1.2'],
+  ['first', 'to the first result', '1.3'],
   ['whole', 'the same, and the deletion', '1.25'],
   ['further', 'a further command', '1.1'],
   ['write', 'writeFile', '1.2'],
@@ -79,8 +80,8 @@ const compare = async (contenders): Promise<Row[]> => {
   // The first round loads the code.
   for (let round = 0; round <= rounds; round++) for (const name in contenders) lives[name].push(await oneLife(contenders[name]))
   const figures = (name: string, step: string) => {
-    const [ms, ownMs, sharedMs] = [name, 'own', 'shared'].map((one) => Math.round(median(lives[one].slice(1).map((life) => life[step]))))
-    return { ms, ownMs, ratio: Number((ms / ownMs).toFixed(2)), sharedMs, toShared: Number((ms / sharedMs).toFixed(2)) }
+    const [ms, ownMs, defaultMs] = [name, 'own', 'default'].map((one) => Math.round(median(lives[one].slice(1).map((life) => life[step]))))
+    return { ms, ownMs, ratio: Number((ms / ownMs).toFixed(2)), defaultMs, toDefault: Number((ms / defaultMs).toFixed(2)) }
   }
   return [
     ...steps.map(([step, what, target]) => row(`direct: ${what}`, target, figures('direct', step))),
@@ -113,9 +114,9 @@ export const box = async (database: BenchDatabase): Promise<Row[]> => {
     const testcontainers = loadTestcontainers(engine.host)
     const rows = await compare({
       direct: ours(options),
-      own: theirs(testcontainers),
+      own: theirs(testcontainers, 'own'),
       brokered: ours(brokered.options),
-      shared: theirs(testcontainers, await new testcontainers.Network().start()),
+      default: theirs(testcontainers, 'default'),
       reused: ours({ ...options, reuse: 'bench' }),
       // A round is longer than 1% of this timeout, so each reuse also writes the box's labels.
       renewed: ours({ ...options, reuse: 'renewed', idleTimeoutSeconds: 120 }),

@@ -6,11 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { openBox } from '../../src/library/index.ts'
 import { openClaims } from '../../src/store/claims.ts'
-import { onDocker, onSshd, openWorld } from '../library/world.ts'
+import { makeBusybox, onSshd, openWorld } from '../library/world.ts'
 import { dockerProblem, startDocker } from '../support/services/docker.ts'
 import { median, ratio, rounds, type BenchDatabase, type Row } from './shared.ts'
 
 const run = promisify(execFile)
+const image = 'leasehold-bench:1'
 
 const timed = async (work): Promise<number> => {
   // Lets the work that the previous command left in the background finish.
@@ -88,14 +89,11 @@ export const exec = async (database: BenchDatabase): Promise<Row[]> => {
   try {
     const docker = ['--host', engine.host]
     const rival = async () => ['docker', ...docker, 'exec', (await run('docker', [...docker, 'ps', '-q'])).stdout.trim(), 'true']
-    return [
-      ...rows,
-      ...(await measure(
-        'docker',
-        onDocker(() => engine),
-        rival,
-      )),
-    ]
+    const prepare = (root) => {
+      makeBusybox(root, engine.host, image)
+      return { provider: 'docker', settings: { host: engine.host, image, pull: 'never' } }
+    }
+    return [...rows, ...(await measure('docker', prepare, rival))]
   } finally {
     await engine.stop()
   }
