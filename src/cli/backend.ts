@@ -100,7 +100,7 @@ const jsonOrText = (text: string): unknown => {
   }
 }
 
-/** Values have the same spellings as in `leasehold.yml`. Paths are sent as typed, because they name files on the coordinator's host. */
+/** Values have the same spellings as in `leasehold.yml`; the provider converts its own. Paths are sent as typed, because they name files on the coordinator's host. */
 const settingsOf = (flags: Flags): (readonly [string, unknown])[] => {
   const given = Object.entries((flags['set'] ?? {}) as Record<string, string>).map(([key, value]) => [key, jsonOrText(value)] as const)
   return Object.entries(normalised(Object.fromEntries(given), backendConfig, (path) => path) as Record<string, unknown>)

@@ -39,11 +39,11 @@ describe('backend add --provider docker', () => {
     ])
   })
 
-  it('reads --set as the file does, but leaves paths to the coordinator', async () => {
+  it("reads --set as the file does, but leaves paths and the provider's own values to the coordinator", async () => {
     const set = ['ownerTag=No', 'memoryMb="512"', 'currency=usd', 'prices={"default":"0.10"}', 'pull=Never', 'cpus=null']
     const unchanged = ['tlsCa=Ca.pem', 'image=No', 'root=/Data', 'spot=maybe']
     await add('--provider', 'Docker', ...[...set, ...unchanged].flatMap((one) => ['--set', one]))
-    const read = { ownerTag: false, memoryMb: 512, currency: 'USD', prices: { default: 0.1 }, pull: 'never', cpus: null }
+    const read = { ownerTag: 'No', memoryMb: '512', currency: 'USD', prices: { default: 0.1 }, pull: 'Never', cpus: null }
     const config = { ...read, ...Object.fromEntries(unchanged.map((one) => one.split('='))) }
     expect(coordinator.seen[0]?.body).toEqual({ name: 'boxes', provider: 'docker', config })
   })

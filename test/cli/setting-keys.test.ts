@@ -110,7 +110,7 @@ swarms:
   west: { host: "tcp://west.invalid:2376", tlsCa: ./ca, tlsCert: /cert, tlsKey: /key }`
   const rows = JSON.parse((await run(text, 'admin', 'config', '--json')).out)
   const [backends, fleets, swarms] = ['backends', 'fleets', 'swarms'].map((name) => JSON.parse(rows.find((row) => row.name === name).value))
-  expect(backends.a.config).toEqual({ pageSize: 5, cascade: 'keep', currency: 'USD', prices: { default: 0.5 } })
+  expect(backends.a.config).toEqual({ pageSize: '5', cascade: 'Keep', currency: 'USD', prices: { default: 0.5 } })
   expect([fleets.f.labels, swarms.west.tlsCa]).toEqual([{ version: '1.30', code: '010', beta: 'no' }, join(box.root, 'repository/ca')])
 })
 

@@ -17,16 +17,14 @@ const tlsFiles = all('path', 'tlsCa', 'tlsCert', 'tlsKey')
 const machine = { ...all('text', 'backend', 'type', 'image', 'region'), diskGB: 'number', spot: 'boolean' } as const
 const sweepPolicy = { mode: 'word' } as const
 
-/** The settings of the built-in providers, and those that every backend has. */
+/**
+ * The settings that the engine reads from every backend, and the paths, which only the file's reader can resolve. A provider converts its
+ * other values itself, with `readAs`.
+ */
 export const backendConfig: Shape = {
   currency: 'currency',
   prices: { '*': 'number' },
-  ...all('boolean', 'spot', 'ownerTag', 'privateAddress', 'elasticIp', 'connectById', 'macHosts', 'ephemeralDisk', 'shieldedVm'),
-  ...all('number', 'diskGB', 'maxDiskGB', 'memoryMb', 'cpus', 'runAsUser', 'pageSize', 'accessMinutes'),
-  ...all('number', 'batchMilliseconds', 'pollMilliseconds', 'pollSeconds', 'stuckSeconds', 'graceSeconds', 'backstopSeconds'),
-  ...all('number', 'visibilitySeconds', 'marginSeconds', 'createDeadlineSeconds', 'callDeadlineSeconds', 'bootDeadlineSeconds'),
-  ...all('number', 'startSeconds', 'deleteSeconds', 'terminatedSeconds'),
-  ...all('word', 'onMissingMember', 'mode', 'pull', 'root', 'cascade', 'atDeadline', 'credential', 'osLogin'),
+  onMissingMember: 'word',
   ...all('path', 'kubeconfig', 'credentialsFile', 'tokenFile', 'apiKeyFile', 'registryAuthFile'),
   ...tlsFiles,
 }
@@ -56,7 +54,6 @@ export const shapes: Partial<Record<SettingName, Shape>> = {
 const readers: Record<ValueType, (text: string, absolute: (path: string) => string) => unknown> = {
   boolean: (text) => switchOf(text.trim()),
   number: (text) => numberOf(text.trim()),
-  // A provider package may use the same key for other text, such as a path.
   word: (text) => (/^[\w-]+$/.test(text.trim()) ? text.trim().toLowerCase() : text),
   currency: (text) => text.trim().toUpperCase(),
   path: (text, absolute) => (text === '' || text.startsWith('/') ? text : absolute(text)),
@@ -74,3 +71,6 @@ export const normalised = (value: unknown, shape: Shape | undefined, absolute: (
   const shapeOf = (key: string): Shape | undefined => (Object.hasOwn(shape, key) ? shape[key] : shape['*'])
   return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, normalised(inner, shapeOf(key), absolute)]))
 }
+
+/** The value in its type's one spelling, such as 5 for "5"; unchanged if it does not fit the type. */
+export const readAs = (type: 'boolean' | 'number' | 'word', value: unknown): unknown => normalised(value, type, (path) => path)

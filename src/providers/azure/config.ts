@@ -87,8 +87,7 @@ export const parseAzureConfig = (given: unknown): AzureConfig => {
     subscription: read.text('subscription', subscriptionFormat)?.toLowerCase() ?? null,
     resourceGroup: read.text('resourceGroup', [/^[\w.()-]{0,89}[\w()-]$/, 'a resource group name']) ?? 'leasehold-leases',
     regions: regions.length > 0 ? regions : [defaultRegion],
-    credential:
-      read.text('credential', [/^(?:auto|environment|managed-identity|cli)$/, 'auto, environment, managed-identity or cli']) ?? 'auto',
+    credential: read.word('credential', ['auto', 'environment', 'managed-identity', 'cli']) ?? 'auto',
     endpoint: new URL(read.text('endpoint', endpoint) ?? publicEndpoint).origin,
     priceEndpoint: read.text('priceEndpoint', urlFormat),
     ...readMachineSettings(

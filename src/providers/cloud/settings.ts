@@ -1,5 +1,6 @@
 /** Validates the settings of a cloud backend. Each reader throws a `ConfigError` that names the key. */
 import { isMapping } from '../../lib/mapping.ts'
+import { readAs } from '../../model/settings/shapes.ts'
 import { ConfigError, engineConfigKeys, type Timing } from '../contract.ts'
 
 /** A pattern, and how an error describes it. */
@@ -13,6 +14,8 @@ export interface SettingsReader {
   list(key: string, format: Format): string[] | null
   integer(key: string, minimum: number, maximum: number): number | null
   flag(key: string): boolean | null
+  /** Accepts one of the lower-case words, in any letter case. */
+  word<T extends string>(key: string, words: readonly T[]): T | null
   /** Accepts a mapping of strings, or a string such as `a=1,b=2`. */
   mapping(key: string): Record<string, string> | null
   /** Reads any other shape. @param parse returns undefined for an invalid value */
@@ -37,9 +40,10 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
   }
   const matching = (value: unknown, pattern: RegExp): value is string => typeof value === 'string' && pattern.test(value)
   const integer: SettingsReader['integer'] = (key, minimum, maximum) =>
-    take(key, `an integer from ${minimum} to ${maximum}`, (value) =>
-      typeof value === 'number' && Number.isInteger(value) && value >= minimum && value <= maximum ? value : undefined,
-    )
+    take(key, `an integer from ${minimum} to ${maximum}`, (written) => {
+      const value = readAs('number', written)
+      return typeof value === 'number' && Number.isInteger(value) && value >= minimum && value <= maximum ? value : undefined
+    })
   return {
     take,
     integer,
@@ -54,7 +58,8 @@ export const readSettings = (provider: string, config: unknown): SettingsReader 
         const entries = [listed].flat().map((entry) => (typeof entry === 'number' ? String(entry) : entry))
         return entries.every((entry) => matching(entry, pattern)) ? [...new Set(entries)] : undefined
       }),
-    flag: (key) => take(key, 'true or false', (value) => (typeof value === 'boolean' ? value : undefined)),
+    flag: (key) => take(key, 'true or false', (value) => [true, false].find((one) => one === readAs('boolean', value))),
+    word: (key, words) => take(key, `one of ${words.join(', ')}`, (value) => words.find((one) => one === readAs('word', value))),
     mapping: (key) =>
       take(key, 'a mapping of strings, or KEY=VALUE pairs separated by commas', (value) => {
         const pairs = (text: string): unknown[][] => text.split(',').map((pair) => /^\s*([^=]+?)\s*=(.*)$/.exec(pair)?.slice(1) ?? [])

@@ -1,5 +1,6 @@
 import { isAbsolute, normalize } from 'node:path/posix'
 import { AddressError, defaultHost, type EngineAddress, parseAddress } from '../../lib/docker/address.ts'
+import { readAs } from '../../model/settings/shapes.ts'
 import { ConfigError, engineConfigKeys } from '../contract.ts'
 
 export interface DockerConfig {
@@ -73,13 +74,13 @@ const textOr = <T extends string | null>(given: Given, key: keyof DockerConfig, 
 }
 
 const oneOf = <T extends string>(given: Given, key: keyof DockerConfig, values: readonly [T, ...T[]]): T => {
-  const known = values.find((one) => one === (given[key] ?? values[0]))
+  const known = values.find((one) => one === readAs('word', given[key] ?? values[0]))
   if (known === undefined) throw new ConfigError(`${key} must be one of ${values.join(', ')}`)
   return known
 }
 
 const numberOr = <T extends number | null>(given: Given, key: keyof DockerConfig, byDefault: T, from: number, to: number): number | T => {
-  const value = given[key] ?? byDefault
+  const value = readAs('number', given[key] ?? byDefault)
   if (value !== null && (typeof value !== 'number' || !(value >= from && value <= to)))
     throw new ConfigError(`${key} must be a number from ${from} to ${to}`)
   return value as number | T

@@ -90,7 +90,7 @@ export const parseGcpConfig = (given: unknown): GcpConfig => {
     networkProject: read.text('networkProject', project),
     networkTags: read.list('networkTags', name) ?? [],
     ...readTagSettings(read, tagRules),
-    ...ifSet({ shieldedVm: read.flag('shieldedVm'), osLogin: read.text('osLogin', [/^(?:off|inherit)$/, 'off or inherit']) }),
+    ...ifSet({ shieldedVm: read.flag('shieldedVm'), osLogin: read.word('osLogin', ['off', 'inherit']) }),
     endpoint: read.text('endpoint', urlFormat),
     priceEndpoint: read.text('priceEndpoint', urlFormat),
     guestEndpoint: read.text('guestEndpoint', urlFormat) ?? 'https://compute.googleapis.com',

@@ -1,3 +1,4 @@
+import { readAs } from '../../model/settings/shapes.ts'
 import { ConfigError, engineConfigKeys } from '../contract.ts'
 import type { BoxMode } from './words.ts'
 
@@ -21,9 +22,9 @@ export const parseProcessConfig = (config: unknown, environment = process.env): 
   const surplus = Object.keys(unknown).find((key) => !engineConfigKeys.includes(key))
   if (surplus !== undefined)
     throw new ConfigError(`unknown key '${surplus}'; valid keys for a process backend: mode, graceSeconds, ${engineConfigKeys.join(', ')}`)
-  const mode = modes.find((known) => known === (givenMode ?? environment['LEASEHOLD_PROCESS_MODE'] ?? 'auto'))
+  const mode = modes.find((known) => known === readAs('word', givenMode ?? environment['LEASEHOLD_PROCESS_MODE'] ?? 'auto'))
   if (mode === undefined) throw new ConfigError(`mode must be one of ${modes.join(', ')}`)
-  const graceSeconds = givenGrace ?? 5
+  const graceSeconds = readAs('number', givenGrace ?? 5)
   if (typeof graceSeconds !== 'number' || !(graceSeconds >= 0 && graceSeconds <= maximumGraceSeconds)) {
     throw new ConfigError(`graceSeconds must be a number from 0 to ${maximumGraceSeconds}`)
   }

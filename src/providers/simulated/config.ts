@@ -1,4 +1,5 @@
 import { isAbsolute, join, resolve } from 'node:path'
+import { readAs } from '../../model/settings/shapes.ts'
 import { ConfigError, engineConfigKeys } from '../contract.ts'
 import { defaultLocations } from './words.ts'
 
@@ -31,13 +32,13 @@ export interface SimulatedConfig {
 const longestSeconds = 86_400
 
 const oneOf = <T extends string>(name: string, value: unknown, values: readonly [T, ...T[]]): T => {
-  const known = values.find((one) => one === (value ?? values[0]))
+  const known = values.find((one) => one === readAs('word', value ?? values[0]))
   if (known === undefined) throw new ConfigError(`${name} must be one of ${values.join(', ')}`)
   return known
 }
 
 const seconds = (name: string, value: unknown, byDefault: number, minimum = 0): number => {
-  const given = value ?? byDefault
+  const given = readAs('number', value ?? byDefault)
   if (typeof given !== 'number' || !(given >= minimum && given <= longestSeconds))
     throw new ConfigError(`${name} must be a number of seconds from ${minimum} to ${longestSeconds}`)
   return given
@@ -72,7 +73,7 @@ export const parseSimulatedConfig = (config: unknown, dataFolder: string): Simul
   if (config !== undefined && config !== null && (typeof config !== 'object' || Array.isArray(config)))
     throw new ConfigError('the configuration of a simulated backend must be a mapping')
   const given = (config ?? {}) as Record<string, unknown>
-  const size = given['pageSize'] ?? 100
+  const size = readAs('number', given['pageSize'] ?? 100)
   if (typeof size !== 'number' || !Number.isInteger(size) || size < 1 || size > 10_000)
     throw new ConfigError('pageSize must be an integer from 1 to 10000')
   const parsed: SimulatedConfig = {
