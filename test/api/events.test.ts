@@ -1,5 +1,8 @@
 import { afterEach, expect, test } from 'vitest'
+import { readFeed } from '../../src/engine/admin/audit/events.ts'
+import { createLease } from '../../src/engine/leases/index.ts'
 import type { EventView } from '../../src/model/wire/index.ts'
+import { root } from '../support/engine.ts'
 import { eachStore } from '../support/stores.ts'
 import { makeBench, type Bench } from './support.ts'
 
@@ -73,13 +76,23 @@ eachStore('the event feed over HTTP', (open) => {
     expect(events.map((event) => event.code)).toEqual(['project.created'])
   })
 
-  test('a long poll keeps waiting through unrelated events, and returns empty at its timeout', async () => {
+  test('a long poll keeps waiting through unrelated events', async () => {
+    bench = await makeBench(await open(), { start: false })
+    const { next } = await read('')
+    const changes = [() => bench.call('POST', '/v1/projects', { name: 'fresh' }), () => createLease(bench.engine.context, root, {})]
+    // Each wait ends with the next change, so the feed must wait twice to see the lease.
+    const watch = { beyond: async () => void (await changes.shift()()) }
+    const input = { after: next, limit: 1, project: 'default', waitMs: 50_000, signal: new AbortController().signal }
+    const { events } = await readFeed(bench.engine.context, watch, root, input)
+    expect(events.map((event) => event.code)).toEqual(['lease.created'])
+  })
+
+  test('a long poll returns empty at its timeout, with a cursor past unrelated events', async () => {
     bench = await makeBench(await open(), { start: false })
     const token = await bench.token('user', 'default')
     const { next } = await read('', token)
-    const waiting = read(`?after=${next}&waitSeconds=1`, token)
     await bench.call('POST', '/v1/projects', { name: 'fresh' })
-    const answer = await waiting
+    const answer = await read(`?after=${next}&waitSeconds=1`, token)
     expect(answer.events).toEqual([])
     expect(answer.next).toBeGreaterThan(next)
   })
