@@ -84,6 +84,7 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
   'fleet.scaled': [{ from: 3, to: 5 }],
   'fleet.paused': [{}],
   'fleet.resumed': [{ after: 'held' }],
+  'fleet.replace-requested': [{ box: 'ci-3fa9c1' }],
   'fleet.held': [{ why: '3 boxes ended within 30 min of creation without being leased' }],
   'fleet.deleted': [{}],
   'fleet.box-ready': [

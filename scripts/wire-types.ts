@@ -68,7 +68,7 @@ export const generated: Files = {
     UsageView: usageReport,
   },
   './dashboard.ts': { Role: at(session, 'role'), SessionView: session, ActivityView: hour },
-  './fleets.ts': { FleetView: views.Fleet },
+  './fleets.ts': { FleetView: views.Fleet, FleetBoxView: views.FleetBox },
   './forecast.ts': { ForecastEndView: at(Forecast, 'ends'), ForecastView: Forecast },
   './hosts.ts': { HostView: Host },
   './installation.ts': { StopView: Stop, KeyView: Key, InstallationView: Installation },

@@ -1,9 +1,9 @@
-/** `leasehold fleet create|list|scale|delete`: warm pools of boxes. */
+/** `leasehold fleet create|list|boxes|scale|replace|delete`: warm pools of boxes. */
 import { InvalidArgumentError, type Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { largestFleet } from '../model/fleet/index.ts'
-import type { FleetView } from '../model/wire/index.ts'
+import type { FleetBoxView, FleetView } from '../model/wire/index.ts'
 import { act, type Cli } from './support/cli.ts'
 import { cappedText } from './leasing/box-context.ts'
 import { usageError } from './support/errors.ts'
@@ -18,7 +18,9 @@ const size = wholeNumber(0, largestFleet)
 export const define = (command: Command, cli: Cli): void => {
   defineCreate(command.command('create'), cli)
   defineList(command.command('list'), cli)
+  defineBoxes(command.command('boxes'), cli)
   defineScale(command.command('scale'), cli)
+  defineReplace(command.command('replace'), cli)
   defineDelete(command.command('delete'), cli)
 }
 
@@ -61,10 +63,16 @@ const defineCreate = (command: Command, cli: Cli): void => {
   })
 }
 
+const reasonOf = ({ heldWhy, retryAt, setAsideWhy, outdated }: FleetView, now: number): string | null => {
+  const retry = retryAt && Date.parse(retryAt) > now && `next retry ${relative(retryAt, now)}`
+  const waiting = outdated > 0 && `${counted(outdated, 'box', 'boxes')} to be replaced`
+  return [heldWhy, retry, setAsideWhy, waiting].filter(Boolean).join('; ') || null
+}
+
 const defineList = (command: Command, cli: Cli): void => {
   command
     .summary('List fleets')
-    .description('List fleets with their target size and box counts, and the reason if provisioning is suspended or boxes are set aside.')
+    .description('List fleets with their target size and box counts, and the reason if provisioning is suspended or boxes are not leased.')
     .option('--project <project>', 'filter by project')
   withJson(withConnection(command))
   examples(command, 'fleet list', 'fleet list --project web --json')
@@ -89,10 +97,57 @@ const defineList = (command: Command, cli: Cli): void => {
         { title: 'SET ASIDE', cell: (one) => one.setAside, align: 'right' },
         { title: 'TTL', cell: (one) => formatDuration(one.ttlSeconds * 1000) },
         { title: 'CREATED', cell: (one) => relative(one.createdAt, now) },
-        { title: 'REASON', cell: (one) => [one.heldWhy, one.setAsideWhy].filter((why) => why !== null).join('; ') || null },
+        { title: 'REASON', cell: (one) => reasonOf(one, now) },
       ],
       'no fleets',
     )
+  })
+}
+
+const defineBoxes = (command: Command, cli: Cli): void => {
+  command
+    .summary("List a fleet's boxes")
+    .description("List a fleet's boxes with their state, oldest first.")
+    .argument('<name>')
+    .option('--project <project>', 'project name')
+  withJson(withConnection(command))
+  examples(command, 'fleet boxes ci')
+  act(command, async (flags, name = '') => {
+    const { client, settings } = await cli.session(flags)
+    const request = { query: { project: settings.project.value } }
+    const { boxes } = await client.get<{ boxes: FleetBoxView[] }>(`/v1/fleets/${segment(name)}/boxes`, request)
+    const now = cli.io.now()
+    cli.list(
+      flags,
+      boxes,
+      [
+        { title: 'NAME', cell: (one) => one.name },
+        { title: 'STATE', cell: (one) => one.state, style: (one) => stateStyle(one.state) },
+        { title: 'CLOUD ID', cell: (one) => one.cloudID },
+        { title: 'CREATED', cell: (one) => relative(one.createdAt, now) },
+        { title: 'REASON', cell: (one) => one.setAsideWhy },
+      ],
+      'no boxes',
+    )
+  })
+}
+
+const defineReplace = (command: Command, cli: Cli): void => {
+  command
+    .summary('Replace one idle box')
+    .description('Replace one idle box of a fleet. No lease gets the box any more, and it is deleted when its replacement is ready.')
+    .argument('<name>')
+    .argument('<box>', 'name or cloud id from "leasehold fleet boxes", or instance id')
+    .option('--project <project>', 'project name')
+  withJson(withConnection(command))
+  examples(command, 'fleet replace ci ci-3fa9c1')
+  act(command, async (flags, name = '', key = '') => {
+    const { client, settings } = await cli.session(flags)
+    const request = { body: { box: key }, query: { project: settings.project.value } }
+    const marked = await client.call<{ box: FleetBoxView; warnings: string[] }>('POST', `/v1/fleets/${segment(name)}/replace`, request)
+    const { box, warnings } = marked.body
+    for (const warning of warnings) cli.warn(warning)
+    cli.show(flags, box, () => `Took box ${box.name} out of leasing. Fleet ${name} deletes it when its replacement is ready.\n`)
   })
 }
 
@@ -143,7 +198,7 @@ const defineDelete = (command: Command, cli: Cli): void => {
     const deleted = await client.call<{ fleet: FleetView; warnings?: string[] }>('DELETE', `/v1/fleets/${segment(name)}`, request)
     const { fleet, warnings = [] } = deleted.body
     for (const warning of warnings) cli.warn(warning)
-    const left = fleet.ready + fleet.coming + fleet.ending
+    const left = fleet.ready + fleet.coming + fleet.ending + (fleet.outdated ?? 0)
     const held =
       fleet.taken === 0
         ? ''

@@ -186,8 +186,9 @@ export const eventCodes = {
   'fleet.resumed': entry<{ after: string }>('info', (p) => `Fleet resumed after it was ${p.after}`),
   'fleet.held': entry<{ why: string }>(
     'error',
-    (p) => `Fleet held by the churn breaker, no boxes are created until it is resumed or scaled: ${p.why}`,
+    (p) => `Fleet held by the churn breaker, only trial boxes are created until one works or it is resumed: ${p.why}`,
   ),
+  'fleet.replace-requested': entry<{ box: string }>('info', (p) => `Replacement of box ${p.box} requested`),
   'fleet.deleted': entry<Record<never, never>>('info', () => 'Fleet deleted; its unleased boxes will be deleted'),
   'fleet.box-ready': entry<{ cloudId: string; adopted: boolean }>('info', (p) =>
     p.adopted ? `Box ${p.cloudId} rediscovered after an interruption and adopted` : `Box ${p.cloudId} ready to lease`,
@@ -346,7 +347,8 @@ export const findingCodes = {
     'A listing returned far fewer resources than expected and failed the inventory sanity check. Its results are not used.',
   'plan-waiting': 'A deletion plan exceeds the limits and needs approval.',
   'fleet-kept': 'Signs at the provider keep so many unleased boxes of a fleet that it no longer replaces them.',
-  'fleet-held': 'Consecutive boxes of a fleet ended without being leased. No more are created until the fleet is resumed or scaled.',
+  'fleet-held':
+    'Consecutive boxes of a fleet ended without being leased. Only trial boxes are created until one works or the fleet is resumed.',
   'removal-stuck': 'A removal has been retried for an hour, and the resource still exists or its deletion is unverified. Retries continue.',
   'removal-needs-person': 'A removal cannot finish without manual review.',
   elsewhere: 'The database was started in a different location and may be a copy. Removals of resources created before that are stopped.',

@@ -61,13 +61,14 @@ export const idleMembers = (session: Session, fleet: Pick<FleetRow, 'project' | 
 
 /**
  * Assigns one ready box to the lease in a guarded update, so that only one of any concurrent callers gets it. Fences off the row's worker.
- * @param wanted `liveUntil`: the box must live at least this long; `seenSince`: it must have passed a check since; `except`: excluded ids
+ * @param wanted `liveUntil`: the box must live at least this long; `seenSince`: it must have passed a check since; `except`: excluded ids;
+ * `madeFrom`: the fleet's current image and types
  */
 export const takeReady = async (
   tx: Tx,
   fleet: Pick<FleetRow, 'project' | 'name'>,
   leaseId: LeaseId,
-  wanted: { liveUntil: number; seenSince: number; except: readonly string[] },
+  wanted: { liveUntil: number; seenSince: number; except: readonly string[]; madeFrom: string },
 ): Promise<InstanceRow | undefined> => {
   const skip = tx.dialect === 'postgresql' ? sql`for update skip locked` : sql``
   const others = wanted.except.length === 0 ? sql`` : sql`and id not in (${sql.join(wanted.except)})`
@@ -77,6 +78,7 @@ export const takeReady = async (
     where state = 'idle' and lease_id is null and id = (select id from instances
       where project = ${fleet.project} and fleet = ${fleet.name} and state = 'idle' and lease_id is null
         and dead_at >= ${wanted.liveUntil} and checked_at > ${wanted.seenSince} ${others}
+        and replace_cause is null and (made_from is null or made_from = ${wanted.madeFrom})
       order by changed_at, id limit 1 ${skip})
     returning id`
   const [taken] = (await query.execute(tx.db)).rows

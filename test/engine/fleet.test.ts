@@ -183,10 +183,9 @@ eachStore('a fleet', (open, database) => {
     expect(finding?.message).toContain('the quota is used up')
     expect(await eventsOf(store, 'fleet.held')).toHaveLength(1)
     const made = provider.count('create')
-    await advance(store, hour)
+    await advance(store, 299_000)
     await fleetWhen(engine, 'it is still held', (fleet) => fleet.state === 'held')
     expect(provider.count('create')).toBe(made)
-    // Only an explicit resume ends the pause, not time.
     provider.onCreate = undefined
     await scaleFleet(engine.context, root, 'ci', { paused: false })
     await fleetWhen(engine, 'it is ready', (fleet) => fleet.state === 'running' && fleet.ready === 1)

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decideFleet, decideReturned, isReady, type FleetFacts, type MemberFacts } from '../../src/model/fleet/index.ts'
+import { retryAt } from '../../src/model/fleet/retry.ts'
 
 const hour = 3_600_000
 const now = 100 * hour
@@ -9,7 +10,8 @@ const fleet = (over: Partial<FleetFacts> = {}): FleetFacts => ({
   ttlSeconds: 3600,
   changedAt: now - 10 * hour,
   paused: false,
-  held: false,
+  heldAt: null,
+  retriedAt: null,
   deleted: false,
   ...over,
 })
@@ -50,7 +52,7 @@ describe('a fleet', () => {
 
   it('neither creates boxes nor deletes old ones while it is paused or held', () => {
     const old = member({ deadAt: now + 10 })
-    for (const over of [{ paused: true }, { held: true }])
+    for (const over of [{ paused: true }, { heldAt: now }])
       expect(decideFleet(fleet(over), [old], now)).toMatchObject({ create: 0, remove: [] })
     expect(decideFleet(fleet(), [old], now)).toMatchObject({ create: 2, remove: [{ id: old.id, cause: 'fleet-old' }] })
   })
@@ -115,7 +117,8 @@ describe('a fleet', () => {
       ttlSeconds: fc.constantFrom(60, 3600, 80_000),
       changedAt: fc.integer({ min: now - 20 * hour, max: now }),
       paused: fc.boolean(),
-      held: fc.boolean(),
+      heldAt: fc.option(fc.constant(now)),
+      retriedAt: fc.constant(null),
       deleted: fc.boolean(),
     })
     const members = fc.array(
@@ -128,6 +131,7 @@ describe('a fleet', () => {
         changedAt: fc.integer({ min: now - 20 * hour, max: now }),
         deadAt: fc.option(fc.integer({ min: now - hour, max: now + 24 * hour })),
         served: fc.nat(3),
+        replace: fc.constantFrom(undefined, 'fleet-outdated', 'fleet-replaced'),
       }),
       { maxLength: 12 },
     )
@@ -136,10 +140,71 @@ describe('a fleet', () => {
         const decision = decideFleet(of, all as MemberFacts[], now)
         const byId = new Map(all.map((one) => [one.id, one]))
         for (const { id } of decision.remove) expect(byId.get(id)).toMatchObject({ state: 'idle', taken: false })
-        if (of.deleted || of.paused || of.held) expect(decision.create).toBe(0)
+        if (of.deleted || of.paused || of.heldAt !== null) expect(decision.create).toBe(0)
         expect(decision.create).toBeLessThanOrEqual(of.size)
       }),
     )
+  })
+})
+
+describe('a replacement', () => {
+  const outdated = (over = {}) => member({ replace: 'fleet-outdated', ...over })
+
+  it('creates one box above the size, and deletes the oldest only when that box is ready', () => {
+    const [newer, older] = [outdated(), outdated({ createdAt: now - 3 * hour })]
+    expect(decideFleet(fleet(), [newer, older], now)).toMatchObject({ create: 1, remove: [] })
+    expect(decideFleet(fleet(), [newer, older, member({ state: 'provisioning' })], now)).toMatchObject({ create: 0, remove: [] })
+    expect(decideFleet(fleet(), [newer, older, member({ checkedAt: now - hour })], now)).toMatchObject({ create: 0, remove: [] })
+    expect(decideFleet(fleet(), [newer, older, member()], now)).toMatchObject({
+      create: 0,
+      remove: [{ id: older.id, cause: 'fleet-outdated' }],
+    })
+  })
+
+  it('waits until the previous box is gone or kept, unless an operator asked for it', () => {
+    const leaving = (over = {}) => outdated({ state: 'terminating', ...over })
+    expect(decideFleet(fleet(), [outdated(), member(), leaving()], now).create).toBe(0)
+    expect(decideFleet(fleet(), [outdated(), member(), leaving({ keeping: 'kept' })], now).create).toBe(1)
+    const asked = member({ replace: 'fleet-replaced' })
+    expect(decideFleet(fleet(), [outdated(), asked, leaving()], now).create).toBe(1)
+    expect(decideFleet(fleet(), [outdated(), asked, member()], now).remove).toEqual([{ id: asked.id, cause: 'fleet-replaced' }])
+  })
+
+  it('does not start when paused, at the monthly cap, with too many kept boxes, or for a box that is set aside', () => {
+    for (const over of [{ paused: true }, { atCap: true }]) expect(decideFleet(fleet(over), [outdated(), member()], now).create).toBe(0)
+    const kept = Array.from({ length: 4 }, () => outdated({ state: 'terminating', keeping: 'kept' }))
+    expect(decideFleet(fleet(), [outdated(), ...kept], now).create).toBe(0)
+    expect(decideFleet(fleet(), [outdated({ aside: true }), member(), member()], now)).toMatchObject({ create: 0, remove: [] })
+  })
+
+  it('does not count as an early failure', () => {
+    const replaced = [0, 1, 2].map(() => youngEnd(0, { replace: 'fleet-outdated' }))
+    expect(decideFleet(fleet(), replaced, now)).toMatchObject({ create: 2, hold: null })
+  })
+})
+
+describe('a suspended fleet', () => {
+  it('waits 5 min, then as long as it has been suspended, up to 4 h', () => {
+    const times = [0]
+    for (let tries = 0; tries < 9; tries++) times.push(retryAt(fleet({ heldAt: 0, retriedAt: times.at(-1) })))
+    expect(times.map((ms) => ms / 60_000)).toEqual([0, 5, 10, 20, 40, 80, 160, 320, 560, 800])
+  })
+
+  it('tries one box when that is due, unless it is paused or at its cap', () => {
+    const held = { heldAt: now - 300_000 }
+    expect(decideFleet(fleet(held), [], now).create).toBe(1)
+    expect(decideFleet(fleet(held), [], now - 1).create).toBe(0)
+    for (const over of [{ paused: true }, { atCap: true }]) expect(decideFleet(fleet({ ...held, ...over }), [], now).create).toBe(0)
+  })
+
+  it('resumes when the trial box has passed a later check or is leased, and tries no second one meanwhile', () => {
+    const held = fleet({ heldAt: now - 900_000, retriedAt: now - 600_000 })
+    const trial = { createdAt: now - 600_000, changedAt: now - 500_000 }
+    expect(decideFleet(held, [member({ ...trial, checkedAt: trial.changedAt })], now)).toMatchObject({ create: 0, resume: false })
+    expect(decideFleet(held, [member(trial)], now).resume).toBe(true)
+    expect(decideFleet(held, [taken(trial)], now).resume).toBe(true)
+    expect(decideFleet(held, [member(), taken()], now).resume).toBe(false)
+    expect(decideFleet({ ...held, paused: true }, [member(trial)], now).resume).toBe(false)
   })
 })
 

@@ -55,11 +55,13 @@ describe('a forecast', () => {
 })
 
 it('gives the time at which a pool deletes the older of two returned boxes', () => {
-  const fleet = { size: 1, ttlSeconds: 600, changedAt: now - hour, paused: false, held: false, deleted: false }
+  const fleet = { size: 1, ttlSeconds: 600, changedAt: now - hour, paused: false, heldAt: null, retriedAt: null, deleted: false }
   const idle = { state: 'idle', taken: false, wiping: false, aside: false, served: 1, changedAt: now, checkedAt: now, deadAt: now + hour }
   const boxes = ['old', 'new'].map((id, at) => ({ ...idle, id, createdAt: now - hour + at }))
   expect([...fleetCauses(fleet, boxes, true, now)]).toMatchObject([['old', { condition: 'fleet-surplus', dueAt: now + 10 * minute }]])
   expect(fleetCauses({ ...fleet, size: 2 }, boxes, true, now).size).toBe(0)
+  const outdated = [{ ...boxes[0], replace: 'fleet-outdated' }, boxes[1]]
+  expect([...fleetCauses({ ...fleet, size: 2 }, outdated, true, now)]).toEqual([['old', { condition: 'fleet-outdated', dueAt: now, latest: null }]])
 })
 
 describe('without a coordinator', () => {

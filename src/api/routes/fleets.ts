@@ -1,11 +1,11 @@
 /** Fleets: warm pools of boxes. */
 import { Type } from 'typebox'
-import { createFleet, deleteFleet, listFleets, scaleFleet } from '../../engine/admin/index.ts'
+import { createFleet, deleteFleet, listFleetBoxes, listFleets, replaceFleetBox, scaleFleet } from '../../engine/admin/index.ts'
 import { declaredWarnings } from '../../engine/admin/access/limit-gaps.ts'
 import { answers, type Api, type Wiring } from '../app.ts'
 import { byName, fleetBody, fleetChangeBody, ofProject } from '../schemas/admin.ts'
-import { answer, may, ref, nothing, text, withoutNulls } from '../schemas/kinds.ts'
-import { Fleet } from '../schemas/views.ts'
+import { answer, closed, may, ref, nothing, text, withoutNulls } from '../schemas/kinds.ts'
+import { Fleet, FleetBox } from '../schemas/views.ts'
 
 export const fleetRoutes = (app: Api, { context }: Wiring): void => {
   const tags = ['fleets']
@@ -64,6 +64,41 @@ export const fleetRoutes = (app: Api, { context }: Wiring): void => {
       const warnings = body.size == null ? [] : declaredWarnings(context, 'fleet', fleet.project, fleet.name)
       return { fleet, ...(warnings.length > 0 ? { warnings } : {}) }
     },
+  )
+  app.get(
+    '/v1/fleets/:name/boxes',
+    {
+      schema: {
+        operationId: 'listFleetBoxes',
+        summary: "List a fleet's boxes",
+        tags,
+        params: byName,
+        querystring: ofProject,
+        response: answers({ 200: answer('Oldest first.', { boxes: Type.Array(ref(FleetBox)) }) }),
+      },
+    },
+    async ({ actor, params, query }) => ({ boxes: await listFleetBoxes(context, actor, params.name, query.project) }),
+  )
+  app.post(
+    '/v1/fleets/:name/replace',
+    {
+      schema: {
+        operationId: 'replaceFleetBox',
+        summary: 'Replace one idle box of a fleet',
+        description: 'The box is no longer leased, and is deleted when its replacement is ready. Fails with in_use unless it is idle.',
+        tags,
+        params: byName,
+        querystring: ofProject,
+        body: closed({ box: text({ minLength: 1, maxLength: 500, description: 'Its name, instance id or cloud id.' }) }),
+        response: answers({
+          200: answer('The box.', {
+            box: ref(FleetBox),
+            warnings: Type.Array(text(), { description: 'One if the replacement must wait.' }),
+          }),
+        }),
+      },
+    },
+    ({ actor, params, body, query }) => replaceFleetBox(context, actor, params.name, body.box, query.project),
   )
   app.delete(
     '/v1/fleets/:name',

@@ -198,13 +198,14 @@ export const Fleet = component(
     backend: text(),
     state: oneOf(['running', 'paused', 'held', 'draining'], {
       description:
-        'held: the churn breaker tripped because consecutive boxes ended unused. No boxes are created until the fleet is scaled or resumed.',
+        'held: the churn breaker tripped because consecutive boxes ended unused. Only trial boxes are created until one works, or the fleet is scaled or resumed.',
     }),
     size: whole({ description: 'The desired number of ready boxes.' }),
     ready: whole(),
     coming: whole({ description: 'Boxes that are provisioning, being wiped or not recently checked.' }),
     taken: whole({ description: 'Boxes that are leased, or were retained on release.' }),
     ending: whole(),
+    outdated: whole({ description: 'Idle boxes that wait for their replacement, and are not leased meanwhile.' }),
     setAside: whole({
       description: 'Boxes excluded from leasing and from the count by a database safety stop, a hold or an ownership conflict.',
     }),
@@ -219,9 +220,26 @@ export const Fleet = component(
     pausedAt: timeOrNull(),
     heldAt: timeOrNull(),
     heldWhy: textOrNull(),
+    retryAt: timeOrNull({ description: 'The earliest time at which a held fleet tries one box again; null if it is paused or not held.' }),
     deletedAt: timeOrNull(),
   },
   'A warm pool of boxes on one backend.',
+)
+
+export const FleetBox = component(
+  'FleetBox',
+  {
+    instanceID: text(),
+    name: text(),
+    cloudID: textOrNull(),
+    state: oneOf(['pending', 'ready', 'outdated', 'replacing', 'set-aside', 'leased', 'deleting'], {
+      description:
+        'outdated: its image or type is no longer configured; replacing: an operator asked for its replacement. Neither is leased.',
+    }),
+    setAsideWhy: textOrNull(),
+    createdAt: time(),
+  },
+  'A box of a fleet.',
 )
 
 export const Hold = component(
@@ -281,4 +299,19 @@ export const Audit = component(
   'A lease and its provider status.',
 )
 
-export const shared = [ErrorAnswer, Attempt, Instance, Target, Event, Finding, Token, Project, Backend, Hold, Fleet, Freeze, Audit]
+export const shared = [
+  ErrorAnswer,
+  Attempt,
+  Instance,
+  Target,
+  Event,
+  Finding,
+  Token,
+  Project,
+  Backend,
+  Hold,
+  Fleet,
+  FleetBox,
+  Freeze,
+  Audit,
+]

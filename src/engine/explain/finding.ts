@@ -57,7 +57,7 @@ const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
   'fleet-kept': { verdict: 'held', change: 'lifting the signs on its boxes, or leasehold discard for each' },
   'fleet-held': {
     verdict: 'held',
-    change: 'fixing the cause of the failures, then leasehold fleet scale NAME --resume',
+    change: 'a trial box that works, or leasehold fleet scale NAME --resume',
   },
   'plan-waiting': {
     verdict: 'held',

@@ -4,24 +4,22 @@ import { forecastText } from '../../model/explain/forecast-text.ts'
 import { forecastOf, type Cause } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
 import { decideFleet, isReady, earlyEnds } from '../../model/fleet/index.ts'
+import { replacementQueue } from '../../model/fleet/replace.ts'
 import { findBackend } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
-import { endedMembers, fleetById, livingMembers, type FleetRow } from '../../store/fleets.ts'
+import { fleetById, type FleetRow } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { readObstaclesOfBoxes, blockedBoxes } from '../fleet/blocked.ts'
-import { fleetFacts, memberFacts } from '../fleet/index.ts'
+import { readFleetState } from '../fleet/members.ts'
 import type { Owner } from './owner.ts'
 import { leaseNode } from './owner-tree.ts'
 import { once } from './shared-reads.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 
-const recentMs = 1_800_000
-
-const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | undefined, retained: boolean, now: number) => {
-  const ready = blocked === undefined && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
+const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | undefined, isReplaced: boolean, retained: boolean, now: number) => {
+  const ready = blocked === undefined && !isReplaced && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
   const state = row.wiping_since === null ? row.state : 'being wiped'
   const leaseText = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
   return node('instance', row.changed_at, `box record ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${leaseText}`, [
@@ -33,7 +31,7 @@ const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | unde
   ])
 }
 
-const summaryOf = (row: FleetRow, missing: number, surplus: number): { verdict: string; text: string; change: string } => {
+const summaryOf = (row: FleetRow, missing: number, surplus: number, outdated: number): { verdict: string; text: string; change: string } => {
   if (row.deleted_at !== null)
     return {
       verdict: 'ended',
@@ -44,13 +42,19 @@ const summaryOf = (row: FleetRow, missing: number, surplus: number): { verdict: 
     return {
       verdict: 'held',
       text: `The fleet has stopped creating boxes: ${row.held_why ?? 'no reason recorded'}.`,
-      change: `fixing the cause of the failures, then leasehold fleet scale ${row.name} --resume`,
+      change: `${row.paused_at === null ? 'a trial box that works, or ' : ''}leasehold fleet scale ${row.name} --resume`,
     }
   if (row.paused_at !== null)
     return {
       verdict: 'held',
       text: 'The fleet is paused: no boxes are created or replaced.',
       change: `leasehold fleet scale ${row.name} --resume`,
+    }
+  if (outdated > 0)
+    return {
+      verdict: 'tracked',
+      text: `The fleet replaces ${outdated} of its idle boxes, one at a time.`,
+      change: `leasehold fleet scale ${row.name} --pause`,
     }
   return {
     verdict: 'tracked',
@@ -64,13 +68,10 @@ const summaryOf = (row: FleetRow, missing: number, surplus: number): { verdict: 
 
 const readFleet = (session: Session, context: EngineContext, row: FleetRow, now: number) =>
   once(session, `fleet ${row.id}`, async () => {
-    const members = await livingMembers(session, row)
-    const ended = await endedMembers(session, row, now - recentMs)
-    const blocked = await blockedBoxes(session, members, await readObstaclesOfBoxes(session, now))
-    const all = [...members, ...ended].map((member) => memberFacts(member, blocked))
+    const { facts, living: members, blocked, members: all } = await readFleetState(session, row, now)
     const backend = await findBackend(session, row.project, row.backend)
     const rearms = context.providers.get(backend?.provider ?? '')?.rearm !== undefined
-    return { members, blocked, all, causes: fleetCauses(fleetFacts(row), all, rearms, now) }
+    return { facts, members, blocked, all, causes: fleetCauses(facts, all, rearms, now) }
   })
 
 /** Undefined unless the box is idle in a fleet that will delete it. */
@@ -85,9 +86,10 @@ export const fleetCauseOf = async (
 }
 
 export const explainFleet = async (session: Session, context: EngineContext, row: FleetRow, now: number): Promise<Explained> => {
-  const { members, blocked, all, causes } = await readFleet(session, context, row, now)
+  const { facts, members, blocked, all, causes } = await readFleet(session, context, row, now)
   const surplus = [...causes.values()].filter(({ condition }) => condition === 'fleet-surplus').length
-  const summary = summaryOf(row, decideFleet(fleetFacts(row), all, now).create, surplus)
+  const replaced = new Set(replacementQueue(all).map(({ id }) => id))
+  const summary = summaryOf(row, decideFleet(facts, all, now).create, surplus, replaced.size)
   const notes = members.flatMap(({ id, name }) => {
     const cause = blocked.has(id) ? undefined : causes.get(id)
     return cause ? [`Box ${name}: ${forecastText(forecastOf({ causes: [cause], next: [] }), now).join(' ')}`] : []
@@ -101,7 +103,7 @@ export const explainFleet = async (session: Session, context: EngineContext, row
   const retained = new Set<string | null>(
     leases.filter((lease) => lease.state === 'released' && lease.release_deletes === 0).map(({ id }) => id),
   )
-  const earlyFailures = earlyEnds(fleetFacts(row), all, now)
+  const earlyFailures = earlyEnds(facts, all, now)
   return {
     type: 'fleet',
     project: row.project,
@@ -124,7 +126,7 @@ export const explainFleet = async (session: Session, context: EngineContext, row
             Math.max(...earlyFailures.map((one) => one.changedAt)),
             `Boxes that failed early without serving a lease: ${earlyFailures.length} (latest)`,
           ),
-      ...members.map((member) => memberNode(member, row.ttl_seconds, blocked.get(member.id), retained.has(member.lease_id), now)),
+      ...members.map((member) => memberNode(member, row.ttl_seconds, blocked.get(member.id), replaced.has(member.id), retained.has(member.lease_id), now)),
     ]),
   }
 }

@@ -1,17 +1,17 @@
 /**
- * Sizes warm pools. Missing boxes are reserved for the provision pipeline, and surplus or old ones get a removal. The pipeline is
- * level-triggered: each run decides from the current state, so a lost signal loses no work.
+ * Sizes warm pools. Missing boxes are reserved for the provision pipeline, and surplus, old or replaced ones get a removal. The
+ * pipeline is level-triggered: each run decides from the current state, so a lost signal loses no work.
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
 import { LeaseholdError } from '../../model/errors.ts'
-import { decideFleet, earlyEnds, type FleetDecision, type FleetFacts, type MemberFacts } from '../../model/fleet/index.ts'
+import { decideFleet, earlyEnds, type FleetDecision, type MemberFacts } from '../../model/fleet/index.ts'
 import { attemptsOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { stillLocked, unlocked, wakeRow } from '../../store/due.ts'
 import { appendEvents } from '../../store/events.ts'
-import { endedMembers, fleetById, livingMembers, type FleetRow } from '../../store/fleets.ts'
-import { lockInstances, machineOf, type InstanceRow } from '../../store/instances.ts'
+import { fleetById, type FleetRow } from '../../store/fleets.ts'
+import { lockInstances, machineOf } from '../../store/instances.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
@@ -19,35 +19,11 @@ import { chooseBackend } from '../provision/choose-backend.ts'
 import { openRemovals } from '../remove/open.ts'
 import type { RowLock, PipelineSpec } from '../pipeline/index.ts'
 import { insertPlaceholder, type Place } from '../provision/placeholder.ts'
-import { event, fleetTarget, reportFinding } from '../record.ts'
-import { readObstaclesOfBoxes, blockedBoxes } from './blocked.ts'
-import { keptBoxes, reportKeptBoxes } from './kept.ts'
+import { event, fleetTarget, reportFinding, resolveAbout } from '../record.ts'
+import { reportKeptBoxes } from './kept.ts'
+import { fleetFacts, readFleetState } from './members.ts'
 
-const recentMs = 1_800_000
 const unreachedMs = 60_000
-
-export const fleetFacts = (row: FleetRow): FleetFacts => ({
-  size: row.size,
-  ttlSeconds: row.ttl_seconds,
-  changedAt: row.changed_at,
-  paused: row.paused_at !== null,
-  held: row.held_at !== null,
-  deleted: row.deleted_at !== null,
-})
-
-/** @param blocked the excluded boxes, by instance id */
-export const memberFacts = (row: InstanceRow, blocked: ReadonlyMap<string, string>): MemberFacts => ({
-  id: row.id,
-  state: row.state,
-  taken: row.lease_id !== null,
-  wiping: row.wiping_since !== null,
-  createdAt: row.created_at,
-  changedAt: row.changed_at,
-  deadAt: row.dead_at,
-  checkedAt: row.checked_at,
-  served: row.served,
-  aside: blocked.has(row.id),
-})
 
 /** Checks again under the lock, because a box may have been leased meanwhile. */
 const removeIdle = async (tx: Tx, remove: FleetDecision['remove']): Promise<void> => {
@@ -64,7 +40,11 @@ const removeIdle = async (tx: Tx, remove: FleetDecision['remove']): Promise<void
   for (const instance of idle) {
     const attempt = instance.attempt_id === null ? undefined : attempts.get(instance.attempt_id)
     const cause = causes.get(instance.id)
-    if (attempt && cause) await openRemovals(tx, [{ instance, lease: null, attempt, cause }])
+    if (!attempt || !cause) continue
+    // Stored, so that the box does not count as an early failure if the old image is configured again.
+    if (cause === 'fleet-outdated')
+      await tx.db.updateTable('instances').set({ replace_cause: cause }).where('id', '=', instance.id).execute()
+    await openRemovals(tx, [{ instance, lease: null, attempt, cause }])
   }
 }
 
@@ -78,9 +58,15 @@ const hold = async (tx: Tx, fleet: FleetRow, members: readonly MemberFacts[], wh
     project: fleet.project,
     scope: attempt?.scope ?? null,
     target: fleetTarget(fleet),
-    message: `fleet ${fleet.name}: ${why}${attempt?.error ? ` (last error: ${attempt.error})` : ''}; run "leasehold fleet scale ${fleet.name} --resume" to resume it`,
+    message: `fleet ${fleet.name}: ${why}${attempt?.error ? ` (last error: ${attempt.error})` : ''}; it retries by itself, or run "leasehold fleet scale ${fleet.name} --resume" to resume it now`,
     evidence: { fleet: fleet.id, since: new Date(tx.now).toISOString() },
   })
+}
+
+const resume = async (tx: Tx, fleet: FleetRow): Promise<void> => {
+  await tx.db.updateTable('fleets').set({ held_at: null, held_why: null, retried_at: tx.now }).where('id', '=', fleet.id).execute()
+  await appendEvents(tx, [event(tx, 'fleet.resumed', { after: 'held' }, { project: fleet.project, targets: [fleetTarget(fleet)] })])
+  await resolveAbout(tx, 'fleet', [fleet.id], 'fleet-held')
 }
 
 /** No boxes are created in a draining project or backend. */
@@ -91,17 +77,8 @@ const mayCreate = async (tx: Tx, fleet: FleetRow): Promise<boolean> => {
 }
 
 const create = async (tx: Tx, fleet: FleetRow, place: Place, count: number): Promise<void> => {
+  if (fleet.held_at !== null) await tx.db.updateTable('fleets').set({ retried_at: tx.now }).where('id', '=', fleet.id).execute()
   for (let i = 0; i < count; i++) await insertPlaceholder(tx, place, { name: `${fleet.name}-${hex(3)}`, leaseId: null, fleet: fleet.name })
-}
-
-const membersOf = async (tx: Tx, fleet: FleetRow): Promise<MemberFacts[]> => {
-  const living = await livingMembers(tx, fleet)
-  const blocked = await blockedBoxes(tx, living, await readObstaclesOfBoxes(tx, tx.now))
-  const kept = await keptBoxes(tx, living)
-  return [...living, ...(await endedMembers(tx, fleet, tx.now - recentMs))].map((row) => ({
-    ...memberFacts(row, blocked),
-    keeping: kept.get(row.id),
-  }))
 }
 
 /** @param place null: the backend is unavailable, so no box can be created */
@@ -109,12 +86,13 @@ const apply = async (tx: Tx, lock: RowLock, place: Place | null): Promise<FleetD
   if ((await stillLocked(tx, 'fleets', [lock])).size === 0) return null
   const fleet = await fleetById(tx, lock.id)
   if (!fleet) return null
-  const members = await membersOf(tx, fleet)
-  const decision = decideFleet(fleetFacts(fleet), members, tx.now)
+  const { facts, members } = await readFleetState(tx, fleet, tx.now)
+  const decision = decideFleet(facts, members, tx.now)
   await reportKeptBoxes(tx, fleet, members)
   await removeIdle(tx, decision.remove)
   for (const id of decision.settle) await wakeRow(tx, 'instances', id)
   if (decision.hold !== null) await hold(tx, fleet, members, decision.hold)
+  if (decision.resume) await resume(tx, fleet)
   if (decision.create > 0 && place !== null && (await mayCreate(tx, fleet))) await create(tx, fleet, place, decision.create)
   const recheckMs = place === null && decision.create > 0 ? unreachedMs : decision.recheckMs
   await tx.db

@@ -6,14 +6,14 @@ import { findingsAbout } from '../../store/findings.ts'
 import type { FleetRow } from '../../store/fleets.ts'
 import type { InstanceRow } from '../../store/instances.ts'
 import { removalsOfInstances } from '../../store/removals.ts'
-import type { Tx } from '../../store/store.ts'
+import type { Session, Tx } from '../../store/store.ts'
 import { fleetTarget, reportFinding, resolveAbout } from '../record.ts'
 
 /** By instance id. */
-export const keptBoxes = async (tx: Tx, living: readonly InstanceRow[]): Promise<Map<string, MemberFacts['keeping']>> => {
+export const keptBoxes = async (session: Session, living: readonly InstanceRow[]): Promise<Map<string, MemberFacts['keeping']>> => {
   const ids = living.filter((row) => row.state === 'terminating' && row.lease_id === null).map((row) => row.id)
   const kept = new Map<string, MemberFacts['keeping']>()
-  for (const row of ids.length === 0 ? [] : await removalsOfInstances(tx, ids)) {
+  for (const row of ids.length === 0 ? [] : await removalsOfInstances(session, ids)) {
     if (isOverRemoval(row.state)) continue
     const refusal = refusalOf(row)
     if (refusal === 'protected' || refusal === 'blocked') kept.set(row.instance_id, 'kept')

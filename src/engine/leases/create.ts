@@ -79,7 +79,7 @@ export const reserve = async (
   const { ready, warning } =
     request.fleet === null
       ? { ready: undefined, warning: null }
-      : await takeFromFleet(tx, request.project, request.fleet, leaseId, request.ttlSeconds)
+      : await takeFromFleet(tx, place, request.fleet, leaseId, request.ttlSeconds)
   const instance =
     ready?.instance ??
     (await insertPlaceholder(tx, place, { name: slug, leaseId, fleet: request.fleet, services: request.services, ...(ref ? { ref } : {}) }))

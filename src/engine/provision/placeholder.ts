@@ -1,5 +1,6 @@
 /** Inserts an instance, its ledger row and its first attempt in one transaction, before any resource exists (I1). */
 import { letterFirst, uuidv7Hex } from '../../lib/ids.ts'
+import { madeFrom } from '../../model/fleet/replace.ts'
 import type { InstanceId, LeaseId, Ref, ScopeId } from '../../model/ids.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
 import type { Services } from '../../model/provision/services.ts'
@@ -35,6 +36,9 @@ export interface PlaceholderFor {
 const parentsOf = ({ leaseId, fleet }: PlaceholderFor): string =>
   JSON.stringify({ ...(leaseId === null ? {} : { lease: leaseId }), ...(fleet === null ? {} : { fleet }) })
 
+export const madeFromOf = ({ backend, machine }: Pick<Place, 'backend' | 'machine'>): string =>
+  madeFrom(machine, JSON.parse(backend.config) as Record<string, unknown>)
+
 /** A host runs nothing, and an adopted box has booted already. */
 const setupFor = async (tx: Tx, backend: BackendRow, { fleet, ref, hostZone }: PlaceholderFor): Promise<string | null> => {
   if (ref !== undefined || hostZone !== undefined) return null
@@ -69,6 +73,7 @@ export const insertPlaceholder = async (
       gave_up_at: null,
       fleet: wanted.fleet,
       machine: machineColumn(machine),
+      made_from: wanted.fleet === null ? null : madeFromOf({ backend, machine }),
       setup: await setupFor(tx, backend, wanted),
       services: wanted.services ? JSON.stringify(wanted.services) : null,
       host_zone: wanted.hostZone ?? null,

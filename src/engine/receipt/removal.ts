@@ -56,6 +56,8 @@ const causes: Record<Exclude<RemovalCause, ReasonOf<'orphan'>>, string> = {
   'host-vanished': 'the dedicated host no longer exists',
   'fleet-surplus': 'the fleet exceeded its target size',
   'fleet-deleted': 'the fleet was deleted',
+  'fleet-outdated': "the fleet's image or type changed",
+  'fleet-replaced': 'an operator asked the fleet to replace the box',
   'fleet-old': 'the box reached its maximum age in the fleet',
 }
 const reasonText = (reason: string): string =>

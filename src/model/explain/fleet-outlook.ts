@@ -1,5 +1,6 @@
 /** When a fleet deletes its idle boxes, found by asking `decideFleet` at each time at which its answer can change. */
 import { decideFleet, recheckMs, surplusRestMs, type FleetFacts, type MemberFacts } from '../fleet/index.ts'
+import { replacementQueue } from '../fleet/replace.ts'
 import type { Cause } from './forecast.ts'
 
 /** By box id. @param rearms checks keep postponing the backstops, so no box grows too old */
@@ -13,6 +14,9 @@ const removalsOf = (fleet: FleetFacts, members: readonly MemberFacts[], rearms: 
     for (const { id, cause } of decideFleet(fleet, left, at).remove)
       removals.set(id, { condition: cause, dueAt: at, latest: at + recheckMs })
   }
+  // A replacement can be ready at any time, or never.
+  for (const { id, cause } of replacementQueue(members))
+    if (removals.get(id)?.dueAt !== now) removals.set(id, { condition: cause, dueAt: now, latest: null })
   return removals
 }
 

@@ -36,6 +36,8 @@ const predicates: Record<Condition, (end: End, now: number) => string> = {
   'its-turn': (end, now) => `will be deleted by a sweep ${when(end, now)}, once the cause below has cleared by itself`,
   'fleet-surplus': (end, now) => `will be deleted ${when(end, now)} as a surplus of its fleet, unless it is leased first`,
   'fleet-old': (end, now) => `will be deleted and replaced ${when(end, now)}, because it is then too old for a full lease`,
+  'fleet-outdated': () => 'will be deleted once its fleet has a replacement ready, because its image or type is outdated',
+  'fleet-replaced': () => 'will be deleted once its fleet has a replacement ready, as an operator asked',
   'fleet-deleted': () => 'is being deleted now, with its fleet',
   'wipe-fails': () => 'will return to its fleet if the wipe is verified, and be deleted otherwise',
   'host-idle': () => 'will be released on request, or once it is idle if automatic release is on',

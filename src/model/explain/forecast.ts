@@ -40,6 +40,8 @@ export const enders = {
   'its-turn': 'sweep',
   'fleet-surplus': 'fleet',
   'fleet-old': 'fleet',
+  'fleet-outdated': 'fleet',
+  'fleet-replaced': 'fleet',
   'fleet-deleted': 'fleet',
   'wipe-fails': 'fleet',
   'host-idle': 'host-release',

@@ -7,8 +7,8 @@ export interface FleetView {
   project: string
   backend: string
   /**
-   * held: the churn breaker tripped because consecutive boxes ended unused. No boxes are created until the fleet is scaled or
-   * resumed.
+   * held: the churn breaker tripped because consecutive boxes ended unused. Only trial boxes are created until one works, or the
+   * fleet is scaled or resumed.
    */
   state: 'running' | 'paused' | 'held' | 'draining'
   /** The desired number of ready boxes. */
@@ -19,6 +19,8 @@ export interface FleetView {
   /** Boxes that are leased, or were retained on release. */
   taken: number
   ending: number
+  /** Idle boxes that wait for their replacement, and are not leased meanwhile. */
+  outdated: number
   /** Boxes excluded from leasing and from the count by a database safety stop, a hold or an ownership conflict. */
   setAside: number
   setAsideWhy: string | null
@@ -34,5 +36,18 @@ export interface FleetView {
   pausedAt: string | null
   heldAt: string | null
   heldWhy: string | null
+  /** The earliest time at which a held fleet tries one box again; null if it is paused or not held. */
+  retryAt: string | null
   deletedAt: string | null
+}
+
+/** A box of a fleet. */
+export interface FleetBoxView {
+  instanceID: string
+  name: string
+  cloudID: string | null
+  /** outdated: its image or type is no longer configured; replacing: an operator asked for its replacement. Neither is leased. */
+  state: 'pending' | 'ready' | 'outdated' | 'replacing' | 'set-aside' | 'leased' | 'deleting'
+  setAsideWhy: string | null
+  createdAt: string
 }

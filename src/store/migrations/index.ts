@@ -44,6 +44,7 @@ import { reuse } from './0039-reuse.ts'
 import { approvalWaits } from './0040-approval-waits.ts'
 import { madeFrom } from './0041-made-from.ts'
 import { services } from './0042-services.ts'
+import { fleetUpkeep } from './0043-fleet-upkeep.ts'
 import type { Migration } from './migration.ts'
 
 export const migrations: readonly Migration[] = [
@@ -89,4 +90,5 @@ export const migrations: readonly Migration[] = [
   approvalWaits,
   madeFrom,
   services,
+  fleetUpkeep,
 ]

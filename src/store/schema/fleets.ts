@@ -22,9 +22,11 @@ export interface FleetsTable extends Due {
   changed_at: number
   /** Paused by an operator: no boxes are created or replaced. */
   paused_at: number | null
-  /** Stopped by the churn breaker, until an operator resumes or scales the fleet. */
+  /** Suspended by the churn breaker, until a trial box works or an operator resumes or scales the fleet. */
   held_at: number | null
   held_why: string | null
+  /** When it last created a trial box while suspended, or resumed by itself. */
+  retried_at: Generated<number | null>
   /** The fleet is draining: idle boxes are deleted, and none are created. */
   deleted_at: number | null
   /** JSON: a `MachineSpec`; null: the backend's default. */

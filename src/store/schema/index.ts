@@ -3,6 +3,7 @@
  * booleans as 0 or 1, and JSON as text. `null` means "does not apply (yet)".
  */
 import type { Generated } from 'kysely'
+import type { ReplaceCause } from '../../model/fleet/replace.ts'
 import type { InstanceState, LeaseState, Role } from '../../model/wire/index.ts'
 import type { AttemptsTable, OrphanChargesTable, RemovalsTable } from './attempts.ts'
 import type {
@@ -183,6 +184,10 @@ export interface InstancesTable extends Due {
   not_found_since: Generated<number | null>
   /** JSON: a `MachineSpec`; null: the backend's default. */
   machine: Generated<string | null>
+  /** For a fleet's box: its `madeFrom` when it was reserved. Null if an earlier version reserved it. */
+  made_from: Generated<string | null>
+  /** Set when an operator asks for its replacement, or when its fleet deletes it as outdated. */
+  replace_cause: Generated<ReplaceCause | null>
   /** The setup script of its fleet or backend when it was reserved. */
   setup: Generated<string | null>
   /** JSON. Their variables are secrets, so no view shows it. */

@@ -77,14 +77,14 @@ eachStore('declared backends and fleets', (open) => {
     expect(await listFleets(context, root)).toMatchObject([{ size: 1, state: 'running' }])
   })
 
-  it('never move to another account or provider, and a fleet changes only its size', async () => {
+  it('never move to another account or provider, and a fleet changes only its size, image and type', async () => {
     const { context, declare, backend, problems } = await setUp()
     await declare({ lab }, { warm: { size: 1 } })()
     await declare({ lab: { ...lab, config: { account: 'scripted:two' } }, local: { provider: 'aws' } }, { warm: { size: 3, ttl: '3h' } })()
     expect(await problems()).toEqual([
       expect.stringContaining('lead to account'),
       expect.stringContaining('uses provider scripted'),
-      expect.stringContaining('only its size can change, not ttl'),
+      expect.stringContaining('only its size, image and type can change, not ttl'),
     ])
     expect((await backend('lab')).config).toEqual(lab.config)
     expect(await listFleets(context, root)).toMatchObject([{ size: 1 }])

@@ -1,11 +1,11 @@
 import type { JSX } from 'preact'
-import type { Costs, FleetView } from '../../../src/model/wire/index.ts'
+import type { Costs, FleetBoxView, FleetView } from '../../../src/model/wire/index.ts'
 import { useData, withQuery } from '../api.ts'
 import { totalText } from '../cost.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { duration, quoted, sentence } from '../format.ts'
-import { link } from '../route.ts'
-import { Badge, Card, Command, Empty, Fields, Load, NotFound, Notice, Page, Table, Tags } from '../ui.tsx'
+import { link, linkOfTarget } from '../route.ts'
+import { Badge, Card, Command, Empty, Fields, Load, NotFound, Notice, Page, Table, Tags, Time } from '../ui.tsx'
 
 const Ready = ({ fleet: { ready, size } }: { fleet: FleetView }): JSX.Element => (
   <label class="inline">
@@ -20,6 +20,34 @@ const IdleCost = ({ fleet: { project, name } }: { fleet: FleetView }): JSX.Eleme
   const total = data?.costs.running.byOwner.find((one) => one.project === project && one.owner === `fleet:${name}`)
   return total?.perHour.length ? <>{totalText(total)}/h</> : <span class="muted">{total || error ? 'unknown' : '–'}</span>
 }
+
+const Boxes = ({ project, name }: { project: string; name: string }): JSX.Element => (
+  <Card title="Boxes">
+    <Load from={useData<{ boxes: FleetBoxView[] }>(withQuery(`/fleets/${encodeURIComponent(name)}/boxes`, { project }))}>
+      {({ boxes }) => (
+        <Table
+          rows={boxes}
+          columns={{
+            Box: (box) => (
+              <>
+                <a href={linkOfTarget({ type: 'instance', id: box.instanceID }) ?? undefined}>{box.name}</a>
+                <small class="muted mono">{box.cloudID}</small>
+              </>
+            ),
+            State: ({ state, setAsideWhy }) => (
+              <>
+                <Badge text={state} />
+                {setAsideWhy && <small class="muted">{sentence(setAsideWhy)}</small>}
+              </>
+            ),
+            Created: ({ createdAt }) => <Time at={createdAt} />,
+          }}
+          empty={<Empty>The fleet has no boxes.</Empty>}
+        />
+      )}
+    </Load>
+  </Card>
+)
 
 export const Fleets = (): JSX.Element => (
   <Page title="Fleets" lead="A fleet is a warm pool of boxes, so that a lease starts at once." actions={<ProjectChoice />}>
@@ -61,6 +89,8 @@ export const Fleet = ({ project, name }: { project: string; name: string }): JSX
                 Leased: fleet.taken,
                 'Idle cost': <IdleCost fleet={fleet} />,
                 'Being deleted': fleet.ending,
+                'To be replaced': fleet.outdated,
+                ...(fleet.retryAt && { 'Next retry': <Time at={fleet.retryAt} /> }),
                 Backend: <a href={link('backends', project, fleet.backend)}>{fleet.backend}</a>,
                 'Longest lease': duration(fleet.ttlSeconds),
                 Machine: <Tags of={fleet.machine} />,
@@ -69,6 +99,7 @@ export const Fleet = ({ project, name }: { project: string; name: string }): JSX
               }}
             />
           </Card>
+          <Boxes project={project} name={name} />
         </Page>
       )
     }}

@@ -13,7 +13,7 @@ import { findProject } from '../../../store/projects.ts'
 import type { EngineContext } from '../../context.ts'
 import { updateBackend } from './update.ts'
 import { addBackend, providerNamed, storedConfig } from './backends.ts'
-import { createFleet, scaleFleet } from './fleets.ts'
+import { changeFleetMachine, createFleet, scaleFleet } from './fleets.ts'
 import { createProject, setLeaseLimits, setMonthlyCap } from '../access/projects.ts'
 import { configActor as actor, driftOf } from '../access/limit-gaps.ts'
 
@@ -53,18 +53,24 @@ const applyFleet = async (context: EngineContext, declared: DeclaredFleet): Prom
   const { project, name, size, labels = {}, ttlSeconds = defaultTtlSeconds } = declared
   const stored = await context.store.read((session) => fleetById(session, fleetId(project, name)))
   if (!stored || stored.deleted_at !== null) return (await createFleet(context, actor, declared)).warnings
-  const immutable = changedKeys(
+  const machine = normaliseMachine(declared.machine)
+  const { image, type, ...changed } = changedKeys(
     { backend: stored.backend, ttl: stored.ttl_seconds, labels: JSON.parse(stored.labels), setup: stored.setup, ...machineOf(stored) },
     {
       backend: declared.backend ?? stored.backend,
       ttl: Math.min(ttlSeconds, longestFleetTtlSeconds),
       labels,
       setup: declared.setup,
-      ...normaliseMachine(declared.machine),
+      ...machine,
     },
   )
-  const keys = Object.keys(immutable).join(', ')
-  if (keys !== '') throw new Error(`only its size can change, not ${keys}; run "leasehold fleet delete ${name}" to have it created again`)
+  const keys = Object.keys(changed).join(', ')
+  if (keys !== '')
+    throw new Error(`only its size, image and type can change, not ${keys}; run "leasehold fleet delete ${name}" to have it created again`)
+  if (image !== undefined || type !== undefined) {
+    await changeFleetMachine(context, actor, stored, machine)
+    context.log.info({}, `fleet ${project}/${name}: applied the declared image and type`)
+  }
   if (stored.size === size) return []
   await scaleFleet(context, actor, name, { size }, project)
   context.log.info({}, `fleet ${project}/${name}: applied the declared size ${size} in place of ${stored.size}`)

@@ -1,12 +1,13 @@
 /** Fleet requests. Operators create, scale and delete these warm pools; anyone who can see the project can list them. */
 import { iso, isoOrNull } from '../../../lib/iso-time.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
-import { isReady, largestFleet, longestFleetTtlSeconds } from '../../../model/fleet/index.ts'
+import { boxState, largestFleet, longestFleetTtlSeconds } from '../../../model/fleet/index.ts'
+import { retryAt } from '../../../model/fleet/retry.ts'
 import { capSeconds, defaultTtlSeconds, normaliseSeconds } from '../../../model/lease/clocks.ts'
 import { checkUserLabels } from '../../../model/labels/index.ts'
 import { normaliseMachine, type MachineSpec } from '../../../model/provision/machine.ts'
 import { checkSetup } from '../../../model/provision/setup.ts'
-import type { FleetView } from '../../../model/wire/index.ts'
+import type { FleetBoxView, FleetView } from '../../../model/wire/index.ts'
 import { forUpdate } from '../../../store/bulk.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { fleetById, fleetId, listFleets as list, livingMembers, type FleetRow } from '../../../store/fleets.ts'
@@ -15,7 +16,7 @@ import { findProject } from '../../../store/projects.ts'
 import type { Session, Tx } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../../actor.ts'
 import { providerOf, type EngineContext } from '../../context.ts'
-import { readObstaclesOfBoxes, blockedBoxes } from '../../fleet/blocked.ts'
+import { readFleetState, recordMadeFrom } from '../../fleet/members.ts'
 import { chooseBackend, requireAllowed } from '../../provision/choose-backend.ts'
 import { requireKnown } from '../../reports/validate-filters.ts'
 import { event, fleetTarget, resolveAbout } from '../../record.ts'
@@ -46,24 +47,20 @@ const stateOf = (row: FleetRow): FleetView['state'] => {
 }
 
 const viewOf = async (session: Session, row: FleetRow, now: number): Promise<FleetView> => {
-  const members = await livingMembers(session, row)
-  const count = (is: (member: (typeof members)[number]) => boolean): number => members.filter(is).length
-  const blocked = await blockedBoxes(session, members, await readObstaclesOfBoxes(session, now))
-  const ready = count(
-    (one) => !blocked.has(one.id) && isReady({ state: one.state, deadAt: one.dead_at, checkedAt: one.checked_at }, row.ttl_seconds, now),
-  )
-  const taken = count((one) => one.lease_id !== null && one.wiping_since === null && one.state !== 'terminating')
-  const ending = count((one) => one.state === 'terminating')
+  const { facts, members, blocked } = await readFleetState(session, row, now)
+  const states = members.filter((one) => one.state !== 'terminated').map((one) => boxState(one, row.ttl_seconds, now))
+  const count = (state: FleetBoxView['state']): number => states.filter((one) => one === state).length
   return {
     name: row.name,
     project: row.project,
     backend: row.backend,
     state: stateOf(row),
     size: row.size,
-    ready,
-    coming: members.length - ready - taken - ending - blocked.size,
-    taken,
-    ending,
+    ready: count('ready'),
+    coming: count('pending'),
+    taken: count('leased'),
+    ending: count('deleting'),
+    outdated: count('outdated') + count('replacing'),
     setAside: blocked.size,
     setAsideWhy: blocked.size === 0 ? null : [...new Set(blocked.values())].join('; '),
     ttlSeconds: row.ttl_seconds,
@@ -76,6 +73,7 @@ const viewOf = async (session: Session, row: FleetRow, now: number): Promise<Fle
     pausedAt: isoOrNull(row.paused_at),
     heldAt: isoOrNull(row.held_at),
     heldWhy: row.held_why,
+    retryAt: isoOrNull(retryAt(facts)),
     deletedAt: isoOrNull(row.deleted_at),
   }
 }
@@ -179,13 +177,14 @@ export const listFleets = async (context: EngineContext, actor: Actor, project?:
     for (const row of await list(session, await requireKnown(context, session, actor, { project }))) {
       const view = await viewOf(session, row, now)
       // A deleted fleet is listed until its last box is gone.
-      if (row.deleted_at === null || view.ready + view.coming + view.taken + view.ending + view.setAside > 0) views.push(view)
+      if (row.deleted_at === null || view.ready + view.coming + view.taken + view.ending + view.setAside + view.outdated > 0)
+        views.push(view)
     }
     return views
   })
 }
 
-const locked = async (tx: Tx, project: string, name: string): Promise<FleetRow> => {
+export const lockedFleet = async (tx: Tx, project: string, name: string): Promise<FleetRow> => {
   const row = await forUpdate(tx, tx.db.selectFrom('fleets').selectAll().where('id', '=', fleetId(project, name))).executeTakeFirst()
   if (!row) throw new LeaseholdError('not_found', `project "${project}" has no fleet "${name}"`)
   return row
@@ -201,7 +200,7 @@ const change = async (
   requireOperator(actor)
   const project = projectFor(actor, named)
   const view = await context.store.write(async (tx) => {
-    const row = await locked(tx, project, name)
+    const row = await lockedFleet(tx, project, name)
     await body(tx, row)
     return viewOf(tx, (await fleetById(tx, row.id)) as FleetRow, tx.now)
   })
@@ -248,6 +247,16 @@ export const scaleFleet = async (
       ...(resumes ? [event(tx, 'fleet.resumed', { after: row.held_at === null ? 'paused' : 'held' }, about)] : []),
     ])
     if (!paused) await resolveAbout(tx, 'fleet', [row.id], 'fleet-held')
+  })
+}
+
+/** Changes the image or type of a fleet, which then replaces its idle boxes. @throws LeaseholdError forbidden, bad_request, not_found */
+export const changeFleetMachine = async (context: EngineContext, actor: Actor, fleet: FleetRow, machine: MachineSpec): Promise<void> => {
+  const { backend } = await chooseBackend(context, actor, fleet.project, { backend: fleet.backend })
+  requireAllowed(context, actor, backend, machine, {})
+  await change(context, actor, fleet.name, fleet.project, async (tx, row) => {
+    await recordMadeFrom(tx, row)
+    await write(tx, row, { machine: machineColumn(machine) })
   })
 }
 

@@ -9,10 +9,12 @@ import { findBackend, listBackends, setBackendScope, updateBackend as update, ty
 import { rememberScope } from '../../../store/scopes.ts'
 import { priceAgain } from '../../../store/costs.ts'
 import { appendEvents } from '../../../store/events.ts'
+import { listFleets } from '../../../store/fleets.ts'
 import type { Session } from '../../../store/store.ts'
 import { scopeOf } from '../../backends/account.ts'
 import { projectFor, requireAdmin, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
+import { recordMadeFrom } from '../../fleet/members.ts'
 import { refuseBackend } from '../../reports/validate-filters.ts'
 import { ensureScope } from '../../provision/choose-backend.ts'
 import { event } from '../../record.ts'
@@ -81,6 +83,7 @@ export const updateBackend = async (
     refuse('bad_request', `the new settings lead to account ${answer.scope}, not ${scope}; add another backend for that account`)
   return context.store.write(async (tx) => {
     const isDefault = change.isDefault ?? before.is_default === 1
+    for (const fleet of await listFleets(tx, project)) if (fleet.backend === name) await recordMadeFrom(tx, fleet)
     if (!(await update(tx, before, JSON.stringify(config), isDefault))) refuse('in_use', 'another request changed it meanwhile; retry')
     if (answer.kind === 'known' && answer.scope !== scope) {
       await rememberScope(tx, { name: answer.scope, provider: provider.name, description: answer.description })

@@ -1,0 +1,109 @@
+import { expect, it } from 'vitest'
+import { updateBackend } from '../../src/engine/admin/backends/update.ts'
+import { addHold, createFleet, listFindings, listFleetBoxes, replaceFleetBox, scaleFleet } from '../../src/engine/admin/index.ts'
+import { createLease } from '../../src/engine/leases/index.ts'
+import { drain } from '../support/drain.ts'
+import { ann, root } from '../support/engine.ts'
+import { eventsOf, fleetNamed, fleetOf } from '../support/fleets.ts'
+import { startedEngines } from '../support/lease-suite.ts'
+import { advance, eachStore } from '../support/stores.ts'
+
+const minute = 60_000
+const refused = () => ({ kind: 'rejected', code: 'quota', message: 'the quota is used up' })
+
+const boxesOf = (engine) => listFleetBoxes(engine.context, root, 'ci')
+const statesOf = async (engine) => (await boxesOf(engine)).map(({ state }) => state)
+const causesOf = async (engine) => (await eventsOf(engine.context.store, 'removal.opened')).map(({ cause }) => cause)
+const setImage = async (engine, image) => updateBackend(engine.context, root, (await fleetNamed(engine)).backend, { config: { image } })
+const pass = async (engine, times, ms = minute) => {
+  for (let step = 0; step < times; step++) {
+    await advance(engine.context.store, ms)
+    await drain(engine)
+  }
+}
+
+eachStore('a fleet that looks after itself', (open) => {
+  const startedEngine = startedEngines(open)
+  const started = async () => {
+    const world = await startedEngine()
+    world.provider.parseConfig = (config) => ({ ...config })
+    return world
+  }
+
+  it('replaces outdated boxes one at a time, also those of an earlier version, which the upgrade leaves alone', async () => {
+    const { engine, provider } = await started()
+    await fleetOf(engine, 3)
+    await engine.context.store.write((tx) => tx.db.updateTable('instances').set({ made_from: null }).execute())
+    await pass(engine, 1)
+    expect([await statesOf(engine), provider.count('create')]).toEqual([['ready', 'ready', 'ready'], 3])
+    const existing = []
+    provider.onCreate = (request) => void existing.push([provider.boxes.size, request.config.image])
+    await setImage(engine, 'new')
+    expect(await fleetNamed(engine)).toMatchObject({ ready: 0, coming: 0, outdated: 3 })
+    await pass(engine, 8)
+    expect(existing).toEqual(Array.from({ length: 3 }, () => [3, 'new']))
+    expect(await causesOf(engine)).toEqual(['fleet-outdated', 'fleet-outdated', 'fleet-outdated'])
+    expect(await fleetNamed(engine)).toMatchObject({ state: 'running', ready: 3, outdated: 0, ending: 0 })
+  })
+
+  it('gives no lease an outdated box', async () => {
+    const { engine } = await started()
+    await fleetOf(engine, 1)
+    await setImage(engine, 'new')
+    expect(await createLease(engine.context, ann, { fleet: 'ci' })).toMatchObject({
+      lease: { state: 'provisioning' },
+      warnings: [expect.stringContaining('is replacing its idle boxes')],
+    })
+  })
+
+  it('keeps the old boxes while the new image fails, and uses them again when it is restored', async () => {
+    const { engine, provider } = await started()
+    await fleetOf(engine, 2)
+    const before = await boxesOf(engine)
+    provider.onCreate = refused
+    await setImage(engine, 'broken')
+    await pass(engine, 6)
+    expect(await fleetNamed(engine)).toMatchObject({ state: 'held', outdated: 2 })
+    await setImage(engine, null)
+    await pass(engine, 1)
+    expect(await boxesOf(engine)).toEqual(before)
+    expect(await fleetNamed(engine)).toMatchObject({ state: 'running', ready: 2 })
+  })
+
+  it('replaces the idle box that an operator names, but none that is leased or held', async () => {
+    const { engine } = await started()
+    await fleetOf(engine, 3)
+    const { lease } = await createLease(engine.context, ann, { fleet: 'ci' })
+    await drain(engine)
+    const [held, bad] = (await boxesOf(engine)).filter(({ state }) => state === 'ready')
+    await addHold(engine.context, root, { targetType: 'instance', targetID: held.instanceID, reason: 'evidence' })
+    const replace = (key, actor = root) => replaceFleetBox(engine.context, actor, 'ci', key)
+    for (const key of [lease.instanceID, held.name]) await expect(replace(key)).rejects.toMatchObject({ code: 'in_use' })
+    await expect(replace('nothing')).rejects.toMatchObject({ code: 'not_found' })
+    await expect(replace(bad.name, ann)).rejects.toMatchObject({ code: 'forbidden' })
+    expect(await replace(bad.cloudID)).toMatchObject({ box: { name: bad.name, state: 'replacing' }, warnings: [] })
+    await pass(engine, 2)
+    expect(await causesOf(engine)).toEqual(['fleet-replaced'])
+    expect((await boxesOf(engine)).map(({ name }) => name)).not.toContain(bad.name)
+    expect(await fleetNamed(engine)).toMatchObject({ ready: 3, taken: 1, setAside: 1 })
+  })
+
+  it.each([
+    ['resumes by itself after errors', false, { state: 'running', ready: 2 }, 'resolved'],
+    ['stays suspended if a person paused it', true, { state: 'held', ready: 0, retryAt: null }, 'open'],
+  ])('%s', async (_, paused, fleet, finding) => {
+    const { engine, provider } = await started()
+    provider.onCreate = refused
+    await createFleet(engine.context, root, { name: 'ci', size: 2 })
+    await pass(engine, 4)
+    expect((await fleetNamed(engine)).state).toBe('held')
+    if (paused) await scaleFleet(engine.context, root, 'ci', { paused })
+    const failed = provider.count('create')
+    await pass(engine, 3, 5 * minute)
+    expect(provider.count('create') - failed).toBe(paused ? 0 : 2)
+    provider.onCreate = undefined
+    await pass(engine, 6, 5 * minute)
+    expect(await fleetNamed(engine)).toMatchObject(fleet)
+    expect(await listFindings(engine.context, root, { limit: 10 })).toMatchObject([{ code: 'fleet-held', state: finding }])
+  })
+})
