@@ -1,6 +1,6 @@
 /** The lease handle, which works alike with a coordinator and in direct mode. */
 import { hasCode } from '../box/errors.ts'
-import { getLease, getLeaseToStop } from '../box/lease/get.ts'
+import { getLease, getLeaseToStop, requireLivePoolBox } from '../box/lease/get.ts'
 import type { LeaseRequest } from '../client/create.ts'
 import { messageOf, ApiError } from '../client/errors.ts'
 import { beat } from '../client/heartbeat.ts'
@@ -34,6 +34,8 @@ export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'r
   endsByItself(): boolean
   /** Renews the lease and connects to its box. A dead box that a pool has just handed out is replaced, which changes `lease`. */
   use(options: UseOptions): Promise<BoxUse>
+  /** Like `use`, replaces a dead box that a pool has just handed out, but asks only the provider and does not connect. */
+  verify(signal: AbortSignal): Promise<void>
   /** Reports a timeout that the TTL would cut short. */
   checkTimeout(timeoutMs: number | undefined): void
   /** It is not retried, because a repeated request would add the time twice. */
@@ -53,6 +55,22 @@ const mostReplacements = 5
 /** @param createAgain null for a lease that existed before */
 const handleOf = (holder: Holder, created: Created, createAgain: ((signal: AbortSignal) => Promise<Created>) | null): LeaseHandle => {
   const { client, direct, reporter, notify } = holder
+  const withLiveBox = async <T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> => {
+    for (let replaced = 0; ; replaced += 1) {
+      const { lease } = handle
+      try {
+        return await work()
+      } catch (error) {
+        if (!hasCode(error, 'box_dead') || !createAgain || handle.reused || lease.fleet === null || replaced === mostReplacements)
+          throw error
+        notify({ code: 'box_replaced', lease, why: error.why })
+      }
+      await handle
+        .release({ box: 'delete', ifInUse: 'release', wait: 'never' })
+        .catch((error: unknown) => reporter.warn(`failed to release lease ${lease.id}: ${messageOf(error)}`))
+      Object.assign(handle, await createAgain(signal))
+    }
+  }
   const handle: LeaseHandle = {
     ...created,
     holder,
@@ -62,22 +80,8 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
     collector: direct ? 'cleanup' : 'coordinator',
     endsAt: () => hardEnd({ createdAt: Date.parse(handle.lease.createdAt), ttlSeconds: handle.lease.ttlSeconds }),
     endsByItself: () => !direct || !(handle.lease.keep || handle.lease.accessWarningCode === 'guard_unarmed'),
-    async use(options) {
-      for (let replaced = 0; ; replaced += 1) {
-        const { lease } = handle
-        try {
-          return await startUse(holder, handle, options)
-        } catch (error) {
-          if (!hasCode(error, 'box_dead') || !createAgain || handle.reused || lease.fleet === null || replaced === mostReplacements)
-            throw error
-          notify({ code: 'box_replaced', lease, why: error.why })
-        }
-        await handle
-          .release({ box: 'delete', ifInUse: 'release', wait: 'never' })
-          .catch((error: unknown) => reporter.warn(`failed to release lease ${lease.id}: ${messageOf(error)}`))
-        Object.assign(handle, await createAgain(options.signal))
-      }
-    },
+    use: (options) => withLiveBox(() => startUse(holder, handle, options), options.signal),
+    verify: (signal) => withLiveBox(() => requireLivePoolBox(client, handle.lease), signal),
     checkTimeout(timeoutMs = 0) {
       const leftMs = Math.max(0, Math.round((handle.endsAt() - Date.now()) / 1000) * 1000)
       if (timeoutMs > leftMs && !hasEnded(handle.lease)) notify({ code: 'timeout_exceeds_ttl', lease: handle.lease, leftMs })

@@ -97,8 +97,11 @@ const sortColumns: Record<Exclude<MachineSort, 'owner'>, string> = {
   created: 'started_at',
 }
 
-export const listMachineRows = async ({ db }: Session, project: string | null, filter: MachineFilter): Promise<MachineRow[]> => {
-  const common = sql`a.id as attempt_id, a.project, a.backend, a.price_micros, a.price_currency, a.price_source`
+export type MachineMatch = Pick<MachineFilter, 'kind' | 'owner' | 'search'>
+
+const matching = (project: string | null, filter: MachineMatch): RawBuilder<unknown> => {
+  const common = sql`a.id as attempt_id, a.project, a.backend, a.price_micros, a.price_currency, a.price_source,
+    case when a.host is not null then 1 else 0 end as hosted`
   const pattern = `%${filter.search?.toLowerCase().replace(/[!%_]/g, '!$&')}%`
   const conditions = [
     sql`1 = 1`,
@@ -110,7 +113,7 @@ export const listMachineRows = async ({ db }: Session, project: string | null, f
         ]
       : []),
   ]
-  const query = sql<MachineRow>`select * from (
+  return sql`(
       select ${common}, ${kind} as kind, ${owner} as owner, case when ${ofLease} then s.slug else i.name end as name, a.location, a.native_id,
         case when ${ofLease} then s.id else i.id end as subject, case when ${ofLease} then 'lease' else 'instance' end as subject_type,
         coalesce(a.called_at, a.opened_at) as started_at,
@@ -118,7 +121,21 @@ export const listMachineRows = async ({ db }: Session, project: string | null, f
       from ${bound(project)} and ${exists}
       union all select ${common}, 'orphan', o.owner, o.name, o.location, o.native_id, o.target, 'resource', coalesce(a.called_at, a.opened_at), null
       from ${orphaned(project)}
-    ) machines where ${sql.join(conditions, sql` and `)}
+    ) machines where ${sql.join(conditions, sql` and `)}`
+}
+
+export const matchingSums = async (
+  { db }: Session,
+  project: string | null,
+  filter: MachineMatch,
+): Promise<(HourlySum & { hosted: number })[]> => {
+  const query = sql<HourlySum & { hosted: number }>`select price_currency as currency, hosted, count(*) as count,
+    cast(coalesce(sum(price_micros), 0) as bigint) as micros from ${matching(project, filter)} group by 1, 2`
+  return (await query.execute(db)).rows
+}
+
+export const listMachineRows = async ({ db }: Session, project: string | null, filter: MachineFilter): Promise<MachineRow[]> => {
+  const query = sql<MachineRow>`select * from ${matching(project, filter)}
     order by ${filter.sort === 'owner' ? ownerName : sql.ref(sortColumns[filter.sort])} ${filter.order === 'asc' ? sql`asc` : sql`desc`} nulls last, native_id, subject
     limit ${filter.limit} offset ${filter.offset}`
   return (await query.execute(db)).rows

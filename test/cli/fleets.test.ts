@@ -57,6 +57,12 @@ describe('fleet', () => {
     expect(await json<FleetView>('fleet', 'scale', 'ci', '--resume')).toMatchObject({ state: 'running', size: 2 })
     await fleetWhen((fleet) => fleet.ready === 2)
 
+    const bad = (await json('fleet', 'boxes', 'ci')).find((one) => one.state === 'ready')
+    expect(await box.run(['fleet', 'replace', 'ci', bad.name])).toMatchObject({ status: 0, out: expect.stringContaining(bad.name) })
+    await fleetWhen((fleet) => fleet.ready === 2 && fleet.outdated + fleet.ending === 0)
+    expect((await box.run(['fleet', 'boxes', 'ci'])).out).not.toContain(bad.name)
+    expect((await bench.call('GET', '/v1/machines?kind=pool&limit=1')).body).toMatchObject({ machines: [{}], total: { count: 2 } })
+
     const deleted = await box.run(['fleet', 'delete', 'ci'])
     expect(deleted.out).toMatch(/2 boxes; draining until 1 .*leasehold explain ci --verbose/)
     await fleetWhen((fleet) => fleet.state === 'draining' && fleet.ready + fleet.ending === 0 && fleet.taken === 1)
@@ -89,6 +95,23 @@ describe('fleet', () => {
     const { port } = bench.api.server.address() as { port: number }
     expect((await box.run(['stop', 'kept', '--url', `http://localhost:${port}`])).status).toBe(0)
     expect(await json<FleetView[]>('fleet', 'list')).toEqual([])
+  })
+
+  it('does not hand out a box that has died, but keeps one whose provider cannot be asked', async () => {
+    await json('fleet', 'create', 'ci', '--size', '1')
+    await fleetWhen((fleet) => fleet.ready === 1)
+    const [dead] = await json('fleet', 'boxes', 'ci')
+    bench.provider.refreshAccess = async ({ nativeId }) => {
+      if (nativeId === dead.cloudID) return { warning: 'it is terminated' }
+      throw new Error('no answer')
+    }
+    const { status, out, err } = await box.run(['warmup', '--fleet', 'ci', '--json'])
+    delete bench.provider.refreshAccess
+    expect([status, err.match(/another is taken/g)?.length]).toEqual([0, 1])
+    expect(JSON.parse(out)).toMatchObject({ state: 'active', cloudID: expect.not.stringContaining(dead.cloudID) })
+    await json('fleet', 'delete', 'ci')
+    expect((await box.run(['stop', JSON.parse(out).id])).status).toBe(0)
+    await until(async () => (await json('fleet', 'list')).length === 0, 'the fleet is drained')
   })
 
   it.each([

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { createDeclarations } from '../../src/engine/admin/backends/declared.ts'
 import { updateBackend } from '../../src/engine/admin/backends/update.ts'
 import { addHold, createFleet, listFindings, listFleetBoxes, replaceFleetBox, scaleFleet } from '../../src/engine/admin/index.ts'
 import { createLease } from '../../src/engine/leases/index.ts'
@@ -44,6 +45,18 @@ eachStore('a fleet that looks after itself', (open) => {
     expect(existing).toEqual(Array.from({ length: 3 }, () => [3, 'new']))
     expect(await causesOf(engine)).toEqual(['fleet-outdated', 'fleet-outdated', 'fleet-outdated'])
     expect(await fleetNamed(engine)).toMatchObject({ state: 'running', ready: 3, outdated: 0, ending: 0 })
+  })
+
+  it("follows a declared fleet's own image, which overrides the backend's", async () => {
+    const { engine, provider } = await started()
+    provider.machineChoices = () => ({ images: [] })
+    await fleetOf(engine, 1, { machine: { image: 'own' } })
+    await setImage(engine, 'new')
+    expect(await statesOf(engine)).toEqual(['ready'])
+    await createDeclarations(engine.context, [], [{ project: 'default', name: 'ci', size: 1, machine: { image: 'next' } }])()
+    expect(await statesOf(engine)).toEqual(['outdated'])
+    await pass(engine, 2)
+    expect(await fleetNamed(engine)).toMatchObject({ machine: { image: 'next' }, ready: 1, outdated: 0 })
   })
 
   it('gives no lease an outdated box', async () => {

@@ -3,7 +3,7 @@ import { Type } from 'typebox'
 import { readLimitGaps } from '../../engine/admin/access/limit-gaps.ts'
 import { setLeaseLimits, setMonthlyCap } from '../../engine/admin/access/projects.ts'
 import { copyWarnings } from '../../engine/admin/blocks/installation.ts'
-import { ownerWarnings, readCosts, readUsage } from '../../engine/cost/index.ts'
+import { ownerWarnings, readCosts, readUsage, sumMachines } from '../../engine/cost/index.ts'
 import { listMachines } from '../../engine/explain/machines.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { warningOf } from '../../model/lease/limit-gaps.ts'
@@ -106,7 +106,11 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
           offset: may(whole({ minimum: 0, maximum: 10_000_000 })),
         }),
         response: answers({
-          200: answer('By default, the most expensive first.', { machines: Type.Array(machine), warnings: listWarnings }),
+          200: answer('By default, the most expensive first.', {
+            machines: Type.Array(machine),
+            total: may(closed(total, { description: 'Only with a filter: all machines that match it.' })),
+            warnings: listWarnings,
+          }),
         }),
       },
     },
@@ -114,7 +118,9 @@ export const costRoutes = (app: Api, { context }: Wiring): void => {
       const machines = await listMachines(context, actor, { sort: 'cost', order: 'desc', limit: defaultLimit, offset: 0, ...query })
       const { warnings = [] } = await ownerWarnings(context, actor, query, machines)
       if (!query.offset) warnings.push(...(await copyWarnings(context, actor)))
-      return { machines, ...(warnings.length > 0 ? { warnings } : {}) }
+      const isFiltered = (query.project ?? query.owner ?? query.kind ?? query.search) !== undefined
+      const sum = isFiltered ? { total: await sumMachines(context, actor, query) } : {}
+      return { machines, ...sum, ...(warnings.length > 0 ? { warnings } : {}) }
     },
   )
   app.get(

@@ -6,6 +6,7 @@ import { directAddress, isDirectClaim } from '../../model/direct/claim-file.ts'
 import type { AccessAnswer, LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import type { ClaimStore } from '../../store/claims.ts'
+import { BoxError } from '../errors.ts'
 
 export { leasePath, pollLease } from '../../client/leases.ts'
 export { removalIsFinal } from '../../client/removal.ts'
@@ -99,3 +100,17 @@ export const checkAccess = async (client: Client, lease: LeaseView): Promise<Lea
 
 /** Whether the box's files can be read after it has stopped. */
 export const keepsFiles = ({ provider }: LeaseView): boolean => provider === 'docker' || provider === 'process'
+
+/** A pool's box may have died since its last check. A provider that cannot be asked proves nothing. @throws BoxError box_dead */
+export const requireLivePoolBox = async (client: Client, given: LeaseView): Promise<void> => {
+  if (given.fleet === null) return
+  const { lease, answered } = await askProvider(client, given)
+  const warning = answered ? lease.accessWarning : null
+  const why = isGone(lease) ? (lease.failureError ?? `the lease is ${lease.state}`) : warning
+  if (why !== null)
+    throw new BoxError(
+      'box_dead',
+      `the box of lease ${lease.id} from fleet ${lease.fleet} cannot be used: ${why}. Run "leasehold stop ${lease.id}" and create another lease`,
+      { why },
+    )
+}

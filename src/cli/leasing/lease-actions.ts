@@ -17,7 +17,7 @@ import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
 import { describeLease, isHistory, isLeftToOther, leaseColumns, named, reuseColumn } from '../output/lease-text.ts'
 import { readForecast } from './explanation.ts'
-import { checkAccess, getLease } from '../../box/lease/get.ts'
+import { checkAccess, getLease, requireLivePoolBox } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
 import { leasesWithBoxes } from './remaining-boxes.ts'
@@ -44,7 +44,11 @@ export const defineCreate = (
     try {
       const request = leaseRequest(flags, session.settings)
       const options = { fixedID, signal: interrupts.abortOnNext() }
-      const { lease, leaseToken, collector } = await acquireWithProgress(cli, flags, holderOf(cli, session, flags), request, options)
+      const handle = await acquireWithProgress(cli, flags, holderOf(cli, session, flags), request, options)
+      // A replacement would have another id, so a lease with a chosen id is only checked.
+      if (fixedID !== null) await requireLivePoolBox(session.client, handle.lease)
+      else if (!handle.reused) await handle.verify(options.signal)
+      const { lease, leaseToken, collector } = handle
       cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () =>
         describe(cli, lease, collector === 'cleanup' ? 'direct' : undefined),
       )

@@ -5,7 +5,7 @@ import { machineKinds, monthStart, sumByCurrency, usageRows } from '../../model/
 import { LeaseholdError } from '../../model/errors.ts'
 import type { Costs, CostTotal, MachineKind, RunningTotal, UsageView } from '../../model/wire/index.ts'
 import { machineTimes, orphanSums, type HourlySum } from '../../store/costs.ts'
-import { countLiveLeases, machineSums, type MachineSum } from '../../store/running.ts'
+import { countLiveLeases, machineSums, matchingSums, type MachineMatch, type MachineSum } from '../../store/running.ts'
 import type { Store } from '../../store/store.ts'
 import { listOwnersCalled, withOwnerNames } from '../../store/owner-names.ts'
 import { listedProject, requireFull, type Actor } from '../actor.ts'
@@ -59,6 +59,19 @@ export const readCosts = async ({ store }: EngineContext, actor: Actor): Promise
   if (Math.max(costs.leases.count, costs.running.count) >= reuse.fromCount)
     recent.set(store, new Map(recent.get(store)).set(actor.project, { costs, until: steadyNow() + reuse.forMs }))
   return costs
+}
+
+/** The total of the machines that `listMachines` shows for this filter, on all pages. */
+export const sumMachines = async (
+  context: EngineContext,
+  actor: Actor,
+  filter: MachineMatch & { project?: string },
+): Promise<CostTotal> => {
+  requireFull(actor)
+  return context.store.read(async (session) => {
+    const project = await requireKnown(context, session, actor, { project: filter.project })
+    return totalOf(await matchingSums(session, project, filter))
+  })
 }
 
 const dayMs = 86_400_000

@@ -1,7 +1,7 @@
 /** Every running machine, whatever keeps it running. */
 import type { JSX } from 'preact'
 import { machineEnds, machineKinds } from '../../../src/model/cost.ts'
-import type { Costs, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
+import type { Costs, CostTotal, MachineSort, MachineView } from '../../../src/model/wire/index.ts'
 import { viewerOwner, useData, withQuery } from '../api.ts'
 import { Hourly, ownerText, totalText, unknownText } from '../cost.tsx'
 import { Choice, filter, Mine, ProjectChoice, Search } from '../filters.tsx'
@@ -47,17 +47,19 @@ const change = ({ column, descending }: Order): void => filter({ sort: sorts[col
 export const Machines = (): JSX.Element => {
   const { search, kind, mine, project, sort = 'cost', order = 'desc', ...rest } = route.use().query
   const [owner, offset] = [mine ? viewerOwner() : rest['owner'], Number(rest['offset']) || 0]
-  const loaded = useData<{ machines: MachineView[]; warnings?: string[] }>(
+  const loaded = useData<{ machines: MachineView[]; total?: CostTotal; warnings?: string[] }>(
     withQuery('/machines', { search, kind, owner, project, sort, order, offset, limit: pageSize }),
   )
-  const running = useData<{ costs: Costs }>('/costs').data?.costs.running
+  const all = useData<{ costs: Costs }>('/costs').data?.costs.running
+  const isFiltered = Boolean(search || kind || owner || project)
+  const running = isFiltered ? loaded.data?.total : all
   const cost = running?.perHour.length ? `${totalText(running)} an hour` : ''
   const lead = running && [`${count(running.count, 'machine')} running`, cost, unknownText(running, 'machine')].filter(Boolean).join(', ')
   const column = Object.keys(sorts).find((name) => sorts[name] === sort) ?? ''
   const sorted = { columns: Object.keys(sorts), order: { column, descending: order === 'desc' }, change }
   const hasMore = loaded.data?.machines.length === pageSize
   const empty =
-    search || kind || owner || project || offset ? (
+    isFiltered || offset ? (
       <Empty>
         No running machine matches. The <a href={withQuery('#/leases', { search, show: 'all' })}>leases</a> also include deleted ones.
       </Empty>
