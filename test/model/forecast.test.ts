@@ -61,7 +61,9 @@ it('gives the time at which a pool deletes the older of two returned boxes', () 
   expect([...fleetCauses(fleet, boxes, true, now)]).toMatchObject([['old', { condition: 'fleet-surplus', dueAt: now + 10 * minute }]])
   expect(fleetCauses({ ...fleet, size: 2 }, boxes, true, now).size).toBe(0)
   const outdated = [{ ...boxes[0], replace: 'fleet-outdated' }, boxes[1]]
-  expect([...fleetCauses({ ...fleet, size: 2 }, outdated, true, now)]).toEqual([['old', { condition: 'fleet-outdated', dueAt: now, latest: null }]])
+  expect([...fleetCauses({ ...fleet, size: 2 }, outdated, true, now)]).toEqual([
+    ['old', { condition: 'fleet-outdated', dueAt: now, latest: null }],
+  ])
 })
 
 describe('without a coordinator', () => {

@@ -18,8 +18,16 @@ import { leaseNode } from './owner-tree.ts'
 import { once } from './shared-reads.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 
-const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | undefined, isReplaced: boolean, retained: boolean, now: number) => {
-  const ready = blocked === undefined && !isReplaced && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
+const memberNode = (
+  row: InstanceRow,
+  ttlSeconds: number,
+  blocked: string | undefined,
+  isReplaced: boolean,
+  retained: boolean,
+  now: number,
+) => {
+  const ready =
+    blocked === undefined && !isReplaced && isReady({ state: row.state, deadAt: row.dead_at, checkedAt: row.checked_at }, ttlSeconds, now)
   const state = row.wiping_since === null ? row.state : 'being wiped'
   const leaseText = row.lease_id === null ? '' : `, of lease ${row.lease_id}`
   return node('instance', row.changed_at, `box record ${row.id} (${row.name}) is ${state}${ready ? ' and ready' : ''}${leaseText}`, [
@@ -31,7 +39,12 @@ const memberNode = (row: InstanceRow, ttlSeconds: number, blocked: string | unde
   ])
 }
 
-const summaryOf = (row: FleetRow, missing: number, surplus: number, outdated: number): { verdict: string; text: string; change: string } => {
+const summaryOf = (
+  row: FleetRow,
+  missing: number,
+  surplus: number,
+  outdated: number,
+): { verdict: string; text: string; change: string } => {
   if (row.deleted_at !== null)
     return {
       verdict: 'ended',
@@ -126,7 +139,9 @@ export const explainFleet = async (session: Session, context: EngineContext, row
             Math.max(...earlyFailures.map((one) => one.changedAt)),
             `Boxes that failed early without serving a lease: ${earlyFailures.length} (latest)`,
           ),
-      ...members.map((member) => memberNode(member, row.ttl_seconds, blocked.get(member.id), replaced.has(member.id), retained.has(member.lease_id), now)),
+      ...members.map((member) =>
+        memberNode(member, row.ttl_seconds, blocked.get(member.id), replaced.has(member.id), retained.has(member.lease_id), now),
+      ),
     ]),
   }
 }

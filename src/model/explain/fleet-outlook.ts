@@ -1,6 +1,7 @@
 /** When a fleet deletes its idle boxes, found by asking `decideFleet` at each time at which its answer can change. */
 import { decideFleet, recheckMs, surplusRestMs, type FleetFacts, type MemberFacts } from '../fleet/index.ts'
 import { replacementQueue } from '../fleet/replace.ts'
+import { retryAt } from '../fleet/retry.ts'
 import type { Cause } from './forecast.ts'
 
 /** By box id. @param rearms checks keep postponing the backstops, so no box grows too old */
@@ -20,13 +21,18 @@ const removalsOf = (fleet: FleetFacts, members: readonly MemberFacts[], rearms: 
   return removals
 }
 
-/** The deletion of each idle box that has one, by box id. A box that is being wiped or is set aside may rejoin the pool at any time. */
+/**
+ * The deletion of each idle box that has one, by box id. At any time, a box that is being wiped or is set aside may rejoin the pool, and a
+ * suspended fleet may resume.
+ */
 export const fleetCauses = (fleet: FleetFacts, members: readonly MemberFacts[], rearms: boolean, now: number): Map<string, Cause> => {
   const causes = removalsOf(fleet, members, rearms, now)
-  if (!members.some(({ wiping, aside }) => wiping || aside)) return causes
+  if (retryAt(fleet) === null && !members.some(({ wiping, aside }) => wiping || aside)) return causes
   const rejoined = members.map((one): MemberFacts =>
     one.wiping ? { ...one, state: 'idle', taken: false, wiping: false, aside: false, changedAt: now } : { ...one, aside: false },
   )
-  const possible = [...causes, ...removalsOf(fleet, rejoined, rearms, now)].toSorted(([, a], [, b]) => b.dueAt - a.dueAt)
+  const possible = [...causes, ...removalsOf({ ...fleet, heldAt: null }, rejoined, rearms, now)].toSorted(
+    ([, a], [, b]) => b.dueAt - a.dueAt,
+  )
   return new Map(possible.map(([id, cause]) => [id, { ...cause, latest: null }]))
 }
