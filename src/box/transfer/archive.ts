@@ -5,7 +5,8 @@ import { closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, rea
 const block = 512
 const chunkBytes = 1024 * 1024
 
-const padding = (size: number): Buffer => Buffer.alloc(-size & (block - 1))
+const zeros = Buffer.alloc(block)
+const padding = (size: number): Buffer => zeros.subarray(0, -size & (block - 1))
 
 /** GNU's format for long names, which BusyBox and bsdtar read too. The time is 0, because the box sets its own. */
 const header = (name: Buffer, type: string, mode: number, size: number, target: Buffer = Buffer.alloc(0)): Buffer => {

@@ -6,7 +6,6 @@
  */
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
-import { relativePath } from '../transfer/paths.ts'
 
 /** In the working folder, so that a wipe deletes it with the files that it describes. */
 export const stateFolder = '.leasehold-tree'
@@ -17,7 +16,9 @@ export const isOwnPath = (path: string): boolean => /(^|\/)\.leasehold-(tree|ins
 /** Parses the output of `stat`. Paths outside the working folder are dropped. */
 export const parseStat = (text: string): Map<string, Signature> => {
   const found = new Map<string, Signature>()
-  for (const record of text.split('//\n').slice(0, -1)) {
+  for (let start = 0, end = text.indexOf('//\n'); end !== -1; end = text.indexOf('//\n', start)) {
+    const record = text.slice(start, end)
+    start = end + 3
     const at = record.indexOf(' ./')
     // The stage names touched files from two folders down.
     const path = record.slice(at + 3).replace(/^\.\.\/\.\.\//, '')
@@ -26,7 +27,8 @@ export const parseStat = (text: string): Map<string, Signature> => {
   return found
 }
 
-const isTreePath = (path: string): boolean => path !== '.' && !path.includes('\0') && relativePath(path) === path
+/** It has no NUL, and no part that is empty, `.` or `..`. */
+const isTreePath = (path: string): boolean => !path.includes('\0') && !/(^|\/)\.{0,2}(\/|$)/.test(path)
 
 /** A row with only a path deletes it from the list. */
 export const listEntry = (paths: Iterable<string>, sent: ReadonlyMap<string, Sent>): Buffer => {

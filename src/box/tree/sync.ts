@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { counted } from '../../lib/counted.ts'
+import { unlessAborted } from '../../lib/deadline.ts'
 import { othersSince, runToWaitFor, type TreeUser } from '../../model/repo/sharing.ts'
 import { foldersOf, installedToRestore, modifiedMsOf, planSync, type SyncSteps } from '../../model/repo/sync.ts'
 import type { Shell } from '../script.ts'
@@ -50,10 +51,11 @@ export const inTurn = <T>(
 ): Promise<T> => {
   const onWait = (): void => pairing.info('waiting for another sync of this lease')
   return withLock(pairing.record, shell.signal, onWait, async () => {
-    const session = startSession(shell)
+    const opened = Promise.withResolvers<void>()
+    const session = startSession({ ...shell, open: (words) => shell.open(words).finally(opened.resolve) })
     try {
-      // The session needs a round trip, so it opens before the record and the work tree are read.
-      await nextTurn()
+      // The session starts while the record and the work tree are read. A local Engine first needs a few quick requests.
+      await (shell.isLocal ? unlessAborted(opened.promise, shell.signal) : nextTurn())
       const record = readRecord(pairing.record, pairing.earlierRecord)
       session.introduce({ checkout: record.checkout, run, places: pairing.places })
       return await work(session, record)

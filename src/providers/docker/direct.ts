@@ -12,7 +12,7 @@ import { labelTime } from '../../model/labels/index.ts'
 import type { FoundResource, RelabelOutcome, RelabelRequest, CallContext } from '../contract.ts'
 import type { Api } from './api.ts'
 import { endingStatus, relabelScript, showScript } from './direct-scripts.ts'
-import { takeShell } from './label-shell.ts'
+import { closeIdleShell, takeShell } from './label-shell.ts'
 import { type Box, labelsIn, stateOf } from './look.ts'
 import { createReader } from './reader.ts'
 import { tarEntries } from './tar.ts'
@@ -77,6 +77,7 @@ export const directSight = async (
     if (labels !== null) return sight(labels, status)
   }
   const readThrough = async (container: string): Promise<Sight> => {
+    closeIdleShell(api, container)
     // An archive that is made while a file is replaced can come out torn.
     for (let tries = 2; ; tries--) {
       const files = await filesOf(api, container, signal)

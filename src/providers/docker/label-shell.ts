@@ -73,6 +73,9 @@ const openShell = async (api: Api, container: string, idle: Map<string, LabelShe
   return shell
 }
 
+/** A box that is stopped waits for its processes. */
+export const closeIdleShell = (api: Api, container: string): void => idleShells.get(api)?.get(container)?.close()
+
 /** The caller has the shell to itself, until it closes it or puts it back. @throws as `startExec` */
 export const takeShell = async (api: Api, container: string, signal: AbortSignal): Promise<LabelShell> => {
   const idle = idleShells.get(api) ?? new Map<string, LabelShell>()
