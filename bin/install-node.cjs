@@ -1,37 +1,52 @@
 /**
- * npm's `postinstall` hook: if this Node.js is too old, downloads a private one into runtime/ for bin/leasehold to fall back to.
- * It is not a dependency because npm would link it as node_modules/.bin/node, which shadows the user's own `node` in their
- * scripts and in boxes, and because users with a recent Node.js should not have to download it.
+ * If this Node.js is too old, downloads a private one for bin/leasehold, which calls this on its first run.
+ * It is not a dependency, because npm would link it as node_modules/.bin/node, which shadows the user's own `node`.
+ * It is not an install script either: npm 12 skips those, and pnpm fails the installation.
  */
 const { execFileSync } = require('node:child_process')
 const fs = require('node:fs')
+const os = require('node:os')
 const path = require('node:path')
 const { devDependencies } = require('../package.json')
 
 const root = path.dirname(__dirname)
 const [major, minor] = process.versions.node.split('.').map(Number)
-const isCheckout = fs.existsSync(path.join(root, 'src', 'main.ts'))
-if (isCheckout || major > 22 || (major === 22 && minor >= 13)) process.exit(0)
+if (major > 22 || (major === 22 && minor >= 13)) process.exit(0)
 
-const run = (command, ...args) =>
-  // INIT_CWD is the user's project, whose .npmrc may name the registry.
-  execFileSync(command, args, { cwd: process.env.INIT_CWD, stdio: ['ignore', 'ignore', 'inherit'] })
+// Not in the caller's folder, where an untrusted .npmrc could name the registry.
+const run = (command, ...args) => execFileSync(command, args, { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] })
 
+/** The package's folder, or the user's cache if another user installed the package. */
+const chooseFolder = () => {
+  try {
+    fs.accessSync(root, fs.constants.W_OK)
+    return root
+  } catch {
+    return path.join(process.env.XDG_CACHE_HOME || path.join(os.homedir(), '.cache'), 'leasehold')
+  }
+}
+
+const folder = chooseFolder()
+const runtime = path.join(folder, 'runtime')
 let download = null
 try {
   const platform = `${process.platform}-${process.arch}`
   if (!['linux-x64', 'linux-arm64'].includes(platform)) throw new Error(`no build is available for ${platform}`)
-  download = fs.mkdtempSync(path.join(root, 'runtime-'))
+  console.error(`leasehold: Node.js ${process.versions.node} is too old; downloading ${devDependencies.node} into ${runtime}`)
+  fs.mkdirSync(folder, { recursive: true, mode: 0o700 })
+  download = fs.mkdtempSync(`${runtime}-`)
   run('npm', 'pack', `node-${platform}@${devDependencies.node}`, '--pack-destination', download, '--loglevel=error')
   const tarball = path.join(download, fs.readdirSync(download)[0])
   run('tar', '-xzf', tarball, '-C', download, '--no-same-owner', 'package/bin/node', 'package/LICENSE')
   // Fails where the binary cannot run, for example with musl.
   run(path.join(download, 'package', 'bin', 'node'), '--version')
-  fs.rmSync(path.join(root, 'runtime'), { recursive: true, force: true })
-  fs.renameSync(path.join(download, 'package'), path.join(root, 'runtime'))
+  fs.renameSync(path.join(download, 'package'), runtime)
 } catch (error) {
-  console.error(`leasehold: could not download Node.js ${devDependencies.node}: ${error.message}. Install Node.js 22.13 or newer.`)
-  process.exitCode = 1
+  // Another first run may have been faster.
+  if (!fs.existsSync(path.join(runtime, 'bin', 'node'))) {
+    console.error(`leasehold: could not download Node.js ${devDependencies.node}: ${error.message}. Install Node.js 22.13 or newer.`)
+    process.exitCode = 1
+  }
 } finally {
   if (download !== null) fs.rmSync(download, { recursive: true, force: true })
 }

@@ -4,17 +4,23 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
-  merge-checks:
+  tests:
     runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1/4, 2/4, 3/4, 4/4]
     timeout-minutes: 90
     # .ci/run needs root on Debian, and starts Docker Engines and a cluster of its own. Their storage cannot be on an overlay file system.
     container:
@@ -30,4 +36,9 @@ jobs:
         with:
           init-shell: none
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - name: Merge tier
+        if: github.event_name != 'schedule'
+        run: .ci/run ${{ matrix.shard }}
+      - name: Release tier
+        if: github.event_name == 'schedule'
+        run: npm run test:release -- --shard=${{ matrix.shard }}

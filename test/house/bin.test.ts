@@ -214,6 +214,19 @@ describe('bin/leasehold', { timeout: 60_000 }, () => {
     expect(stdout).not.toContain('runtime')
   })
 
+  it('downloads the private Node on its first run only', async () => {
+    write(path('dist', 'bundle', 'main.js'), program)
+    const runtime = path('runtime', 'bin')
+    const download = `mkdir -p ${runtime}; printf '#!/bin/sh\\necho private' > ${runtime}/node; chmod +x ${runtime}/node; echo downloading >&2`
+    write(join(here, 'old-node'), `#!/bin/sh\ncase $* in --version) echo v20.0.0 ;; *install-node.cjs) ${download} ;; esac\n`)
+    chmodSync(join(here, 'old-node'), 0o755)
+    const start = () => run(path('bin', 'leasehold'), [], { PATH: process.env.PATH, HOME: here, LEASEHOLD_NODE: join(here, 'old-node') })
+    expect([await start(), await start()]).toMatchObject([
+      { stdout: 'private\n', stderr: 'downloading\n' },
+      { stdout: 'private\n', stderr: '' },
+    ])
+  })
+
   it('explains a package that was installed from git without its build', async () => {
     const { code, stderr } = await run(path('bin', 'leasehold'), [])
     expect([code, stderr]).toEqual([1, expect.stringMatching(/dist\/bundle\/main\.js was not built: .*scripts enabled.*tarball/)])

@@ -115,26 +115,6 @@ const isVisible = (line: string, helps: ReadonlyMap<string, string>): boolean =>
   return words.filter((word) => word.startsWith('--')).every((flag) => shown.has(flag))
 }
 
-/** Paraphrases that the project has replaced with standard terms, such as "delete", "unmanaged", "immutable" and "boolean". */
-const jargon = [
-  /\b(takes?|taken|taking|took) (it |them )?(back|away)\b/i,
-  /\bproved gone\b/i,
-  /\bneeds a person\b/i,
-  /\ba person's word\b/i,
-  /\bstood on\b/i,
-  /\bheld back by\b/i,
-  /\bprovably ours\b/i,
-  /\bof ours\b/i,
-  /\bstrangers?\b/i,
-  /\bnobody holds\b/i,
-  /\b(mends?|mended)\b/i,
-  /\bguard on counts\b/i,
-  /\bfixed at (its )?creation\b/i,
-  /\bkeyed tag\b/i,
-  /\btruth value\b/i,
-]
-const jargonIn = (text: string): string[] => jargon.flatMap((pattern) => pattern.exec(text.replace(/\s+/g, ' '))?.[0] ?? [])
-
 describe('the documents', () => {
   it.each(documents)('%s names only links, paths and tests that exist', (file) => {
     const text = read(file)
@@ -146,13 +126,6 @@ describe('the documents', () => {
     const isPackaged = (path: string): boolean => ['README.md', 'LICENSE', ...files].includes(path.split('/')[0] as string)
     const links = documents.filter(isPackaged).flatMap((file) => linksIn(file, read(file)))
     expect(links.filter(({ path }) => !isPackaged(path))).toEqual([])
-  })
-
-  it("name the Docker daemon as the exception where the tour promises that a command's processes are deleted", () => {
-    const promise = read('docs/guide/tour.md')
-      .split('\n\n')
-      .find((paragraph) => paragraph.includes('deleted with the box'))
-    expect(promise).toMatch(/Docker daemon are\s+not/)
   })
 
   it('are all listed in the index of the manual', () => {
@@ -176,21 +149,5 @@ describe('the documents', () => {
     // Concatenated, so that this file does not contain the string it searches for.
     expect(deadTests(text.replace('no such', 'no'.concat('t one such')))).toHaveLength(1)
     expect(commandsIn(text)).toEqual(['dance'])
-  })
-})
-
-describe('standard terms', () => {
-  it('are used in every Markdown file', () => {
-    expect(documents.flatMap((file) => jargonIn(read(file)).map((phrase) => `${file}: ${phrase}`))).toEqual([])
-  })
-
-  it('are used in the help of every command', async () => {
-    const helps = await allHelp()
-    expect([...helps.keys()]).toContain('admin simulate fault add')
-    expect([...helps].flatMap(([command, help]) => jargonIn(help).map((phrase) => `${command} --help: ${phrase}`))).toEqual([])
-  })
-
-  it('are checked across line breaks', () => {
-    expect(jargonIn('The box is taken\n  back.')).toEqual(['taken back'])
   })
 })

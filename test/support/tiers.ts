@@ -32,7 +32,7 @@ const releaseOnly = [
   'test/system/{aws,azure,gcp,hetzner,runners}-guest.test.ts',
   'test/system/{aws-replicas,busy-engine,demo,direct-crowd,hosts,image,soak,unattended}.test.ts',
   'test/cli/boxes/tools.test.ts',
-  'test/house/run.test.ts',
+  'test/house/{readme,run}.test.ts',
   'test/modes/{advice,day,week}.test.ts',
   'test/prune/chart/real-swarm.test.ts',
   'test/compat/boxes.test.ts',
