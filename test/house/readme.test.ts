@@ -49,7 +49,7 @@ it('the third block deletes a forgotten box and spares its clone', slow, async (
   const settings = { ...withCommand, LEASEHOLD_PORT: String(await freePort()) }
   const server = spawn('npm', ['start'], { cwd: clone, env: environment(settings), stdio: 'ignore', detached: true })
   onTestFinished(async () => {
-    process.kill(-server.pid)
+    process.kill(-Number(server.pid))
     await once(server, 'exit')
   })
   const isReady = async () => (await fetch(`http://127.0.0.1:${settings.LEASEHOLD_PORT}/v1/ready`).catch(() => null))?.ok

@@ -51,7 +51,6 @@ export interface Tree {
   abandon(): void
 }
 
-/** @throws if that is unknown */
 /** A process box already edits the checkout. */
 export const syncBack = async (
   context: BoxContext,
