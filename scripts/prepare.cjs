@@ -1,11 +1,16 @@
-/** npm's `prepare` hook: builds dist/ for `npm pack` and for an install from a git URL, installing the build tools if necessary. */
+/** The `prepare` and `prepack` hook: builds dist/ for `npm pack` and for an install from a git URL, installing the build tools if necessary. */
 const { spawnSync } = require('node:child_process')
 const path = require('node:path')
 
 const root = path.dirname(__dirname)
 
 const { env } = process
-const ownDependencies = !['pack', 'publish'].includes(env.npm_command) && env.npm_config_local_prefix === root
+const isPacking = ['pack', 'publish'].includes(env.npm_command)
+const isPrepack = env.npm_lifecycle_event === 'prepack'
+const ownDependencies = !isPacking && !isPrepack && env.npm_config_local_prefix === root
+
+// npm runs `prepare` next. pnpm installs a git URL's own dependencies, and then runs only `prepack`.
+if (isPacking && isPrepack) process.exit(0)
 
 // Given a git URL and --global, npm links its temporary clone into the global folder and then deletes the clone.
 if (ownDependencies && env._PACOTE_NO_PREPARE_ && env.npm_config_global === 'true' && env.npm_config_install_links !== 'true') {
