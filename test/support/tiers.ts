@@ -20,6 +20,7 @@ const quick = [
   'test/keeping/{backstop,cases,early,names}.test.ts',
   'test/simulation/cases/{a-stale-view,b-ownership,d-leak,e-proof,orphans}.test.ts',
   'test/simulation/engine/{worlds,forecasts}.test.ts',
+  'test/simulation/prune.test.ts',
   'test/prune/{render,loop/following,sweep/rollout}.test.ts',
 ]
 

@@ -10,6 +10,7 @@ import { hardEnd } from '../../model/lease/clocks.ts'
 import type { ExplanationView } from '../../model/wire/index.ts'
 import { providerOf } from '../context.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
+import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
 import { dueAtOf } from './auto-cleanup.ts'
 import { readBox } from './box.ts'
@@ -68,5 +69,7 @@ export const explainDirect = async (runtime: DirectRuntime, key: string, graceMs
   if (record === null || isGone(record) || outlook === undefined || outlook.standing === 'saved')
     return explanationView(key, explained, now)
   const heldBack = explained.heldBack.filter(({ kind }) => kind !== undefined && kind !== 'mode')
-  return explanationView(key, { ...explained, heldBack, outlook: await outlookOf(runtime, record, outlook, graceMs, now) }, now)
+  const hasExpired = explained.reason === 'tracked.bound' && record.lease.keep === 0 && record.lease.expires_at <= now
+  const tree = hasExpired ? conclusionNode({ ...explained, text: 'The lease has expired.' }, now, explained.tree.children) : explained.tree
+  return explanationView(key, { ...explained, tree, heldBack, outlook: await outlookOf(runtime, record, outlook, graceMs, now) }, now)
 }

@@ -286,5 +286,6 @@ export const concludeRemoval = (scene: Scene, row: RemovalRow): Conclusion => {
   const answer = facts.removal.phase === 'finished' ? closed(scene, work, facts) : answerOf(scene, work, facts)
   const conclusion = { verdict: 'inFlight', reason: 'inFlight.removal-open', ...answer }
   if (remainingMachine(facts) === null) return conclusion
-  return withBackstopOf(scene, conclusion, { attempt: work.attempt, isPostponed: isUnderReview(facts.removal) })
+  const isKept = facts.removal.refusal === 'protected' && work.attempt.kept_since !== null
+  return withBackstopOf(scene, conclusion, { attempt: work.attempt, isPostponed: isKept || isUnderReview(facts.removal) })
 }

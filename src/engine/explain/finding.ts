@@ -10,6 +10,7 @@ import { findingCodes, needsManualReview, type FindingCode } from '../../model/c
 import type { FindingRow } from '../../store/findings.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
+import { concludeOwner } from './conclude.ts'
 import { concludeRemoval, deleted } from './conclude-removal.ts'
 import { comingSweeps } from './coming-sweeps.ts'
 import { blocksOfAttempt, loadScene, withBackstopOf, type Scene } from './scene.ts'
@@ -193,6 +194,17 @@ const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: reado
   return explanationOf(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row, now), verdict, reason: null })
 }
 
+/** A conflict about a box that is in use can end by itself, such as when its tags become readable again. */
+const withOwnEnds = (explained: Explained, row: FindingRow, scene: Scene | undefined): Explained => {
+  const state = scene?.owner.instance?.state
+  const own = scene && row.code === 'contradiction' && (state === 'idle' || state === 'busy') ? concludeOwner(scene).outlook : undefined
+  if (!own || !explained.outlook) return explained
+  const causes = own.causes?.length
+    ? [{ condition: 'conflict-ends', dueAt: Math.min(...own.causes.map(({ dueAt }) => dueAt)) } as const]
+    : []
+  return { ...explained, outlook: { ...explained.outlook, causes, blocks: own.blocks ?? [], backstop: own.backstop } }
+}
+
 /** A finding that a removal opened has that removal's outlook. */
 const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undefined): Explained => {
   const { removal: id } = JSON.parse(row.evidence) as { removal?: string }
@@ -203,8 +215,8 @@ const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undef
 }
 
 export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Explained> => {
-  const evidence = JSON.parse(row.evidence) as { ref?: string; removal?: string; isRetagged?: boolean }
-  const ref = row.ref ?? (evidence.removal === undefined ? undefined : evidence.ref)
+  const evidence = JSON.parse(row.evidence) as { ref?: string; removal?: string; instance?: string; isRetagged?: boolean }
+  const ref = row.ref ?? ((evidence.removal ?? evidence.instance) === undefined ? undefined : evidence.ref)
   const owner = ref === undefined ? undefined : await loadOwner(session, ref, now)
   const mine = owner?.project === row.project ? owner : undefined
   const scene = mine && (await loadScene(session, context, mine, now))
@@ -225,7 +237,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     ...rest,
   ]
   const [status] = await statusesOf(session, context, await subjectsOf(session, [row]), now)
-  if (!status) return withRemoval(fromRow(row, around, stops, now), row, scene)
+  if (!status) return withRemoval(withOwnEnds(fromRow(row, around, stops, now), row, scene), row, scene)
   const explained = explainStatus(
     status,
     subjectText(row),
@@ -248,8 +260,7 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const outlook = evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : explained.outlook
   const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && isOwn && members.some(({ kind }) => kind === scene.provider?.ownerKind)
-  const isKept =
-    attempt?.backstop === 'moved' && verdict.kind === 'protected' && !outlook?.blocks?.length && verdict.reason !== 'protected.hold'
+  const isKept = attempt?.backstop === 'moved' && verdict.kind === 'protected' && verdict.reason !== 'protected.hold'
   const isPostponed = isKept || attempt?.power != null
   const orphan = verdict.kind === 'orphan' ? row.target_id : undefined
   return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed, seenAt: row.last_seen_at, orphan }) : answer

@@ -100,7 +100,7 @@ export const fleetCauseOf = async (
 
 export const explainFleet = async (session: Session, context: EngineContext, row: FleetRow, now: number): Promise<Explained> => {
   const { facts, members, blocked, all, causes } = await readFleet(session, context, row, now)
-  const surplus = [...causes.values()].filter(({ condition }) => condition === 'fleet-surplus').length
+  const surplus = [...causes.values()].filter(({ condition, latest }) => condition === 'fleet-surplus' && latest !== null).length
   const replaced = new Set(replacementQueue(all).map(({ id }) => id))
   const summary = summaryOf(row, decideFleet(facts, all, now).create, surplus, replaced.size)
   const notes = members.flatMap(({ id, name }) => {

@@ -171,8 +171,14 @@ const groupKeyOf = (named: Named, key: string): GroupKey | null => {
   return { ref: named.row.ref, attemptId: named.row.attempt_id, nativeId: key === named.row.id ? null : nativeIdIn(key) }
 }
 
-/** The key of a resource that counts as gone, although no removal has verified that. It may have outlived its records. */
-const unverifiedKey = async ({ store }: EngineContext, named: Named, { type, verdict }: Explained, key: string): Promise<string | null> => {
+/** The key of a resource whose records prove too little: its tags were unreadable, or it counts as gone without a verified removal. */
+const unverifiedKey = async (
+  { store }: EngineContext,
+  named: Named,
+  { type, verdict, reason }: Explained,
+  key: string,
+): Promise<string | null> => {
+  if (reason === 'protected.labels-unreadable' && named.kind === 'finding') return named.row.target_id
   if (type !== 'resource' || (verdict !== 'gone' && verdict !== 'ended')) return null
   const [ref, full] = named.kind === 'owner' ? [named.ref, named.key] : named.kind === 'finding' ? [named.row.ref, key] : []
   if (!ref || !full) return null

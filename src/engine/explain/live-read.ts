@@ -94,7 +94,10 @@ const explainClassified = (
   const answer = { ...explained, tree, type: 'resource', project: work.backend.project, verdict: verdict.kind, reason: verdict.reason }
   // A create or a removal is at work on its ref, and decides instead of sweeps.
   if (scene && verdict.kind === 'inFlight' && scene.owner.instance?.state !== 'busy' && scene.owner.instance?.state !== 'terminated')
-    return { ...answer, outlook: concludeOwner(scene).outlook }
+    return {
+      ...answer,
+      outlook: withNotes(concludeOwner(scene).outlook ?? { next: [] }, 'This assumes that it is not a copy with the same tags.'),
+    }
   return scene && group.owner && verdict.kind !== 'tracked'
     ? withBackstopOf(scene, answer, { attempt, isPostponed: false, seenAt: now })
     : answer

@@ -49,7 +49,7 @@ const plainOutlooks = async (context: EngineContext, rows: readonly MachineRow[]
     const { attempt, instance, lease, provider, target } = machine
     if (!lease || !isLive(lease.state) || instance?.state !== 'busy' || instance.not_found_since !== null) continue
     if (blockedBy(target, holds, frozenScopes) !== null) continue
-    const backstop = backstopOf(provider, machine)
+    const backstop = backstopOf(provider, machine, now)
     outlooks.set(attempt.id, { ...liveOutlook(lease, provider), backstop: backstop && { ...backstop, isPostponed: false } })
   }
   return outlooks

@@ -2,6 +2,7 @@
 import { iso } from '../../lib/iso-time.ts'
 import type { Backstop, Blocker, Cause } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
+import { idleLifeMs } from '../../model/fleet/index.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
@@ -15,7 +16,8 @@ import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
 import { isInState } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
-import { firesWithinMs } from '../../model/keeping/backstop.ts'
+import { firesWithinMs, restoredDeadline } from '../../model/keeping/backstop.ts'
+import { backstopSeconds } from '../backends/rearm.ts'
 import { backstopDestroys, recordedDeadline } from '../keeping/deadline.ts'
 import type { EngineContext } from '../context.ts'
 import { readRemovals, type RemovalWork } from '../remove/load.ts'
@@ -147,17 +149,25 @@ export const blocksOfAttempt = (
 export const backstopOf = (
   provider: Provider | undefined,
   records: Parameters<typeof recordedDeadline>[1],
+  now: number,
 ): Omit<Backstop, 'isPostponed'> | undefined => {
-  const { attempt } = records
+  const { attempt, instance } = records
   if (!provider || !attempt || attempt.backstop === 'off' || attempt.power === 'stopped') return undefined
-  const at = recordedDeadline(provider, records)
+  const isPooled = instance?.fleet != null && provider.backstop !== 'none'
+  const poolLifeMs = idleLifeMs + backstopSeconds(provider) * 1000
+  // A pool's box gets its recorded deadline only when it is ready.
+  const at = recordedDeadline(provider, records) ?? (isPooled ? attempt.opened_at + poolLifeMs : null)
   const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed'
-  return at === null ? undefined : { at, moves, onlyStops: !backstopDestroys(provider, attempt) }
+  const original = recordedDeadline(provider, { ...records, attempt: undefined })
+  const restoredAt = moves && attempt.kept_since !== null && original !== null ? restoredDeadline(original, now) : undefined
+  return at === null
+    ? undefined
+    : { at, restoredAt, latestAt: isPooled ? now + poolLifeMs : undefined, moves, onlyStops: !backstopDestroys(provider, attempt) }
 }
 
 interface BackstopOptions {
   attempt: AttemptRow | undefined
-  /** The engine keeps postponing it for a cause other than the outlook's blocks. */
+  /** The engine keeps postponing it for a cause other than a hold or freeze. */
   isPostponed: boolean
   /** When a sweep last listed the machine. */
   seenAt?: number
@@ -167,11 +177,11 @@ interface BackstopOptions {
 
 /** Adds the backstop of the attempt's machine. */
 export const withBackstopOf = <C extends Pick<Conclusion, 'outlook'>>(
-  { provider, owner }: Scene,
+  { provider, owner, now }: Scene,
   conclusion: C,
   { attempt, isPostponed, seenAt = 0, orphan }: BackstopOptions,
 ): C => {
-  const backstop = backstopOf(provider, { ...owner, attempt })
+  const backstop = backstopOf(provider, { ...owner, attempt }, now)
   if (!backstop || !conclusion.outlook || seenAt > backstop.at + firesWithinMs) return conclusion
   return { ...conclusion, outlook: { ...conclusion.outlook, backstop: { ...backstop, isPostponed, holdTarget: orphan } } }
 }

@@ -16,6 +16,8 @@ import { node, type Explained } from './types.ts'
 
 const readMs = 10_000
 
+const isSign = ({ kind }: Blocker): boolean => kind === 'sign'
+
 const sentence = (text: string): string => `${text[0]?.toUpperCase()}${text.slice(1)}.`
 
 /** What only a read shows about the backstop: a restart moves one that the cloud enforces, and a machine may obey its keep label itself. */
@@ -28,7 +30,12 @@ const withReadBackstop = (outlook: Outlook, { machine, provider }: Watched, keep
       'The machine obeys its keep label itself, so it stays even without a coordinator.',
     )
   const read = keeping.members.find(({ resource }) => resource.immutableId === machine.immutableId)?.backstopAt
-  return provider.rearm ? outlook : { ...outlook, backstop: { ...backstop, at: restartedDeadline(backstop.at, read) } }
+  const isWhole = keeping.isPartial !== true && keeping.members.length > 0
+  // A read decides about signs, and the records about the other causes, such as a retention.
+  const isPostponed = keepsMachine(signs) || (backstop.isPostponed && !(isWhole && outlook.blocks?.some(isSign)))
+  return provider.rearm
+    ? { ...outlook, backstop: { ...backstop, isPostponed } }
+    : { ...outlook, backstop: { ...backstop, at: restartedDeadline(backstop.at, read) } }
 }
 
 /** `keep=true` works on a direct box, and is Leasehold's own on a lease with `--keep`. */
@@ -48,8 +55,6 @@ const readGroup = async (context: EngineContext, group: Watched, signal: AbortSi
     return { error: 'its rate limit is used up' }
   }
 }
-
-const isSign = ({ kind }: Blocker): boolean => kind === 'sign'
 
 /** The explanation without the sign that an earlier read found. */
 const withoutSign = (explained: Explained, { blocks = [], readAt, ...outlook }: Outlook, now: number): Explained => {

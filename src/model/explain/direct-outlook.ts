@@ -20,22 +20,24 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   autoCleanupAt: number | null
 }
 
-const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEndsAt }: DirectFacts): Cause[] => {
+const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEndsAt, removal }: DirectFacts): Cause[] => {
   if (sight.kind !== 'present' || sight.labels === null || sight.guard?.kind === 'ended' || obeysKeepLabel) return []
   const { labels, guard } = sight
   const [deadline, lifetime, onlyStops] = [directDeadlineMs(labels), directLifetimeSeconds(labels), backstop === 'stops']
   if (deadline !== null && guard?.kind === 'armed') {
-    const renewableUntil = deadline < ttlEndsAt ? ttlEndsAt : undefined
+    // Labels have whole seconds.
+    const renewableUntil = removal === 'none' && deadline + 1000 <= ttlEndsAt ? ttlEndsAt : undefined
     return [{ condition: 'box-expired', dueAt: deadline, latest: deadline + firesWithinMs, onlyStops, renewableUntil }]
   }
   if (lifetime === null || !hasFixedLifetime) return []
   return [{ condition: 'still-running', dueAt: (Number(labels['created_at']) + lifetime) * 1000, onlyStops }]
 }
 
-const guardNotes = ({ sight }: DirectFacts): string[] => {
+const guardNotes = ({ sight, keepsFiles }: DirectFacts): string[] => {
   if (sight.kind === 'absent') return ['Its machine no longer exists.']
   if (sight.kind !== 'present' || !sight.guard || sight.guard.kind === 'armed') return []
-  return [`${sight.guard.kind === 'ended' ? 'The box has stopped' : 'No guard will end the box'}: ${sight.guard.why}.`]
+  if (sight.guard.kind !== 'ended') return [`No guard will end the box: ${sight.guard.why}.`]
+  return [`The box has stopped${keepsFiles ? ', and still has its files' : ''} (${sight.guard.why}).`]
 }
 
 export const directOutlook = (facts: DirectFacts): Outlook => {

@@ -4,35 +4,59 @@ import { replacementQueue } from '../fleet/replace.ts'
 import { retryAt } from '../fleet/retry.ts'
 import type { Cause } from './forecast.ts'
 
-/** By box id. @param rearms checks keep postponing the backstops, so no box grows too old */
-const removalsOf = (fleet: FleetFacts, members: readonly MemberFacts[], rearms: boolean, now: number): Map<string, Cause> => {
+/** A busy coordinator may decide this much later than it is due. */
+const lateMs = 60_000
+
+interface Pool {
+  fleet: FleetFacts
+  members: readonly MemberFacts[]
+  /** Checks keep postponing the backstops, so no box grows too old. */
+  rearms: boolean
+  now: number
+}
+
+/** By box id. @param delayMs how late each decision is made */
+const removalsOf = ({ fleet, members, rearms, now }: Pool, delayMs: number): Map<string, Cause> => {
   const times = members.flatMap(({ changedAt, deadAt }) => [changedAt + surplusRestMs, (deadAt ?? 0) - fleet.ttlSeconds * 1000 + 1])
   const removals = new Map<string, Cause>()
   for (const at of new Set([now, ...times.filter((time) => time > now).toSorted((a, b) => a - b)])) {
     const left = members
       .filter(({ id }) => !removals.has(id))
       .map((one) => (at === now ? one : { ...one, checkedAt: at, deadAt: rearms && one.deadAt !== null ? Infinity : one.deadAt }))
-    for (const { id, cause } of decideFleet(fleet, left, at).remove)
-      removals.set(id, { condition: cause, dueAt: at, latest: at + recheckMs })
+    for (const { id, cause } of decideFleet(fleet, left, at + delayMs).remove) removals.set(id, { condition: cause, dueAt: at })
   }
-  // A replacement can be ready at any time, or never.
-  for (const { id, cause } of replacementQueue(members))
-    if (removals.get(id)?.dueAt !== now) removals.set(id, { condition: cause, dueAt: now, latest: null })
   return removals
 }
 
-/**
- * The deletion of each idle box that has one, by box id. At any time, a box that is being wiped or is set aside may rejoin the pool, and a
- * suspended fleet may resume.
- */
+/** Each box that is leased, being wiped or set aside is back in the pool, beside any replacement that is about to be created. */
+const rejoined = ({ fleet, members, now }: Pool): MemberFacts[] => {
+  const back = members.map((one): MemberFacts => {
+    const hasEnded = one.state === 'terminating' || one.state === 'terminated'
+    const isOut = (one.taken || one.wiping) && !hasEnded
+    return isOut ? { ...one, state: 'provisioning', taken: false, wiping: false, aside: false } : { ...one, aside: false }
+  })
+  const coming = { state: 'pending', taken: false, wiping: false, aside: false, served: 0, deadAt: null, checkedAt: null } as const
+  const length = decideFleet(fleet, members, now).create
+  return [...back, ...Array.from({ length }, () => ({ ...coming, id: '', createdAt: now, changedAt: now }))]
+}
+
+/** The deletion of each idle box that has one, by box id. It has a latest time only if it comes whatever the other boxes do. */
 export const fleetCauses = (fleet: FleetFacts, members: readonly MemberFacts[], rearms: boolean, now: number): Map<string, Cause> => {
-  const causes = removalsOf(fleet, members, rearms, now)
-  if (retryAt(fleet) === null && !members.some(({ wiping, aside }) => wiping || aside)) return causes
-  const rejoined = members.map((one): MemberFacts =>
-    one.wiping ? { ...one, state: 'idle', taken: false, wiping: false, aside: false, changedAt: now } : { ...one, aside: false },
-  )
-  const possible = [...causes, ...removalsOf({ ...fleet, heldAt: null }, rejoined, rearms, now)].toSorted(
-    ([, a], [, b]) => b.dueAt - a.dueAt,
-  )
-  return new Map(possible.map(([id, cause]) => [id, { ...cause, latest: null }]))
+  const pool = { fleet, members, rearms, now }
+  // A suspended fleet may resume by itself.
+  const pools = [pool, { ...pool, fleet: retryAt(fleet) === null ? fleet : { ...fleet, heldAt: null }, members: rejoined(pool) }]
+  const [timely, late] = [pools.map((one) => removalsOf(one, 0)), pools.map((one) => removalsOf(one, lateMs))]
+  const causes = new Map<string, Cause>()
+  for (const { id } of members) {
+    const causesIn = (outcomes: Map<string, Cause>[]): Cause[] =>
+      outcomes.flatMap((outcome) => outcome.get(id) ?? []).toSorted((a, b) => a.dueAt - b.dueAt)
+    // A late decision can pick another box, but makes none due sooner.
+    const possible = [...causesIn(timely), ...causesIn(late)]
+    const latest = possible.length === timely.length + late.length ? Math.max(...possible.map(({ dueAt }) => dueAt + recheckMs)) : null
+    if (possible[0]) causes.set(id, { ...possible[0], latest })
+  }
+  // A replacement can be ready at any time, or never.
+  for (const { id, cause } of replacementQueue(members))
+    if (causes.get(id)?.dueAt !== now) causes.set(id, { condition: cause, dueAt: now, latest: null })
+  return causes
 }

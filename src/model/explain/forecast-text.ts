@@ -27,14 +27,17 @@ const predicates: Record<Condition, (end: End, now: number) => string> = {
   'retry-succeeds': ({ dueAt, latest }) => `will be deleted if the retry at ${iso(latest ?? dueAt)} succeeds`,
   'disks-wait-ends': ({ dueAt }) => `will be deleted at ${iso(dueAt)}, when the waiting time of the disks ends`,
   'wait-ends': () => 'will be deleted as soon as the wait below ends',
+  'conflict-ends': (end, now) => `may be deleted ${when(end, now)}, if the ownership conflict has ended by then`,
   'if-found': () => 'will be deleted as soon as it is found, if it exists',
   unchanged: (end, now) => `will be deleted by a sweep ${when(end, now)}, if it is unchanged`,
-  'quarantine-ends': (end, now) => `will be deleted by a sweep after a waiting period (quarantine), ${when(end, now)}`,
+  'quarantine-ends': (end, now) =>
+    `will be deleted by a sweep after a waiting period (quarantine), ${when(end, now)}, unless the deletion limits then require approval`,
   'found-orphaned': (end, now) => `may be deleted ${when(end, now)}, if sweeps find that it is an orphan`,
   'within-limits': (end, now) =>
     `may be deleted by a sweep ${when(end, now)}, but will be deleted only with approval if that sweep exceeds the deletion limits, as it would now`,
   'its-turn': (end, now) => `will be deleted by a sweep ${when(end, now)}, once the cause below has cleared by itself`,
-  'fleet-surplus': (end, now) => `will be deleted ${when(end, now)} as a surplus of its fleet, unless it is leased first`,
+  'fleet-surplus': (end, now) =>
+    `${end.latest === null ? 'may' : 'will'} be deleted ${when(end, now)} as a surplus of its fleet, ${end.latest === null ? 'depending on its other boxes' : 'unless it is leased first'}`,
   'fleet-old': (end, now) => `will be deleted and replaced ${when(end, now)}, because it is then too old for a full lease`,
   'fleet-outdated': () => 'will be deleted once its fleet has a replacement ready, because its image or type is outdated',
   'fleet-replaced': () => 'will be deleted once its fleet has a replacement ready, as an operator asked',
@@ -42,7 +45,7 @@ const predicates: Record<Condition, (end: End, now: number) => string> = {
   'wipe-fails': () => 'will return to its fleet if the wipe is verified, and be deleted otherwise',
   'host-idle': () => 'will be released on request, or once it is idle if automatic release is on',
   'still-undeclared': (end, now) => `will be pruned ${when(end, now)}, unless it is declared again`,
-  'prune-waits': (end, now) => `may be pruned ${when(end, now)}, once its wait has ended`,
+  'prune-waits': (end, now) => `may be pruned ${when(end, now)}, once nothing else delays it`,
   'prune-continues': (end, now) => `is being pruned, and will be deleted ${when(end, now)}`,
   'still-running': (end, now) =>
     end.dueAt > now
@@ -68,7 +71,7 @@ const standingTexts: Record<Standing, string> = {
   kept: 'will not be deleted automatically: the box is kept, and never expires',
   saved: 'will not be deleted: it was saved from its machine',
   'in-use': 'will not be deleted while it is in use',
-  'in-pool': 'will stay in its pool until it is leased, fails a check, or its fleet changes or takes another box back',
+  'in-pool': 'will stay in its pool until it is leased, fails a check, or its fleet changes',
   'no-effect': 'this finding causes no deletion by itself',
 }
 
@@ -182,7 +185,7 @@ const briefText = ({ ends, standing, blockedBy }: Forecast, now: number): string
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? 'manual deletion'}${blocked}`
   const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderNames[end.by]
   if (end.earliest === null || end.earliest <= now) return `${name}${blocked}`
-  const isExact = end.latest === end.earliest || end.condition === 'still-running'
+  const isExact = end.latest === end.earliest || end.condition === 'still-running' || end.by === 'guard'
   return `${name} ${isExact ? 'at' : 'from'} ${iso(end.earliest)}`
 }
 

@@ -33,6 +33,7 @@ export const enders = {
   'disks-wait-ends': 'removal',
   'wait-ends': 'removal',
   'if-found': 'removal',
+  'conflict-ends': 'removal',
   unchanged: 'sweep',
   'quarantine-ends': 'sweep',
   'found-orphaned': 'sweep',
@@ -106,7 +107,11 @@ export interface Backstop {
   onlyStops: boolean
   /** The coordinator can postpone it. */
   moves: boolean
-  /** The coordinator keeps postponing it, whatever the blocks. */
+  /** A pool's box keeps the pool's later deadline until that is moved for its lease. */
+  latestAt?: number | undefined
+  /** If it was postponed: where the coordinator sets it back to once nothing keeps the machine. */
+  restoredAt?: number | undefined
+  /** The coordinator keeps postponing it, for a cause other than a hold or freeze. */
   isPostponed: boolean
   /** A hold on this target would postpone it. */
   holdTarget?: string | undefined
@@ -174,18 +179,15 @@ const endOf = (cause: Cause, shared: readonly Blocker[]): End => {
   }
 }
 
-/** The blocks for which the coordinator postpones a backstop. It may not while its database could be a copy. */
-const postponing = (blocks: readonly Blocker[]): Blocker[] =>
-  blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze' || kind === 'sign')
-
 const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]): Cause[] => {
   if (backstop === undefined) return []
-  const { at, onlyStops } = backstop
-  const timer = { dueAt: at, latest: at + firesWithinMs, onlyStops }
+  const { at, onlyStops, restoredAt = at } = backstop
+  const timer = { dueAt: Math.min(at, restoredAt), latest: Math.max(at, backstop.latestAt ?? at) + firesWithinMs, onlyStops }
+  // The coordinator moves no backstop while its database could be a copy.
   const moves = backstop.moves && blocks.every(({ kind }) => kind !== 'stop')
-  const postponedUntil = backstop.isPostponed ? Infinity : endOfBlocks(postponing(blocks))
+  const postponedUntil = backstop.isPostponed ? Infinity : endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze'))
   const isPostponed = moves && postponedUntil > -Infinity
-  const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= at))
+  const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= timer.dueAt))
   if (!isPostponed) return [isTooLate ? { ...timer, condition: 'coordinator-down' } : { ...timer, condition: 'still-running' }]
   const postponed: Cause = { dueAt: at, onlyStops, condition: 'coordinator-down' }
   if (isTooLate || postponedUntil === Infinity) return [postponed]
@@ -198,11 +200,13 @@ const rankOf = ({ condition, earliest }: End): number =>
 
 const nextOf = (outlook: Outlook, [first]: readonly End[]): Step[] => {
   const { blocks = [], next, backstop } = outlook
-  const isDelayed = first === undefined || first.by === 'backstop' || first.by === 'guard' || first.earliest !== first.dueAt
   const lifts = blocks.flatMap(({ lift }) => lift ?? [])
+  const unblocked = next.filter((one) => !one.deletes)
+  const isDelayed = first === undefined || first.by === 'backstop' || first.earliest !== first.dueAt
   // A box without a deletion time, such as a retained one, must also be stopped.
   const afterLifts = outlook.causes?.length ? [] : next
-  const own = blocks.length === 0 ? next : isDelayed && lifts.length > 0 ? [...lifts, ...afterLifts] : next.filter((one) => !one.deletes)
+  const blocked = first?.by === 'guard' ? [...unblocked, ...lifts] : isDelayed && lifts.length > 0 ? [...lifts, ...afterLifts] : unblocked
+  const own = blocks.length === 0 ? next : blocked
   const rescue =
     backstop?.moves && backstop.holdTarget
       ? step(`hold add ${backstop.holdTarget} --reason TEXT`, 'keep the machine and postpone its backstop')

@@ -19,7 +19,8 @@ export const watchedOutlook = (one: Watched, { waiting }: Pick<Admitted, 'waitin
   const needsApproval = plan !== null && (!plan.freesItself || unit.needsPerson !== null)
   const approval: Blocker[] = needsApproval ? [{ kind: 'approval', id: plan.id, what: plan.why, until: null }] : []
   const dueAt = Math.max(now, eligibleAt(quarantine, graceMs), unit.settling?.until ?? now)
-  const condition = unit.waitsFor === null && (plan === null || needsApproval) ? 'still-undeclared' : 'prune-waits'
+  // The limits do not count a held unit, so it may need approval once its hold ends.
+  const condition = unit.waitsFor === null && !one.isHeld && (plan === null || needsApproval) ? 'still-undeclared' : 'prune-waits'
   return {
     causes: [{ condition, dueAt, blockedBy: [...modeBlocks(unit), ...approval] }],
     blocks: blockedBy === null ? [] : [{ kind: one.isHeld ? 'hold' : 'freeze', what: blockedBy, until: blockedUntil }],

@@ -155,6 +155,9 @@ const signOutlook = (input: ExplainInput, signs: readonly Blocker[], remedy: str
   next: [advice(remedy), step('sweep', 'then evaluate the resource again')],
 })
 
+/** An incomplete listing does not end a quarantine, so the next complete one may delete the resource. */
+const unclassified = ({ mode, now }: SweepFacts): Outlook => undecided({ mode, now, graceMs: 0 })
+
 const unblockedOutlook = (input: ExplainInput, blocks: readonly Blocker[], causes: readonly Blocker[]): Outlook => {
   const { kind, reason, until } = input.verdict
   if (kind === 'orphan' || reason === 'protected.hold') return heldOutlook(input, blocks)
@@ -176,7 +179,7 @@ const unblockedOutlook = (input: ExplainInput, blocks: readonly Blocker[], cause
   if (reason === 'protected.expiry' && until !== null) return expiryOutlook(input, until)
   if (reason === 'protected.report-only' && input.sweeps?.problems.length)
     return {
-      ...withNotes(undecided(input), 'The problem below may hide part of the group, so a complete sweep decides.'),
+      ...withNotes(unclassified(input), 'The problem below may hide part of the group, so a complete sweep decides.'),
       next: fixListing(input.sweeps.problems),
     }
   if (reason === 'protected.report-only' || reason === 'protected.attached-outside' || reason === 'protected.removal-closed')
@@ -194,7 +197,7 @@ const unblockedOutlook = (input: ExplainInput, blocks: readonly Blocker[], cause
   }
   if (kind === 'held' || kind === 'tracked')
     return { standing: 'in-use', notes: [`What would change this: ${reasonOf(reason).change}.`], next: [] }
-  return undecided(input)
+  return unclassified(input)
 }
 
 /**

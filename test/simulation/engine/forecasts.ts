@@ -72,7 +72,9 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
   for (const thing of cloud.things) {
     const { location, nativeId } = thing.resource
     const isAmbiguous = cloud.things.some((other) => other !== thing && other.resource.nativeId === nativeId)
-    if (!cloud.exists(thing) || thing.endsAt !== null || thing.visibleAt > now() || isAmbiguous) continue
+    // It broke the contract by appearing after its deletion was verified.
+    const isLate = database.rows('select 1 from removals where ref = ? and gone_at < ?', thing.ref, thing.existsAt).length > 0
+    if (isLate || !cloud.exists(thing) || thing.endsAt !== null || thing.visibleAt > now() || isAmbiguous) continue
     const key = `${providerName}/${location}/${nativeId}`
     const view = await explainKey(mutant.explain?.(context) ?? context, root, key, new AbortController().signal).catch((error) => {
       if (error.code !== 'not_found') throw error
@@ -86,26 +88,33 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
   if (isAttended) await attend(attendedMs)
   else for (let left = unattendedMs; left > 0; left -= 10 * minute) await wait(10 * minute, true)
 
+  const needsApproval = database.rows(`select 1 from plans where state = 'waiting'`).length > 0
   for (const [thing, { ends, standing, summary, reason }] of promises) {
     const { kind, nativeId } = thing.resource
     const broken = (how: string): void => {
       const said = `at ${new Date(askedAt).toISOString()} (${isAttended ? 'coordinator up' : 'coordinator down'}, ${reason}): ${summary.join(' ')}`
       watch.violations.push({ invariant: 'explain', what: `${kind} ${nativeId} ${how}, and explain said ${said}` })
     }
-    // Only a delete call shows this cloud's termination protection, and its refusal is a failure.
-    const isDeletable = isAttended && !groupOf(thing).some(({ locked }) => locked)
     const timers = ends.filter(({ by, condition }) => by === 'backstop' && !(isAttended && condition === 'coordinator-down'))
     const deletions = ends.filter(({ by }) => by !== 'backstop')
-    const possible = isDeletable
-      ? timers
-      : ends.filter(({ by, latest }) => by === 'backstop' && (!isAttended || latest !== null || timers.length > 0))
+    // Meddling can make a promised deletion fail, which leaves the machine to a backstop that is not postponed.
+    const possible = [...timers, ...ends.filter(({ by, latest }) => by === 'backstop' && latest !== null && isMeddled(thing))]
+    // A refusal of one call was a fault, and that has ended.
+    const wasRefusedOnce =
+      !groupOf(thing).some(({ locked }) => locked) && ends.some(({ blockedBy }) => blockedBy.some(({ kind }) => kind === 'refusal'))
+    // Once its machine is destroyed, a disk is deleted as a leftover.
+    const byEngine = kind === ownerKind ? deletions : [...deletions, ...possible]
     const endedAt = thing.endsAt ?? Infinity
     const ending = thing.endsAt === null ? 'is still there' : `was ended by the ${thing.endedBy} at ${new Date(endedAt).toISOString()}`
-    if (endedAt < firstOf(thing.endedBy === 'backstop' ? possible : deletions, ({ earliest }) => timeOf(earliest))) broken(ending)
+    if (!wasRefusedOnce && endedAt < firstOf(thing.endedBy === 'backstop' ? possible : byEngine, ({ earliest }) => timeOf(earliest)))
+      broken(ending)
     // A disk ends with its machine only if it is set to.
     const withMachine = kind === ownerKind || thing.cascades
     const isDeleted = isAttended && !isMeddled(thing) && (withMachine || cloud.provider.topology !== undefined)
-    const due = [...(isDeleted ? deletions : []), ...(withMachine ? timers : [])]
+    const due = [
+      ...(isDeleted ? deletions.filter(({ condition }) => !(condition === 'quarantine-ends' && needsApproval)) : []),
+      ...(withMachine && thing.maker === 'ours' && !wasRefusedOnce && !(isAttended && isMeddled(thing)) ? timers : []),
+    ]
     const deadline = firstOf(due, deadlineOf)
     if (deadline < now() && endedAt > deadline) broken(ending)
     count(deadline < now() ? 'promised to go' : thing.endsAt === null ? 'stayed' : 'ended in time')

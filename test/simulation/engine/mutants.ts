@@ -197,13 +197,13 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'explain',
     who: 'explains a hold without its end',
-    seed: 445,
+    seed: 66,
     mutant: explainsRowsAs(/from "holds"/, (row) => ({ ...row, until_at: null })),
   },
   {
     breaks: 'explain',
     who: 'explains a machine without its backstop',
-    seed: 5,
+    seed: 8,
     mutant: {
       explain: (context) => ({
         ...context,
@@ -220,25 +220,25 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'explain',
     who: 'explains an orphan as if sweeps only reported it',
-    seed: 1,
+    seed: 7,
     mutant: { explain: (context) => ({ ...context, sweepSettings: sweepsAs({ mode: 'report' }) }) },
   },
   {
     breaks: 'explain',
     who: 'explains a pool as if it had no surplus',
-    seed: 1,
+    seed: 66,
     mutant: explainsRowsAs(/from "fleets"/, (row) => ({ ...row, size: 10 })),
   },
   {
     breaks: 'explain',
     who: 'promises a deletion that a hold blocks',
-    seed: 1,
+    seed: 30,
     mutant: { explain: (context) => ({ ...context, store: leavesOut(/from "holds"/).store!(context.store) }) },
   },
   {
     breaks: 'explain',
     who: 'leaves the backstop of a protected machine running',
-    seed: 245,
+    seed: 16,
     mutant: { provider: (provider) => (provider.rearm ? { ...provider, rearm: async () => {} } : provider) },
   },
 ]
