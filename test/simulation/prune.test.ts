@@ -17,13 +17,14 @@ const play = async (seed: number, misread = (end) => end): Promise<string[]> => 
   const limits = { ...defaultLimits, sharePercent: chance.of([5, 100]) }
   const files = Object.assign({}, ...names.map((name) => filesOf(name)))
   const w = await pruneWorld({ apps: names.map((name) => ({ name })), files, pruning: { limits, prune: chance.chance(85) } })
+  let isFrozen = false
   const deeds = {
     declare: () => w.declare(...names.filter(() => chance.chance(40)).map((name) => ({ name }))),
     hold() {
       const targetID = `swarm/${w.fake.clusterId}/${chance.of(names)}`
       return addHold(w.context, root, { targetType: 'resource', targetID, reason: 'wanted', durationSeconds: chance.of([null, 400]) })
     },
-    freeze: () => addFreeze(w.context, root, { reason: 'incident' }),
+    freeze: async () => (isFrozen = Boolean(await addFreeze(w.context, root, { reason: 'incident' }))),
     approve: async () => (await w.sweep()).plan && w.approve(),
   }
   for (let step = 0, steps = 1 + chance.pick(4); step < steps; step++) {
@@ -55,7 +56,11 @@ const play = async (seed: number, misread = (end) => end): Promise<string[]> => 
       const hasBegun = replicas === undefined || (wasRunning && replicas === 0 && end?.condition !== 'prune-continues')
       const earliest = end?.earliest ? Date.parse(end.earliest) : Infinity
       if (hasBegun && now < earliest) broken.add(`${name} was pruned early: ${said}`)
-      const isPromised = !isDown && earliest < Infinity && ['still-undeclared', 'prune-continues'].includes(end.condition)
+      const isPromised =
+        !isDown &&
+        !(isFrozen && end?.condition === 'prune-continues') &&
+        earliest < Infinity &&
+        ['still-undeclared', 'prune-continues'].includes(end.condition)
       if (left === 1 && isPromised && replicas !== undefined) broken.add(`${name} is still there: ${said}`)
     }
   }

@@ -162,7 +162,7 @@ const withAbsence = ({ owner: { instance, lease, findings }, now }: Scene, activ
 /** Until its box is ready, a failed boot deletes it too. */
 const whileCreating = ({ owner: { lease }, now }: Scene): Cause[] => [
   { condition: 'create-fails', dueAt: now },
-  ...(lease && isLive(lease.state) ? [expiryOf(lease)] : []),
+  ...(lease && isLive(lease.state) ? [{ ...expiryOf(lease), latest: null }] : []),
 ]
 
 /** Adds what would block or fail the deletion of a box that is in use, and its backstop. */

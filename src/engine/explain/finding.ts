@@ -259,9 +259,16 @@ export const explainFinding = async (session: Session, context: EngineContext, r
   const tree = { ...verdictTree, fact: `${verdictTree.fact}${kept}`, children: [...verdictTree.children, ...around] }
   const outlook = evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : explained.outlook
   const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
-  const hasMachine = scene && isOwn && members.some(({ kind }) => kind === scene.provider?.ownerKind)
+  const hasMachine = scene && (isOwn || verdict.kind === 'inFlight') && members.some(({ kind }) => kind === scene.provider?.ownerKind)
   const isKept = attempt?.backstop === 'moved' && verdict.kind === 'protected' && verdict.reason !== 'protected.hold'
   const isPostponed = isKept || attempt?.power != null
   const orphan = verdict.kind === 'orphan' ? row.target_id : undefined
-  return hasMachine ? withBackstopOf(scene, answer, { attempt, isPostponed, seenAt: row.last_seen_at, orphan }) : answer
+  return hasMachine
+    ? withBackstopOf(scene, answer, {
+        attempt: attempt ?? (isOwn ? undefined : attempts.at(-1)),
+        isPostponed,
+        seenAt: row.last_seen_at,
+        orphan,
+      })
+    : answer
 }

@@ -46,7 +46,7 @@ const predicates: Record<Condition, (end: End, now: number) => string> = {
   'host-idle': () => 'will be released on request, or once it is idle if automatic release is on',
   'still-undeclared': (end, now) => `will be pruned ${when(end, now)}, unless it is declared again`,
   'prune-waits': (end, now) => `may be pruned ${when(end, now)}, once nothing else delays it`,
-  'prune-continues': (end, now) => `is being pruned, and will be deleted ${when(end, now)}`,
+  'prune-continues': (end, now) => `is being pruned, and will be deleted ${when(end, now)}, unless a hold or freeze blocks that`,
   'still-running': (end, now) =>
     end.dueAt > now
       ? `will be ${ended(end)} at ${iso(end.dueAt)} by ${timer}`

@@ -60,6 +60,7 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
         'team' in one.labels,
     )
 
+  const calmedAt = now()
   const locked = cloud.things.filter((thing) => thing.locked)
   cloud.calm()
   for (const thing of locked) thing.locked = true
@@ -89,7 +90,7 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
   else for (let left = unattendedMs; left > 0; left -= 10 * minute) await wait(10 * minute, true)
 
   const needsApproval = database.rows(`select 1 from plans where state = 'waiting'`).length > 0
-  for (const [thing, { ends, standing, summary, reason }] of promises) {
+  for (const [thing, { ends, standing, summary, reason, readAt }] of promises) {
     const { kind, nativeId } = thing.resource
     const broken = (how: string): void => {
       const said = `at ${new Date(askedAt).toISOString()} (${isAttended ? 'coordinator up' : 'coordinator down'}, ${reason}): ${summary.join(' ')}`
@@ -106,7 +107,13 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     const byEngine = kind === ownerKind ? deletions : [...deletions, ...possible]
     const endedAt = thing.endsAt ?? Infinity
     const ending = thing.endsAt === null ? 'is still there' : `was ended by the ${thing.endedBy} at ${new Date(endedAt).toISOString()}`
-    if (!wasRefusedOnce && endedAt < firstOf(thing.endedBy === 'backstop' ? possible : byEngine, ({ earliest }) => timeOf(earliest)))
+    // The forecast says that it rests on a read from the time of the faults.
+    const isStale = timeOf(readAt) <= calmedAt && thing.endedBy === 'engine' && !('keep' in thing.labels) && !thing.locked
+    if (
+      !wasRefusedOnce &&
+      !isStale &&
+      endedAt < firstOf(thing.endedBy === 'backstop' ? possible : byEngine, ({ earliest }) => timeOf(earliest))
+    )
       broken(ending)
     // A disk ends with its machine only if it is set to.
     const withMachine = kind === ownerKind || thing.cascades
