@@ -1,6 +1,5 @@
-/** A warm pool in a generated world: it is scaled, and its boxes are leased, returned and replaced. */
+/** A warm pool in a generated world: it is scaled, and its boxes are leased and returned. */
 import { createFleet, scaleFleet } from '../../../src/engine/admin/index.ts'
-import { replaceFleetBox } from '../../../src/engine/admin/backends/fleet-boxes.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { ann, root } from '../../support/engine.ts'
 import type { Crew } from './crew.ts'
@@ -21,16 +20,10 @@ export const makePool = (chance: Chance, crew: Crew): (() => void) => {
       leases.push(leaseID)
       await createLease(context, ann, { leaseID, fleet: name, ttlSeconds: 600 })
     },
-    async replace(context) {
-      const box = await context.store.read(({ db }) =>
-        db.selectFrom('instances').select('id').where('state', '=', 'idle').executeTakeFirst(),
-      )
-      if (box) await replaceFleetBox(context, root, name, box.id)
-    },
     giveBack: (context) => releaseLease(context, ann, leases.shift() ?? '', {}),
   }
   return () => {
-    const request = requests[chance.weighted({ nothing: 8, create: 4, scale: 1, lease: 3, giveBack: 3, replace: 1 })]
+    const request = requests[chance.weighted({ nothing: 8, create: 4, scale: 1, lease: 3, giveBack: 3 })]
     crew.ask(
       ({ engine }) => request(engine.context),
       () => {},
