@@ -1,5 +1,6 @@
 /** `leasehold discard ID`: deletes a box, disk or address although a label or flag at the provider keeps it. */
 import type { Command } from 'commander'
+import { type Collector, collectorOf } from '../leasing/mode.ts'
 import { discardRefusal } from '../model/keeping/discard-refusal.ts'
 import type { KeepingView } from '../model/wire/keeping.ts'
 import { printable } from './output/text.ts'
@@ -16,10 +17,10 @@ interface Answer {
 const question = ({ members, deletes = members, signs }: KeepingView): string =>
   printable(`this deletes ${deletes.join(', ')} and overrides the reason to keep it (${signs.map(({ text }) => text).join('; ')})`)
 
-const outcome = ({ name, isOrphan }: KeepingView, isDirect: boolean): string =>
+const outcome = ({ name, isOrphan }: KeepingView, collector: Collector): string =>
   isOrphan
     ? `Approved the deletion of ${printable(name)} for a day. Sweeps in delete mode will delete it after a quarantine.\n`
-    : `Approved the deletion of ${printable(name)}. ${isDirect ? 'Run "leasehold cleanup" to delete it' : `Follow it with "leasehold explain ${printable(name)}"`}.\n`
+    : `Approved the deletion of ${printable(name)}. ${collector === 'cleanup' ? 'Run "leasehold cleanup" to delete it' : `Follow it with "leasehold explain ${printable(name)}"`}.\n`
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -31,7 +32,8 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, key = '') => {
     const { reason } = flags
     if (typeof reason !== 'string') throw usageError('--reason TEXT is required')
-    const { client, direct } = await cli.session(flags)
+    const session = await cli.session(flags)
+    const { client } = session
     const path = `/v1/keeping/${segment(key)}`
     const { keeping } = await cli.waiting(flags, 'Reading the resources', client.get<Answer>(path))
     const refusal = discardRefusal(keeping)
@@ -39,6 +41,6 @@ export const define = (command: Command, cli: Cli): void => {
     for (const { text } of keeping.remaining ?? []) cli.warn(printable(`this sign stays in force: ${text}`))
     await confirm(cli, flags, question(keeping), 'deleted')
     const { body } = await client.call<Answer>('POST', `${path}/discard`, { body: { fingerprint: keeping.fingerprint, reason } })
-    cli.show(flags, body.keeping, (one) => outcome(one, direct !== undefined))
+    cli.show(flags, body.keeping, (one) => outcome(one, collectorOf(session)))
   })
 }

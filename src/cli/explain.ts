@@ -1,7 +1,6 @@
 /** `leasehold explain ID`: whether something will be deleted, when and why. */
 import type { Command } from 'commander'
-import { readExplanation } from './leasing/explanation.ts'
-import { adviseDirect } from './support/advice.ts'
+import { readExplanation } from '../leasing/explanation.ts'
 import { act, type Cli } from './support/cli.ts'
 import { explanationText } from './output/explain-text.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
@@ -20,8 +19,7 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, key = '') => {
     const session = await cli.session(flags)
     const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key))
-    const needsFlag = session.direct && (flags['direct'] || flags['url'] !== undefined)
-    const suggest = (line: string): string => (needsFlag ? adviseDirect(`"${line}"`).slice(1, -1) : line)
+    const suggest = (line: string): string => cli.advise(`"${line}"`).slice(1, -1)
     cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true, suggest))
   })
 }

@@ -1,11 +1,9 @@
 /** `leasehold machines`: every running machine, whatever keeps it running. */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import type { Session } from '../leasing/session.ts'
-import { eachBounded } from '../lib/bounded.ts'
+import { withOwnForecasts } from '../leasing/explanation.ts'
 import { briefDuration } from '../lib/duration.ts'
 import { machineEnds, machineKinds } from '../model/cost.ts'
 import type { BackendView, Costs, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
-import { readForecast } from './leasing/explanation.ts'
 import { hourlyCell, runningText } from './output/cost-text.ts'
 import type { Column } from './output/table.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -44,13 +42,6 @@ const readMachines = async (cli: Cli, client: Client, { kind, owner, project, se
   }
 }
 
-/** The list's own forecasts are those of a coordinator. */
-const withDirectForecasts = (session: Session, machines: readonly MachineView[]): Promise<MachineView[]> =>
-  eachBounded(machines, 8, async (machine) => {
-    const forecast = await readForecast(session, machine.subject.id)
-    return forecast ? { ...machine, forecast, endedBy: forecast.brief } : machine
-  })
-
 /** A mistyped name must not look like a backend without machines. */
 const checkBackend = async (client: Client, name: string, project: string | undefined): Promise<void> => {
   const { backends } = await client.get<{ backends: BackendView[] }>('/v1/backends', { query: { project } })
@@ -87,7 +78,7 @@ export const define = (command: Command, cli: Cli): void => {
     const session = await cli.session(flags)
     const { client } = session
     const listed = (await readMachines(cli, client, options)).filter(({ backend }) => backend === (options.backend ?? backend))
-    const machines = session.direct ? await withDirectForecasts(session, listed) : listed
+    const machines = await withOwnForecasts(session, listed)
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
     cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : 'no machines are running')

@@ -20,11 +20,11 @@ export const define = (command: Command, cli: Cli): void => {
     'receipt simulated/sim-a/i-3f9c2a51',
   )
   act(command, async (flags, key = '') => {
-    const { client, direct } = await cli.session(flags)
+    const { client } = await cli.session(flags)
     const { receipt } = await client.get<{ receipt: ReceiptView }>(`/v1/receipts/${segment(key)}`)
     cli.show(flags, receipt, (one) =>
       flags['verbose'] !== true
-        ? shortReceiptText(cli, one, { isDirect: direct !== undefined })
+        ? shortReceiptText(cli, one)
         : receiptText(one)
             .map((line) => `${printable(line)}\n`)
             .join(''),

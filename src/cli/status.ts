@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
+import { isEndless } from '../leasing/mode.ts'
 import { directAddress } from '../model/direct/claim-file.ts'
 import { unlistedBoxesText } from '../model/installation/stop.ts'
 import { circuitText } from '../model/sweep/index.ts'
@@ -49,7 +50,7 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   const limitMs = (flags['waitTimeout'] as number | undefined) ?? defaultWaitMs
   const { lease: waited, settled } = await cli.waiting(flags, `Waiting for ${first.id}`, waitUntilSettled(session, first, limitMs))
   const lease = settled && waited.state === 'active' ? await checkAccess(session.client, waited) : waited
-  cli.show(flags, lease, () => describeLease(cli, lease, session.direct && 'direct'))
+  cli.show(flags, lease, () => describeLease(cli, lease, { isEndless: isEndless(session, lease) }))
   await settleAll(keeper, [lease])
   if (!settled)
     throw new CliError(

@@ -11,6 +11,7 @@ import type { LeaseView } from '../model/wire/index.ts'
 import { type AcquireOptions, createLease } from './acquire.ts'
 import { type Created, cancelUnsent } from './create.ts'
 import type { Holder } from './holder.ts'
+import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
 import { autoCleanupMs } from './session.ts'
 import { type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
@@ -28,8 +29,7 @@ export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'r
   isOwn: boolean
   /** When the TTL ends, in ms. */
   endsAt(): number
-  /** What deletes an expired box, and finishes an interrupted deletion: the coordinator, or the user's next `leasehold cleanup`. */
-  collector: 'coordinator' | 'cleanup'
+  collector: Collector
   /** Whether the box stops at its expiry even if no command is run. */
   endsByItself(): boolean
   /** Renews the lease and connects to its box. A dead box that a pool has just handed out is replaced, which changes `lease`. */
@@ -77,7 +77,7 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
     isNew: createAgain !== null,
     isOwn: createAgain !== null && created.lease.reuse === undefined,
     isUnrenewed: false,
-    collector: direct ? 'cleanup' : 'coordinator',
+    collector: collectorOf(holder),
     endsAt: () => hardEnd({ createdAt: Date.parse(handle.lease.createdAt), ttlSeconds: handle.lease.ttlSeconds }),
     endsByItself: () => !direct || !(handle.lease.keep || handle.lease.accessWarningCode === 'guard_unarmed'),
     use: (options) => withLiveBox(() => startUse(holder, handle, options), options.signal),

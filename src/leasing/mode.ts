@@ -1,5 +1,7 @@
 /** What a caller is told about its mode, so that commands need not ask which one it is. */
+import { hasEnded } from '../client/leases.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
+import type { LeaseView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupMs } from './session.ts'
 
@@ -20,3 +22,12 @@ export const listReminder = async (holder: Holder): Promise<string | null> => {
   const expired = await direct.countExpired(autoCleanupMs(holder))
   return expired > 0 ? 'some leases have expired; delete them with "leasehold cleanup"' : null
 }
+
+export type Collector = 'coordinator' | 'cleanup'
+
+/** What deletes an expired box, and finishes an interrupted deletion: the coordinator, or the user's next `leasehold cleanup`. */
+export const collectorOf = ({ direct }: Pick<Holder, 'direct'>): Collector => (direct ? 'cleanup' : 'coordinator')
+
+/** Without a coordinator, a kept lease never expires. */
+export const isEndless = ({ direct }: Pick<Holder, 'direct'>, lease: LeaseView): boolean =>
+  direct !== undefined && lease.keep && !hasEnded(lease)

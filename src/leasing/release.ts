@@ -108,6 +108,7 @@ export const release = async (holder: Holder, before: LeaseView, options: Releas
     if (box === 'as-leased' && lease.releaseDeletesServer === false) return { code: 'retained', lease }
     if ('inBackground' in more) return { code: 'in_background', lease }
     if (waits) return await awaitDeletion(holder, before, lease, options)
+    if (lease.cleanup.state === 'held' && box !== 'retain') return { code: 'blocked', lease }
     return { code: (await keeper.settle(lease)) ? 'deleted' : 'not_awaited', lease }
   } catch (error) {
     // The box stays, and this may have been its last command.

@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { beat } from '../../client/heartbeat.ts'
-import { listReminder } from '../../leasing/mode.ts'
+import { readForecast } from '../../leasing/explanation.ts'
+import { isEndless, listReminder } from '../../leasing/mode.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
@@ -16,7 +17,6 @@ import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
 import { describeLease, isHistory, isLeftToOther, leaseColumns, named, reuseColumn } from '../output/lease-text.ts'
-import { readForecast } from './explanation.ts'
 import { checkAccess, getLease, requireLivePoolBox } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
@@ -48,9 +48,9 @@ export const defineCreate = (
       // A replacement would have another id, so a lease with a chosen id is only checked.
       if (fixedID !== null) await requireLivePoolBox(session.client, handle.lease)
       else if (!handle.reused) await handle.verify(options.signal)
-      const { lease, leaseToken, collector } = handle
+      const { lease, leaseToken } = handle
       cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () =>
-        describe(cli, lease, collector === 'cleanup' ? 'direct' : undefined),
+        describe(cli, lease, { isEndless: isEndless(session, lease) }),
       )
       // Nothing runs in a simulated machine.
       const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
@@ -179,6 +179,6 @@ export const showLease = async (cli: Cli, flags: Parameters<Cli['session']>[0], 
   // A pod can be evicted while its lease is idle, and only a read shows that.
   const lease = known.state === 'active' && known.provider === 'kubernetes' ? await checkAccess(session.client, known) : known
   const forecast = isHistory(lease) ? undefined : await readForecast(session, lease.id)
-  cli.show(flags, { ...lease, forecast }, () => describeLease(cli, lease, session.direct && 'direct', forecast))
+  cli.show(flags, { ...lease, forecast }, () => describeLease(cli, lease, { isEndless: isEndless(session, lease), forecast }))
   await settleAll(keeper, [lease])
 }

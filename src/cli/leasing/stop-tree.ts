@@ -1,4 +1,5 @@
 /** `stop --reuse .` */
+import { retryAdvice } from '../../box/tree/index.ts'
 import { hasUnreturnedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { treeLeases, withTreeName } from '../../leasing/work-tree.ts'
@@ -7,7 +8,7 @@ import { thisTree, type VariantFacts, whyVariantStays } from '../../model/lease/
 import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
 import type { Cli } from '../support/cli.ts'
-import { CliError, exitCodes } from '../support/errors.ts'
+import { CliError, exitCodes, usageError } from '../support/errors.ts'
 import { leaseRequest } from './request.ts'
 
 const variantFacts = async (holder: Holder, lease: LeaseView): Promise<VariantFacts> => {
@@ -24,10 +25,16 @@ export const treeLeasesToStop = async (cli: Cli, holder: Holder): Promise<string
   // An invalid .leasehold.yml must not block a stop.
   const defaulted = await applyRepoFile(cli, 'warmup', { reuse: thisTree }).catch(() => null)
   const current = defaulted && (await withTreeName(holder, leaseRequest(defaulted.flags, holder.settings))).reuse
-  const currentId = leases.find(({ reuse }) => reuse === current)?.id
+  // An interrupted create may have left an older lease with the same name.
+  const [newest] = leases.filter(({ reuse }) => reuse === current).toSorted((a, b) => b.createdAt.localeCompare(a.createdAt))
+  if (newest && hasUnreturnedEdits(holder, newest))
+    throw usageError(
+      `nothing was stopped: ${newest.id} may have edits that --sync-back did not bring home. ` +
+        `${retryAdvice(newest.id)}, or discard them with "leasehold stop ${newest.id}"`,
+    )
   const ids: string[] = []
   for (const lease of leases) {
-    const why = lease.id === currentId ? null : whyVariantStays(await variantFacts(holder, lease))
+    const why = lease === newest ? null : whyVariantStays(await variantFacts(holder, lease))
     if (why === null) ids.push(lease.id)
     else cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}${holder.commandFlags ?? ''}" deletes it`)
   }

@@ -78,12 +78,16 @@ export const reuseColumn = (leases: readonly LeaseView[], folderOf: (id: string)
 
 const time = (value: string | null, nowMs: number): string | null => (value === null ? null : `${value} (${relative(value, nowMs)})`)
 
-/** With a coordinator, `--keep` does not prevent expiry. */
-const neverExpires = (lease: LeaseView, mode: 'direct' | undefined): string | null =>
-  mode === 'direct' && lease.keep && !hasEnded(lease) ? `never, because of --keep; delete it with "leasehold stop ${lease.id}"` : null
+export interface LeaseDetails {
+  isEndless?: boolean
+  forecast?: ForecastView | undefined
+}
+
+const neverExpires = (lease: LeaseView, { isEndless }: LeaseDetails): string | null =>
+  isEndless ? `never, because of --keep; delete it with "leasehold stop ${lease.id}"` : null
 
 /** What `warmup` prints. `status` shows the rest. */
-export const summarizeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): string =>
+export const summarizeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails = {}): string =>
   cli.fields([
     ['id', lease.id],
     ['slug', lease.slug],
@@ -92,7 +96,7 @@ export const summarizeLease = (cli: Cli, lease: LeaseView, mode?: 'direct'): str
     ['resource', lease.cloudID],
     [
       'expires',
-      neverExpires(lease, mode) ??
+      neverExpires(lease, details) ??
         `${time(lease.expiresAt, cli.io.now())}, TTL ${formatDuration(lease.ttlSeconds * 1000)}${lease.keep ? ', keep' : ''}`,
     ],
     ['access warning', lease.accessWarning],
@@ -117,7 +121,7 @@ export const personText = ({ id, cleanup: { state, retryAt, removalID } }: Lease
   return `Retries will fail until you fix that at the provider; then run "leasehold stop ${id}"`
 }
 
-export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct', forecast?: ForecastView): string => {
+export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails = {}): string => {
   const now = cli.io.now()
   const { cleanup } = lease
   // An expired lease stays active until the first delete call is made.
@@ -145,7 +149,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct', forec
     ],
     ['created', time(lease.createdAt, now)],
     ['last heartbeat', time(lease.lastTouchedAt, now)],
-    [hasEnded(lease) ? 'would have expired' : 'expires', neverExpires(lease, mode) ?? time(lease.expiresAt, now)],
+    [hasEnded(lease) ? 'would have expired' : 'expires', neverExpires(lease, details) ?? time(lease.expiresAt, now)],
     ['ttl, idle', `${formatDuration(lease.ttlSeconds * 1000)}, ${formatDuration(lease.idleTimeoutSeconds * 1000)}`],
     ['keep', lease.keep ? 'yes' : null],
     ['labels', labelsText(lease.labels)],
@@ -166,7 +170,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, mode?: 'direct', forec
     ['gone', time(cleanup.goneAt, now)],
     ...labelled(
       'forecast',
-      (forecast?.summary ?? []).map((text) => readableTimes(text, now)),
+      (details.forecast?.summary ?? []).map((text) => readableTimes(text, now)),
     ),
   ])
 }

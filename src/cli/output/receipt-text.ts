@@ -171,15 +171,14 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
   ]
 }
 
-const nextStep = ({ key, whole, removals: [newest] }: ReceiptView, isDirect: boolean): string => {
+const nextStep = ({ key, whole, removals: [newest] }: ReceiptView): string => {
   if (!whole) return 'leasehold admin audit verify  # find where the audit log was altered'
   if (newest?.state === 'gone') return 'No action is needed.'
-  if (isDirect) return 'leasehold cleanup --dry-run  # show whether it would be deleted'
   return `leasehold ${newest?.instanceID === '' ? 'prune ' : ''}explain ${newest?.removalID ?? key}  # show whether and when it will be deleted`
 }
 
 /** The result, reason and next step of the newest removal. */
-export const shortReceiptText = (cli: Pick<Cli, 'fields'>, receipt: ReceiptView, { isDirect = false } = {}): string => {
+export const shortReceiptText = (cli: Pick<Cli, 'fields'>, receipt: ReceiptView): string => {
   const [newest, ...older] = receipt.removals
   const fields: [string, string][] = [
     ...labelled('Audit log:', receipt.whole ? [] : ['FAILED VERIFICATION: records are missing or were changed']),
@@ -189,7 +188,7 @@ export const shortReceiptText = (cli: Pick<Cli, 'fields'>, receipt: ReceiptView,
     ),
     ...(newest ? removalFields(newest) : []),
     ...labelled('Discarded:', (receipt.discards ?? []).map(discardText)),
-    ['Next:', stepLine(nextStep(receipt, isDirect))],
+    ['Next:', stepLine(nextStep(receipt))],
     ...labelled('Evidence:', newest ? [`leasehold receipt ${receipt.key} --verbose`] : []),
   ]
   const subject = `${receipt.subject}${older.length > 0 ? ' (details of the newest removal)' : ''}`

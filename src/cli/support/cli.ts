@@ -39,6 +39,8 @@ export interface Cli extends Caller {
   list<Row>(flags: Flags, rows: readonly Row[], columns: readonly Column<Row>[], empty: string): void
   fields(fields: Parameters<typeof renderFields>[0]): string
   table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string
+  /** Adds the flag that the text's quoted commands need to reach the same leases. `show` and `say` do this by themselves. */
+  advise(text: string): string
   /** A line for people, on stderr. */
   say(text: string): void
   waiting: Progress['during']
@@ -126,6 +128,7 @@ export const createCli = (io: Io): Cli => {
     },
     fields: (fields) => renderFields(fields, io.colours),
     table: (columns, rows) => renderTable(columns, rows, io.colours, io.columns),
+    advise: (text) => advise(text),
     say,
     warn: (text) => say(`warning: ${text}`),
     warnOnce: (text) => {

@@ -1,8 +1,9 @@
 /** Reads explanations and forecasts, with a coordinator and in direct mode. */
-import { ApiError } from '../../client/errors.ts'
-import { autoCleanupMs, type Session } from '../../leasing/session.ts'
-import type { ExplanationView, ForecastView } from '../../model/wire/index.ts'
-import { segment } from '../support/http.ts'
+import { ApiError } from '../client/errors.ts'
+import { segment } from '../client/index.ts'
+import { eachBounded } from '../lib/bounded.ts'
+import { autoCleanupMs, type Session } from './session.ts'
+import type { ExplanationView, ForecastView, MachineView } from '../model/wire/index.ts'
 
 /** A resource without a record is looked up at its provider, which may take a listing. */
 const deadlineMs = 90_000
@@ -20,4 +21,13 @@ export const readForecast = async (session: Session, leaseId: string): Promise<F
     if (error instanceof ApiError && error.status < 500) return undefined
     throw error
   }
+}
+
+/** A list of machines has the forecasts of a coordinator, which direct mode replaces with its own. */
+export const withOwnForecasts = async (session: Session, machines: MachineView[]): Promise<MachineView[]> => {
+  if (!session.direct) return machines
+  return eachBounded(machines, 8, async (machine) => {
+    const forecast = await readForecast(session, machine.subject.id)
+    return forecast ? { ...machine, forecast, endedBy: forecast.brief } : machine
+  })
 }
