@@ -127,6 +127,7 @@ export const monthlyCapOf = (row: CapColumns, now: number): (Money & { spent: nu
 export const capThreshold = ({ amount, spent }: { amount: number; spent: number }): 0 | 80 | 100 =>
   spent >= amount ? 100 : toMicros(spent) * 5 >= toMicros(amount) * 4 ? 80 : 0
 
+/** Only displayed amounts are rounded to these. */
 export const decimals = { hourly: 4, total: 2 } as const
 export type AmountKind = keyof typeof decimals
 

@@ -73,6 +73,7 @@ export const listen = async (parts: PoolParts, stop: AbortSignal): Promise<void>
   const timer = setInterval(() => pool.reconcile(), 1000)
   while (!stop.aborted) {
     try {
+      // Every new session ensures the scale set, so one that was deleted at GitHub is recreated.
       await serve(await github.connect(await github.ensureSet(warn), hostname()))
     } catch (error) {
       if (stop.aborted) break

@@ -84,7 +84,8 @@ export const endOrphanCharges = async (tx: Tx, scope: ScopeId, immutableIds: rea
 
 /**
  * Machine time by project, owner, price and period. A machine counts from its create call until its end. A fleet's machine counts for the
- * fleet, and the time of each of its leases is then moved from the fleet to the lease's owner.
+ * fleet, and the time of each of its leases is then moved from the fleet to the lease's owner. Compaction keeps only the last
+ * owner, who then gets all of the machine's time.
  * @param bounds the start of each period and the end of the last, ascending
  * @param by also group by the value of this label of the lease
  */

@@ -1,4 +1,4 @@
-/** Prices attempts in the background. No create or deletion waits for it. */
+/** Prices attempts in the background, including those that are older than the cost records. No create or deletion waits for it. */
 import { errorText } from '../../lib/redact.ts'
 import { giveWay } from '../../lib/turns.ts'
 import { placementOf } from '../../store/attempts.ts'

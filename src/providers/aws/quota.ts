@@ -32,7 +32,7 @@ const readLimit = async (account: Account, region: string, url: URL, QuotaCode: 
   throw new CloudError(code.includes('AccessDenied') ? 'denied' : 'failed', code, `${action} failed in ${region} (${code})`, action)
 }
 
-/** An emulator's backend must not reach the real Service Quotas. */
+/** An emulator's backend must not reach the real Service Quotas. Quotas are read only in AWS's commercial regions. */
 export const checkQuotas = async (account: Account, regions: readonly string[], context: CallContext): Promise<DoctorCheck[]> => {
   const endpoint = process.env['AWS_ENDPOINT_URL_SERVICE_QUOTAS']
   if (!endpoint && (partitionOf(regions[0]) !== 'aws' || (await account.isRedirected()))) return []
