@@ -32,6 +32,7 @@ it('takes a new box on another branch, and stops all but the kept ones of other 
   const { main, second, box, run, machines } = repository()
   const kept = await box(main, ' --keep')
   await box(second)
+  expect((await run('list')).out.match(/never/g)).toHaveLength(1)
   sh(main, 'git checkout -qb feature')
   expect((await run('warmup --trust')).err).toMatch(new RegExp(`because its branch changed; \\S+ is kept.*stop ${kept}`))
   expect(await run('stop --reuse .')).toMatchObject({ status: 0, err: expect.stringContaining('which is kept') })

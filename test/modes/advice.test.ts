@@ -1,5 +1,6 @@
 /** Runs each command that a message suggests, where and when it was printed. */
-import { rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { makeBusybox } from '../library/world.ts'
@@ -62,6 +63,22 @@ withDocker('advice', () => {
     })
   })
 
+  it.each(modes)("brings a killed run's edits home before its work tree's box is stopped: %s", slow, async (mode) => {
+    const computer = await openComputer(mode, await dockerEngine())
+    const { root, begin, cli, ok, boxes } = computer
+    await addBusybox(computer)
+    await ok('backend update boxes --set image=leasehold-advice:1')
+    execFileSync('sh', ['-ec', 'git init -q; echo 1 > result'], { cwd: join(root, 'a') })
+    const { kill } = await begin('--reuse . --sync-back')
+    await ok('run --reuse . -- echo 2 > result')
+    await kill()
+    const refused = await cli('stop --reuse .')
+    expect([refused.status, Object.values(await boxes())]).toEqual([2, ['running']])
+    await ok(/"leasehold (run [^"]+)"/.exec(refused.err)[1])
+    await ok('stop --reuse .')
+    expect([readFileSync(join(root, 'a/result'), 'utf8'), await boxes()]).toEqual(['2\n', {}])
+  })
+
   it('stays in direct mode if a coordinator is configured', slow, async () => {
     const { addBackend, ok, cli, follow } = await openComputer('coordinator', await dockerEngine())
     await addBackend(' --direct')
@@ -69,7 +86,7 @@ withDocker('advice', () => {
     await ok(`${hold} --direct`)
     const blocked = await cli('stop one --direct')
     await ok('hold remove one --direct')
-    expect(await follow(blocked)).toBe('cleanup receipt')
+    expect(await follow(blocked)).toBe('cleanup explain')
     await ok('warmup --direct --slug two')
     expect(await follow(await cli('stop two --direct', 'b'), 'b')).toBe('stop')
   })

@@ -24,7 +24,10 @@ const play = async (seed: number, misread = (end) => end): Promise<string[]> => 
       const targetID = `swarm/${w.fake.clusterId}/${chance.of(names)}`
       return addHold(w.context, root, { targetType: 'resource', targetID, reason: 'wanted', durationSeconds: chance.of([null, 400]) })
     },
-    freeze: async () => (isFrozen = Boolean(await addFreeze(w.context, root, { reason: 'incident' }))),
+    async freeze() {
+      await addFreeze(w.context, root, { reason: 'incident' })
+      isFrozen = true
+    },
     approve: async () => (await w.sweep()).plan && w.approve(),
   }
   for (let step = 0, steps = 1 + chance.pick(4); step < steps; step++) {

@@ -115,7 +115,7 @@ export const defineList = (command: Command, cli: Cli): void => {
     cli.list(
       flags,
       shown,
-      [...leaseColumns(cli.io.now()), ...reuseColumn(shown, folderOf), ...unknownColumn(shown)],
+      [...leaseColumns(cli.io.now(), (lease) => isEndless(session, lease)), ...reuseColumn(shown, folderOf), ...unknownColumn(shown)],
       await emptyText(
         flags,
         shown,

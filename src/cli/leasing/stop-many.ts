@@ -1,5 +1,6 @@
 /** `stop` with several leases or `--mine`. */
 import type { Command } from 'commander'
+import { isEndless } from '../../leasing/mode.ts'
 import type { Session } from '../../leasing/session.ts'
 import { myLiveLeases } from '../../leasing/work-tree.ts'
 import { counted } from '../../lib/counted.ts'
@@ -9,7 +10,6 @@ import { leaseColumns } from '../output/lease-text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { confirm } from '../support/confirm.ts'
 import { asCliError, CliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
-import type { Client } from '../support/http.ts'
 import { holderOf } from './box-context.ts'
 import { identifierOf } from './lease-actions.ts'
 import { treeLeasesToStop } from './stop-tree.ts'
@@ -25,10 +25,15 @@ export const withSeveralLeases = (command: Command): Command =>
     .option('--mine', 'stop all your live leases, after listing them and asking')
     .option('-y, --yes', 'with --mine, do not ask')
 
-const confirmedLeases = async (cli: Cli, flags: Flags, client: Client): Promise<string[]> => {
-  const leases = await myLiveLeases(client)
+const confirmedLeases = async (cli: Cli, flags: Flags, session: Session): Promise<string[]> => {
+  const leases = await myLiveLeases(session.client)
   if (leases.length === 0) return (cli.say('you have no live leases'), [])
-  cli.io.err(cli.table(leaseColumns(cli.io.now()), leases))
+  cli.io.err(
+    cli.table(
+      leaseColumns(cli.io.now(), (lease) => isEndless(session, lease)),
+      leases,
+    ),
+  )
   const boxes = flags['retain'] ? 'retains' : 'deletes'
   await confirm(cli, flags, `--mine releases ${counted(leases.length, 'lease')} and ${boxes} each box`, 'released')
   return leases.map(({ id }) => id)
@@ -70,7 +75,7 @@ export const stopLeases = async (cli: Cli, flags: Flags, named: string[], stopOn
   if (flags['mine'] && (named.length > 0 || flags['id'] !== undefined)) throw usageError('--mine takes no lease: use one or the other')
   for (const name of named) identifierOf(name, flags['id'])
   const session = await cli.session(flags)
-  const identifiers = flags['mine'] ? await confirmedLeases(cli, flags, session.client) : [...new Set(named)]
+  const identifiers = flags['mine'] ? await confirmedLeases(cli, flags, session) : [...new Set(named)]
   await stopEach(cli, flags, { session, identifiers }, stopOne)
 }
 

@@ -48,7 +48,7 @@ export const isHistory = (lease: LeaseView): boolean =>
 
 export const cannotBeEntered = (lease: LeaseView): boolean => lease.state === 'active' && lease.accessWarning !== null
 
-export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
+export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boolean): Column<LeaseView>[] => [
   { title: 'ID', cell: (lease) => lease.id },
   { title: 'SLUG', cell: (lease) => lease.slug },
   {
@@ -66,7 +66,7 @@ export const leaseColumns = (nowMs: number): Column<LeaseView>[] => [
     cell: (lease) => (isHistory(lease) ? null : hourlyCell(lease.price)),
   },
   { title: 'CREATED', optional: 1, cell: (lease) => relative(lease.createdAt, nowMs) },
-  { title: 'ENDS', cell: (lease) => (hasEnded(lease) ? relative(lease.endedAt, nowMs) : relative(lease.expiresAt, nowMs)) },
+  { title: 'ENDS', cell: (lease) => (isEndless(lease) ? 'never' : relative(hasEnded(lease) ? lease.endedAt : lease.expiresAt, nowMs)) },
   { title: 'KEEP', cell: (lease) => (lease.keep ? 'keep' : '') },
 ]
 

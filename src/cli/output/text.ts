@@ -51,4 +51,4 @@ export const labelsText = (labels: Readonly<Record<string, string>>): string =>
 
 /** Said when a hold or a freeze is set without a coordinator. */
 export const guardNotHeld =
-  'the watchdog inside a direct box ignores holds and freezes, and still stops the box when it expires; to keep a box, run "leasehold stop ID --retain"'
+  'the guard inside a direct box ignores holds and freezes, and still stops the box when it expires; to keep a box, run "leasehold stop ID --retain"'
