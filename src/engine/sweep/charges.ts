@@ -16,7 +16,7 @@ import { openFindingsOf } from './findings.ts'
 import type { Inspected } from './inspected.ts'
 import type { SweepWork } from './load.ts'
 
-/** Call this after the sweep's findings are recorded: a machine that is not listed stays charged while its finding is open. */
+/** Call this after the sweep's findings are recorded: a machine that is not listed stays charged while its finding is open, unless a read found it gone. */
 export const recordOrphanCharges = async (tx: Tx, work: SweepWork, { classified, inventory, ...inspected }: Inspected): Promise<void> => {
   const { project } = work.backend
   const scope = inspected.scope as ScopeId
@@ -59,8 +59,15 @@ export const recordOrphanCharges = async (tx: Tx, work: SweepWork, { classified,
       .execute()
   }
   if (unseen.size === 0) return
-  for (const finding of await openFindingsOf(tx, work, scope))
-    for (const { immutableId = '' } of membersOf(finding)) unseen.delete(immutableId)
+  const listed = new Set(classified.flatMap(({ group }) => group.members.map(({ resource }) => resource.immutableId)))
+  for (const finding of await openFindingsOf(tx, work, scope)) {
+    const remaining = inspected.rechecks.get(finding.id)?.members
+    const ids = membersOf(finding).map(({ immutableId = '' }) => immutableId)
+    // Only the first member, the machine, is sure to have been read.
+    const [machine = ''] = ids
+    const isGone = finding.code === 'orphan' && !listed.has(machine) && remaining?.every(({ immutableId }) => immutableId !== machine)
+    for (const id of ids.slice(isGone ? 1 : 0)) unseen.delete(id)
+  }
   const gone = [...unseen.values()].filter(({ location }) => countsFor(inventory, location, work.provider.ownerKind))
   await endOrphanCharges(
     tx,

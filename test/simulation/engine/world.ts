@@ -95,7 +95,7 @@ export const playWorld = async (
   const bounded = !routine && limits.perSweep < ample.perSweep
   const reviewed = !routine && mode === 'delete' && more.chance(50)
   const crew = makeCrew({ database, universe, cloud, watch, chance, sweeps: sweepsAs(settings), limits, mutant, log })
-  const third = chanceOf(seed ^ (ending === 'forecast' ? 0xe791 : 0xe795))
+  const third = chanceOf(seed ^ (ending === 'forecast' ? 0xe791 : 0xe792))
   const tendPool = ending === 'forecast' && third.chance(50) ? makePool(third, crew) : null
 
   const wait = async (ms: number, asleep: boolean): Promise<void> => {

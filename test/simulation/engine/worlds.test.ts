@@ -29,6 +29,7 @@ if (replayed !== undefined) {
 } else {
   describe('invariants with engine crashes, stalls and a faulty cloud (I1, I2, I3, I4, I6, I7, I8, I9, I10; no leak; liveness)', () => {
     it.each([
+      [55, "an orphan's machine ends, and its disk is given to another installation"],
       [180, 'a retained machine vanishes after the warning about its backstop'],
       [389, 'another machine takes the name of one that is being deleted'],
       [1779, 'a machine vanishes before its create is recorded'],
