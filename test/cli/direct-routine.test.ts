@@ -63,7 +63,7 @@ it('explains a box by its reuse name, and cleanup deletes it as explain says', a
   expect(Date.parse(forecast.ends[0].earliest) - Date.parse(lease.expiresAt)).toBeLessThanOrEqual(2000)
   expect((await world.json(`status ${lease.id}`)).forecast).toEqual(forecast)
   expect(await world.json('machines')).toMatchObject([{ forecast, endedBy: forecast.brief }])
-  expect((await world.run('explain work --direct')).out).toMatch(/No guard will end the box.*leasehold stop lh_\w+ --direct/s)
+  expect((await world.run('explain work --url none')).out).toMatch(/No guard will end the box.*leasehold stop lh_\w+ --direct/s)
   expect((await world.cleanup()).decisions).toMatchObject([{ action: 'skip' }])
   world.cloud.addTags(lease.cloudID, { expires_at: '1' })
   expect((await world.run('explain work')).out).toMatch(/^Result: +Will be deleted if you run "leasehold cleanup"\.$/m)

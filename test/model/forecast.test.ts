@@ -99,3 +99,9 @@ describe('without a coordinator', () => {
     ['a kept box', { labels: { keep: 'true' }, isKept: true }, []],
   ])('foresees %s', (_, facts, ends) => expect(ask(facts)).toEqual(ends))
 })
+
+it('names each end behind one hold', () => {
+  const causes = ['cleanup-run', 'next-box'].map((condition) => ({ condition, dueAt: 1000 }))
+  const forecast = forecastOf({ causes, blocks: [{ kind: 'hold', what: 'a hold', until: 9000 }], next: [] })
+  expect(forecastText(forecast, 0).join(' ')).toMatch(/when the hold expires.*"leasehold cleanup".*automatic cleanup/)
+})

@@ -140,8 +140,9 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
   ]
   const subject = remaining.length > 0 ? `The box's own machine is gone, and what remains (${remaining.join(', ')}) ` : ''
   const sentences = parts.flatMap(({ end, texts: [predicate = '', ...more] }, at) => {
-    // Two ends behind the same block read the same.
-    if (parts.slice(0, at).some(({ texts }) => texts[0] === predicate)) return []
+    // Two ends behind the same block differ only in what follows it.
+    const earlier = parts.slice(0, at).flatMap(({ texts }) => texts)
+    if (earlier.includes(predicate)) return more.filter((text) => !earlier.includes(text))
     return [at === 0 ? capital(`${subject}${predicate}.`) : `${leadIn(end, parts[0]?.end ?? null)} ${predicate}.`, ...more]
   })
   const unattended = ends.filter(({ condition }) => condition === 'coordinator-down')
