@@ -227,7 +227,7 @@ describe('the configuration', () => {
     [{ visibilitySeconds: -1 }, /visibilitySeconds/],
     [{ deleteSeconds: Number.NaN }, /deleteSeconds/],
     [{ createDeadlineSeconds: 0 }, /createDeadlineSeconds/],
-    [{ terminatedSeconds: '5' }, /terminatedSeconds/],
+    [{ terminatedSeconds: 'five' }, /terminatedSeconds/],
     [{ atDeadline: 'explode' }, /atDeadline/],
     [{ path: '' }, /path/],
     [[], /mapping/],
