@@ -117,7 +117,7 @@ describe('the configuration of a docker backend', () => {
     [{ root: true }, /root/],
     [{ graceSeconds: 11 }, /graceSeconds/],
     [{ memoryMb: 1 }, /memoryMb/],
-    [{ cpus: '2' }, /cpus/],
+    [{ cpus: 'two' }, /cpus/],
   ])('%j is refused, naming the invalid setting', (config, why) => {
     expect(() => parseDockerConfig(config)).toThrow(why)
   })

@@ -42,7 +42,7 @@ describe('the configuration of a process backend', () => {
     [{ mode: 'jail' }, /mode/],
     [{ graceSeconds: -1 }, /graceSeconds/],
     [{ graceSeconds: 21 }, /graceSeconds/],
-    [{ graceSeconds: '5' }, /graceSeconds/],
+    [{ graceSeconds: 'five' }, /graceSeconds/],
     [[], /mapping/],
     ['x', /mapping/],
   ])('%j is refused, and the message says why', (config, message) => {

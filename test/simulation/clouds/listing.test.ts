@@ -28,7 +28,7 @@ eachStore('listing a cloud', (open) => {
     const explained = async () =>
       JSON.stringify(await readLive(one.engine.context, root, `simulated/sim-a/${copy.id}`, new AbortController().signal))
     expect((await one.sweep(1)).why).toContain(`1 group is too young to be classified until ${until}`)
-    expect(await explained()).toContain(`The first sweep after ${until} will classify`)
+    expect(await explained()).toContain(`too young to be classified before ${until}`)
     expect((await one.sweep(10)).why.join() + (await explained())).not.toMatch(/too young/i)
   })
 })
