@@ -198,7 +198,7 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     const copy = join(world.elsewhere, 'copy')
     cpSync(world.data, copy, { recursive: true })
     expect((await world.cleanup(`--data ${copy}`)).reasons).toEqual(['held'])
-    expect((await world.run('freeze --reason outage')).err).toContain('watchdog')
+    expect((await world.run('freeze --reason outage')).err).toContain('the guard')
     expect((await world.cleanup()).reasons).toEqual(['held'])
     await world.run('unfreeze')
     const hold = JSON.parse((await world.run(`hold add ${lease.id} --reason look --for 1h --json`)).out)

@@ -31,7 +31,13 @@ it("warns before it leases a box for a command that has a live lease's name", as
 it('lists a lease on one line of 80 columns, and takes --mine', async () => {
   const world = directWorld()
   const lease = { ...(await world.warmup()), slug: 'debug-flaky-test', ownerName: 'sso:ann@example.com' }
-  const table = (width) => renderTable(leaseColumns(Date.parse(lease.createdAt)), [lease], false, width).trim()
+  const table = (width) =>
+    renderTable(
+      leaseColumns(Date.parse(lease.createdAt), () => false),
+      [lease],
+      false,
+      width,
+    ).trim()
   expect(table(80).split('\n')).toEqual([expect.stringMatching(/STATE.*OWNER.*ENDS/), expect.stringMatching(/^.{1,80}$/)])
   expect(table(Infinity)).toMatch(/PROJECT.*CREATED/)
   expect((await world.run('list --mine')).out).toContain(lease.id)

@@ -3,7 +3,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 const startFirst = [
   // These replace the global timers and randomness, so they get the workers while those are fresh.
-  /\/simulation\/engine\/(worlds|mutants)/,
+  /\/simulation\/engine\/(worlds|mutants|forecasts)/,
   // The longest files mostly wait, so CPU-bound files run beside them.
   /\/test\/(chaos\/chaos|prune\/sweep\/real-swarm|system\/(image|kubernetes))/,
   // These start the most processes, which is cheaper while a worker's memory is small.
