@@ -4,7 +4,7 @@ import { tier } from '../../support/tiers.ts'
 import { openWorldDatabase, type WorldDatabase } from './database.ts'
 import { playWorld } from './world.ts'
 
-const worlds = Number(process.env['LEASEHOLD_FORECASTS'] ?? { quick: 4, merge: 12, release: 500 }[tier])
+const worlds = Number(process.env['LEASEHOLD_FORECASTS'] ?? { quick: 12, merge: 12, release: 500 }[tier])
 const first = Number(process.env['LEASEHOLD_FORECAST_SEED'] ?? 1)
 
 let database: WorldDatabase
@@ -22,7 +22,7 @@ it(`every forecast comes true in ${worlds} worlds`, { timeout: 60_000 + worlds *
     for (const [what, count] of Object.entries(counts)) totals[what] = (totals[what] ?? 0) + count
   }
   expect(broken).toEqual([])
-  if (worlds >= 4) expect(totals['promised to go']).toBeGreaterThan(0)
+  if (worlds >= 12) expect(totals['promised to go']).toBeGreaterThan(0)
   if (worlds < 100) return
   // Checks that the promises are not vacuously kept.
   for (const what of ['expiry', 'removal', 'sweep', 'fleet', 'in-pool', 'backstop', 'retained', 'member', 'coordinator down'])
