@@ -19,7 +19,6 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, key = '') => {
     const session = await cli.session(flags)
     const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key))
-    const suggest = (line: string): string => cli.advise(`"${line}"`).slice(1, -1)
-    cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true, suggest))
+    cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true, cli.needsDirectFlag))
   })
 }

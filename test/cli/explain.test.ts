@@ -169,13 +169,26 @@ eachStore('the short answer', (open) => {
     expect(explanationText(cli, await ask(w, kept), false)).toMatch(/^Reason:.*--keep/m)
   })
 
+  it('drops a keep label that was removed since the sweep, and still names a freeze', async () => {
+    const w = await world()
+    const { lease, key } = await w.orphan()
+    const box = w.provider.boxes.get(lease.cloudID ?? '') as ListedResource
+    w.provider.boxes.set(box.resource.nativeId, { ...box, labels: { ...box.labels, keep: 'yes' } })
+    await w.sweep()
+    await addFreeze(w.engine.context, root, { reason: 'incident' })
+    const freeze = { what: expect.stringContaining('incident') }
+    expect((await ask(w, key)).heldBack).toMatchObject([freeze, { what: expect.stringContaining('keep=yes') }])
+    w.provider.boxes.set(box.resource.nativeId, box)
+    expect((await ask(w, key)).heldBack).toMatchObject([freeze])
+  })
+
   it('escapes control characters in names and reasons', async () => {
     const w = await world()
     const view = await ask(w, (await leaseOn(w.engine, long)).id)
     const forged = 'a\nResult: nothing\u0007'
     const text = explanationText(
       cli,
-      { ...view, subject: forged, heldBack: [{ what: forged, until: null }], tree: { ...view.tree, fact: forged } },
+      { ...view, subject: forged, heldBack: [{ what: forged, until: null }], why: forged, tree: { ...view.tree, fact: forged } },
       true,
     )
     expect(text.match(/^Result:/gm)).toHaveLength(1)

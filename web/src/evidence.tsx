@@ -47,7 +47,7 @@ const Explanation = ({ explanation: { tree, heldBack, forecast } }: { explanatio
         ))}
         {plan && <a href={link('plans', plan)}>Open the plan</a>}
         {forecast?.next.map(({ command, text }) =>
-          command === null ? <p>{sentence(text)}</p> : <Command line={`${command}  # ${text}`} />,
+          command === null ? <p>{sentence(text)}</p> : <Command line={command} purpose={text} />,
         )}
       </div>
       <details>

@@ -50,8 +50,5 @@ export const words = (code: string): string => code.replace(/[.-]/g, ' ')
 /** Plan ids are long hashes, and the CLI accepts this prefix. */
 export const shortPlanId = (id: string): string => id.slice(0, 15)
 
-/** Drops the CLI instructions from a message about a plan. */
-export const withoutCommands = (message: string): string => message.replace(/; review it with "leasehold .*/, '')
-
 /** One word of a shell command. */
 export const quoted = (word: string): string => (/^[\w./:@=+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)

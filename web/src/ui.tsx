@@ -93,9 +93,7 @@ export const Load = <T,>({ from, children }: { from: Loaded<T>; children: (data:
   )
 }
 
-/** A comment after the command is not copied, because zsh would pass its words as arguments. */
-export const Command = ({ line: given }: { line: string }): JSX.Element => {
-  const [line = '', purpose] = given.split('  # ')
+export const Command = ({ line, purpose }: { line: string; purpose?: string }): JSX.Element => {
   const [said, say] = useState('Copy')
   const code = useRef<HTMLElement>(null)
   // The clipboard is unavailable over plain HTTP, so the fallback selects the text.

@@ -185,6 +185,7 @@ export const Explanation = component(
     project: textOrNull(),
     verdict: text(),
     reason: textOrNull({ description: "The reason code of a sweep's verdict." }),
+    why: may(text({ description: 'The reason for the verdict, in words. Older coordinators do not send it.' })),
     at: time({ description: "When this explanation was generated, by the database's clock." }),
     forecast: may(described(ref(Forecast), 'Missing for subjects that are never deleted, such as a sweep.')),
     tree: Node,

@@ -1,5 +1,5 @@
 /** An explanation as text: the result, the reason and the next commands; with --verbose also the evidence. */
-import { stepLine, stepText } from '../../model/explain/next-step.ts'
+import { advice, stepLine, type Step } from '../../model/explain/next-step.ts'
 import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import { labelled, printable, readableTimes } from './text.ts'
@@ -14,22 +14,26 @@ const evidenceRows = (node: ExplanationNodeView, indent: string): ExplanationNod
 
 const mostBlockers = 3
 
-/** @param suggest completes a suggested command */
+/** A coordinator without forecasts sends a step as `COMMAND  # PURPOSE`. */
+const legacyStep = (line: string): Step => {
+  const [command = '', text] = line.split('  # ')
+  return text === undefined ? advice(line) : { command, text }
+}
+
 export const explanationText = (
   cli: Pick<Cli, 'fields' | 'table'>,
   view: ExplanationView,
   verbose: boolean,
-  suggest = (command: string): string => command,
+  needsDirectFlag = false,
 ): string => {
   const { key, subject, verdict, reason, forecast, tree, heldBack, change, at } = view
   const factsFrom = (source: string): string[] => tree.children.filter((node) => node.source === source).map((node) => node.fact)
   // An older coordinator sends its answer only in the tree.
   const sentences = forecast?.summary ?? [...factsFrom('result'), ...factsFrom('then')]
-  const next = forecast?.next.map(({ command, text }) => stepText({ command: command && suggest(command), text })) ?? factsFrom('next')
+  const next = forecast?.next ?? factsFrom('next').map(legacyStep)
   const blockers = heldBack.map(({ what, until }) => (until === null ? what : `${what} until ${until}`))
   const more = verbose ? 0 : blockers.splice(mostBlockers).length
-  const codes = `${verdict}${reason === null ? '' : ` (${reason})`}: `
-  const why = tree.fact.startsWith(codes) ? `${tree.fact.slice(codes.length)} [${reason ?? verdict}]` : tree.fact
+  const why = view.why === undefined ? tree.fact : `${view.why} [${reason ?? verdict}]`
   const fields = [
     ...labelled('Result:', sentences.slice(0, 1)),
     ...labelled('Then:', sentences.slice(1)),
@@ -37,7 +41,7 @@ export const explanationText = (
     ...labelled('Blocked by:', more > 0 ? [...blockers, `and ${more} more`] : blockers),
     ...labelled('Next:', next.map(stepLine)),
     ...labelled('Changes with:', verbose || next.length === 0 ? [change] : []),
-    ...labelled('Evidence:', verbose ? [] : [suggest(`leasehold explain ${key} --verbose`)]),
+    ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose${needsDirectFlag ? ' --direct' : ''}`]),
   ]
   const answer = `${printable(subject)}\n${cli.fields(fields.map(([label, text]) => [label, readableTimes(text, Date.parse(at))]))}`
   if (!verbose) return answer

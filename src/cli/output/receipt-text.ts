@@ -1,6 +1,6 @@
 /** A receipt as text: a short answer, or the full audit trail. Times are the coordinator's, as recorded. */
 import { counted } from '../../lib/counted.ts'
-import { stepLine } from '../../model/explain/next-step.ts'
+import { advice, step, stepLine, type Step } from '../../model/explain/next-step.ts'
 import { responseText } from '../../model/removal/state.ts'
 import type {
   ReceiptCallView,
@@ -171,10 +171,10 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
   ]
 }
 
-const nextStep = ({ key, whole, removals: [newest] }: ReceiptView): string => {
-  if (!whole) return 'leasehold admin audit verify  # find where the audit log was altered'
-  if (newest?.state === 'gone') return 'No action is needed.'
-  return `leasehold ${newest?.instanceID === '' ? 'prune ' : ''}explain ${newest?.removalID ?? key}  # show whether and when it will be deleted`
+const nextStep = ({ key, whole, removals: [newest] }: ReceiptView): Step => {
+  if (!whole) return step('admin audit verify', 'find where the audit log was altered')
+  if (newest?.state === 'gone') return advice('No action is needed.')
+  return step(`${newest?.instanceID === '' ? 'prune ' : ''}explain ${newest?.removalID ?? key}`, 'show whether and when it will be deleted')
 }
 
 /** The result, reason and next step of the newest removal. */

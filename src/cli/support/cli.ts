@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { Caller } from '../../leasing/caller.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { DirectSession } from '../../leasing/direct/types.ts'
-import { adviseDirect } from './advice.ts'
+import { adviseDirect, withDirectSteps } from './advice.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
 import { createProgress, type Progress } from '../output/progress.ts'
@@ -39,8 +39,8 @@ export interface Cli extends Caller {
   list<Row>(flags: Flags, rows: readonly Row[], columns: readonly Column<Row>[], empty: string): void
   fields(fields: Parameters<typeof renderFields>[0]): string
   table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string
-  /** Adds the flag that the text's quoted commands need to reach the same leases. `show` and `say` do this by themselves. */
-  advise(text: string): string
+  /** Only a flag selected direct mode, so a suggested command needs it too. */
+  needsDirectFlag: boolean
   /** A line for people, on stderr. */
   say(text: string): void
   waiting: Progress['during']
@@ -87,7 +87,7 @@ const settingFlags = (flags: Flags): SettingFlags => {
 
 export const createCli = (io: Io): Cli => {
   const progress = createProgress(io)
-  let advise = (text: string): string => text
+  const advise = (text: string): string => (cli.needsDirectFlag ? adviseDirect(text) : text)
   const say = (text: string): void => {
     progress.clear()
     io.err(`leasehold: ${printable(advise(text))}\n`)
@@ -97,6 +97,7 @@ export const createCli = (io: Io): Cli => {
     io,
     exitCode: 0,
     worksDirect: false,
+    needsDirectFlag: false,
     atEnd: [],
     // Loaded when first needed: the help of a command needs neither files nor network.
     settings: async (flags) => {
@@ -117,8 +118,11 @@ export const createCli = (io: Io): Cli => {
         import('../../leasing/session.ts'),
         import('../../leasing/direct/open.ts'),
       ])
-      if (settings.url.from === 'flag' || findCoordinator(settings) !== null) advise = adviseDirect
-      return openDirect(cli, settings)
+      cli.needsDirectFlag = settings.url.from === 'flag' || findCoordinator(settings) !== null
+      const session = await openDirect(cli, settings)
+      if (!cli.needsDirectFlag) return session
+      const { direct } = session
+      return { ...session, direct: { ...direct, explain: async (key, graceMs) => withDirectSteps(await direct.explain(key, graceMs)) } }
     },
     show: (flags, value, forPeople) => io.out(flags.json ? jsonText(value, 2) : advise(forPeople(value))),
     list: (flags, rows, columns, empty) => {
@@ -128,7 +132,6 @@ export const createCli = (io: Io): Cli => {
     },
     fields: (fields) => renderFields(fields, io.colours),
     table: (columns, rows) => renderTable(columns, rows, io.colours, io.columns),
-    advise: (text) => advise(text),
     say,
     warn: (text) => say(`warning: ${text}`),
     warnOnce: (text) => {

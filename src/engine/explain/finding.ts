@@ -256,7 +256,12 @@ export const explainFinding = async (session: Session, context: EngineContext, r
     return explanationOf(row, { ...conclusion, tree })
   }
   const kept = verdict.reason === 'protected.keep' && mine?.lease?.keep === 1 ? ` Lease ${mine.lease.id} was created with --keep.` : ''
-  const tree = { ...verdictTree, fact: `${verdictTree.fact}${kept}`, children: [...verdictTree.children, ...around] }
+  const tree = {
+    ...verdictTree,
+    fact: `${verdictTree.fact}${kept}`,
+    why: `${verdictTree.why}${kept}`,
+    children: [...verdictTree.children, ...around],
+  }
   const outlook = evidence.isRetagged && verdict.kind === 'orphan' ? retaggedOutlook(row) : explained.outlook
   const answer = explanationOf(row, { ...explained, tree, outlook, verdict: verdict.kind, reason: verdict.reason })
   const hasMachine = scene && (isOwn || verdict.kind === 'inFlight') && members.some(({ kind }) => kind === scene.provider?.ownerKind)

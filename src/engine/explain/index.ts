@@ -56,6 +56,7 @@ export const explanationView = (key: string, explained: Explained, now: number):
     project: explained.project,
     verdict: explained.verdict,
     reason: explained.reason,
+    why: tree.why ?? tree.fact,
     at: iso(now),
     ...(forecast ? { forecast } : {}),
     tree: nodeView({ ...tree, children: [...tree.children, ...(forecast ? answerNodes(forecast, now) : [])] }),

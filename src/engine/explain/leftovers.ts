@@ -42,7 +42,7 @@ export const withLeftovers = (gone: Conclusion, owner: Owner, finding: FindingRo
   return {
     ...gone,
     text: `The machine is gone.${proofText(owner)} A resource created with it remains: ${finding.target_id} (${leftover.verdict}).`,
-    heldBack: leftover.heldBack.map(({ what, until }) => ({ what: `leftover resource: ${what}`, until })),
+    heldBack: leftover.heldBack.map((one) => ({ ...one, what: `leftover resource: ${one.what}` })),
     change: `for the leftover (leasehold explain ${finding.target_id}): ${leftover.change}`,
     outlook: {
       ...leftover.outlook,

@@ -39,4 +39,7 @@ export const conclusionNode = (
   one: Pick<Conclusion, 'verdict' | 'reason' | 'text'>,
   at: number,
   children: readonly (ExplanationNode | null)[],
-): ExplanationNode => node('verdict', at, `${one.verdict}${one.reason === null ? '' : ` (${one.reason})`}: ${one.text}`, children)
+): ExplanationNode => ({
+  ...node('verdict', at, `${one.verdict}${one.reason === null ? '' : ` (${one.reason})`}: ${one.text}`, children),
+  why: one.text,
+})

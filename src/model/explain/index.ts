@@ -13,6 +13,8 @@ export type { ExplainInput, Blocker }
 
 export interface ExplanationNode {
   fact: string
+  /** In a conclusion: `fact` without the codes of the verdict. */
+  why?: string
   /** A `FactSource`, or `verdict`, `quarantine`, `plan` or `mode`. */
   source: string
   /** In ms; null if the fact has no timestamp. */
@@ -97,14 +99,16 @@ export const explain = (input: ExplainInput): Explanation => {
   const blocks = input.stops?.length ? input.stops : input.stoppedBy === null ? [] : [{ what: input.stoppedBy, until: null }]
   const hasHoldEnded = verdict.reason === 'protected.hold' && input.stops?.every(({ kind }) => kind !== 'hold') === true
   const text = hasHoldEnded ? 'A hold protected the resource at the last sweep, and has ended since.' : (verdict.text ?? reason.text)
-  const heldBack = blockersOf(input, blocks)
+  const isSign = verdict.reason === 'protected.keep' || verdict.reason === 'protected.provider'
+  const causes = blockersOf(input, blocks).map((one): Blocker => (isSign ? { ...one, kind: 'sign' } : one))
+  const heldBack = isSign ? [...blocks, ...causes] : causes
   const free = verdict.kind === 'orphan' && heldBack.length === 0
   const change = free ? `${reason.change}; otherwise the next sweep deletes the resource` : reason.change
   return {
     subject: input.subject,
-    tree: node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${text}`, children),
+    tree: { ...node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${text}`, children), why: text },
     heldBack,
     change,
-    outlook: verdictOutlook(input, blocks, heldBack),
+    outlook: verdictOutlook(input, blocks, causes),
   }
 }

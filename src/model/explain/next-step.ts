@@ -16,11 +16,9 @@ export const enableDeleteMode: Step = {
   text: 'restart the coordinator in delete mode',
 }
 
-/** The form in an explanation's tree and in a receipt. */
+/** The form in an explanation's tree. */
 export const stepText = ({ command, text }: Step): string => (command === null ? text : `${command}  # ${text}`)
 
 /** For a terminal: the command runs to the end of the line, because an interactive zsh takes a comment for arguments. */
-export const stepLine = (line: string): string => {
-  const [command = '', purpose = null] = line.split('  # ')
-  return purpose === null ? command : `${purpose[0]?.toUpperCase()}${purpose.slice(1)}:  ${command}`
-}
+export const stepLine = ({ command, text }: Step): string =>
+  command === null ? text : `${text[0]?.toUpperCase()}${text.slice(1)}:  ${command}`

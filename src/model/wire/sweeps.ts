@@ -183,6 +183,8 @@ export interface ExplanationView {
   verdict: string
   /** The reason code of a sweep's verdict. */
   reason: string | null
+  /** The reason for the verdict, in words. Older coordinators do not send it. */
+  why?: string
   /** When this explanation was generated, by the database's clock. */
   at: string
   /** Missing for subjects that are never deleted, such as a sweep. */

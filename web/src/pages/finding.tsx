@@ -7,7 +7,7 @@ import { Discard, Resolve } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
-import { count, quoted, sentence, withoutCommands, words } from '../format.ts'
+import { count, quoted, sentence, words } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
 import { Badge, Card, Command, Fields, Json, Load, Page, Table, Time } from '../ui.tsx'
 
@@ -43,7 +43,7 @@ const Details = ({ finding }: { finding: FindingView }): JSX.Element => {
       <Card title="Finding">
         <Fields
           of={{
-            Message: sentence(withoutCommands(finding.message)),
+            Message: sentence(finding.message),
             Subject: address ? <a href={address}>{id}</a> : id,
             Lease: typeof lease === 'string' && <a href={link('leases', lease)}>{lease}</a>,
             Backend: project && backend && <a href={link('backends', project, backend)}>{backend}</a>,

@@ -5,7 +5,7 @@ import type { ActivityView, CostTotal, FindingView, StatusView } from '../../../
 import { useData, withQuery, type Query } from '../api.ts'
 import { Chart } from '../chart.tsx'
 import { largest, money, ownerText, totalText, unknownText } from '../cost.tsx'
-import { count, duration, sentence, withoutCommands } from '../format.ts'
+import { count, duration, sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Empty, Load, Notice, Page, Table, Time } from '../ui.tsx'
 import { Orphans } from './review.tsx'
@@ -143,7 +143,7 @@ export const Overview = (): JSX.Element => {
                     </a>
                   ),
                   Subject: ({ target }) => target,
-                  Message: ({ message }) => sentence(withoutCommands(message)),
+                  Message: ({ code, message }) => (code === 'plan-waiting' ? 'A deletion plan needs approval.' : sentence(message)),
                   Since: ({ since }) => <Time at={since} />,
                 }}
                 empty={<Empty>Nothing needs review.</Empty>}

@@ -1,0 +1,147 @@
+/** Updates the explanation of a box that is in use or kept with a fresh read from its provider. */
+import { iso } from '../../lib/iso-time.ts'
+import { redact } from '../../lib/redact.ts'
+import { keepsMachine, restartedDeadline } from '../keeping/backstop.ts'
+import { withoutSavedLabel } from '../keeping/explicit-label.ts'
+import { ineffectiveText, keepLikeLabels } from '../keeping/ineffective.ts'
+import type { ReadMember } from '../keeping/member.ts'
+import { findSigns, type KeepingFacts } from '../keeping/rule.ts'
+import { idOfSign, remedies, signsWith, signText, type Sign } from '../keeping/signs.ts'
+import { withNotes, type Blocker, type Outlook } from './forecast.ts'
+import type { Explanation } from './index.ts'
+import { advice, step } from './next-step.ts'
+
+type Answer = Pick<Explanation, 'tree' | 'heldBack'> & { outlook: Outlook }
+
+export interface RecordedBox {
+  isInUse: boolean
+  isKept: boolean
+  /** Null: it is gone, or its identity is not known yet. */
+  machine: { nativeId: string; immutableId: string } | null
+  /** The native id that the user asked about; null for a lease or another record. */
+  askedId: string | null
+  /** The lease, if its box has a removal. */
+  removedLeaseId: string | undefined
+  /** From this time on, the provider must show the machine. */
+  visibleAt: number
+  canRearm: boolean
+  hasFixedLabels: boolean
+  /** `keep=true` works on a direct box, and is Leasehold's own on a lease with `--keep`. */
+  expectsKeepLabel: boolean
+}
+
+interface ReadGroup extends KeepingFacts {
+  members: readonly (ReadMember & { backstopAt?: number | undefined; unchecked?: string })[]
+  isPartial?: boolean
+}
+
+/** After an error, `keeping` has the members that could still be read. */
+export interface FreshRead {
+  keeping?: ReadGroup
+  error?: string
+}
+
+type Facts = RecordedBox & FreshRead & { now: number }
+
+const isSign = ({ kind }: Blocker): boolean => kind === 'sign'
+const hasSign = ({ blocks = [] }: Outlook): boolean => blocks.some(isSign)
+const isCompanion = ({ askedId, machine }: RecordedBox): boolean => askedId !== null && askedId !== machine?.nativeId
+const isWhole = (keeping: ReadGroup): boolean => keeping.isPartial !== true && keeping.members.length > 0
+const sentence = (text: string): string => `${text[0]?.toUpperCase()}${text.slice(1)}.`
+
+export const needsFreshRead = (outlook: Outlook, box: RecordedBox): boolean =>
+  box.isInUse || box.isKept || hasSign(outlook) || isCompanion(box)
+
+/** What only a read shows about the backstop: a restart moves one that the cloud enforces, and a machine may obey its keep label itself. */
+const withReadBackstop = (outlook: Outlook, { machine, canRearm, keeping }: Facts, signs: readonly Sign[]): Outlook => {
+  const { backstop } = outlook
+  if (!backstop || !keeping || machine === null) return outlook
+  if (keeping.requested.obeysLabel && signs.some((sign) => sign.code === 'keep-label' && idOfSign(sign) === machine.nativeId))
+    return withNotes(
+      { ...outlook, backstop: undefined },
+      'The machine obeys its keep label itself, so it stays even without a coordinator.',
+    )
+  const read = keeping.members.find(({ resource }) => resource.immutableId === machine.immutableId)?.backstopAt
+  // A read decides about signs, and the records about the other causes, such as a retention.
+  const isPostponed = keepsMachine(signs) || (backstop.isPostponed && !(isWhole(keeping) && hasSign(outlook)))
+  return canRearm
+    ? { ...outlook, backstop: { ...backstop, isPostponed } }
+    : { ...outlook, backstop: { ...backstop, at: restartedDeadline(backstop.at, read) } }
+}
+
+const notesOf = ({ keeping, expectsKeepLabel }: Facts): string[] => {
+  if (!keeping) return []
+  const labels = new Set(keeping.members.flatMap((member) => keepLikeLabels(withoutSavedLabel(member.labels ?? {}))))
+  if (expectsKeepLabel) labels.delete('keep=true')
+  const ineffective = labels.size === 0 || keepsMachine(findSigns(keeping)) ? [] : [redact(`The label ${ineffectiveText([...labels])}.`)]
+  return [...ineffective, ...keeping.members.flatMap(({ unchecked }) => (unchecked ? sentence(unchecked) : []))]
+}
+
+const withMissingMachine = (outlook: Outlook, { keeping, error, machine, visibleAt, now }: Facts): Outlook => {
+  const isUnseen = keeping?.members.every(({ resource }) => resource.immutableId !== machine?.immutableId)
+  if (error !== undefined || now <= visibleAt || !isUnseen) return outlook
+  const others = outlook.causes?.filter(({ condition }) => condition !== 'machine-missing') ?? []
+  return { ...outlook, causes: [{ condition: 'machine-missing', dueAt: now }, ...others] }
+}
+
+/** The answer without the sign that an earlier read found. */
+const withoutSign = ({ tree, heldBack, outlook: { blocks = [], readAt, ...outlook } }: Answer, now: number): Answer => ({
+  tree,
+  heldBack: heldBack.filter((one) => !isSign(one)),
+  outlook: {
+    ...withNotes(outlook, `The cause that kept it at ${iso(readAt ?? now)} has been removed since.`),
+    blocks: blocks.filter((one) => !isSign(one)),
+    next: outlook.next.filter(({ command }) => command),
+  },
+})
+
+const blockOf = (sign: Sign): Blocker => ({
+  kind: 'sign',
+  what: redact(signText(sign)),
+  until: null,
+  lift: advice(`To allow deletion, ${remedies[sign.code]}.`),
+})
+
+/** @param signs without holds and retention, which are explained from the records */
+const withSignsInUse = ({ tree, heldBack, outlook }: Answer, facts: Facts, signs: readonly Sign[]): Answer => {
+  const { keeping, error, hasFixedLabels, now } = facts
+  const isUnchecked = signs.length === 0 && error !== undefined && !hasFixedLabels
+  const unchecked = isUnchecked ? ['The provider could not be read, so a keep label may be unnoticed.'] : []
+  const blockers = signs.map(blockOf)
+  const checked = keeping?.isPartial
+    ? 'No label or flag keeps the box; its protection could not be read'
+    : 'No label, flag or protection keeps the box'
+  const none = isUnchecked ? `Could not check for keep labels: ${error}` : checked
+  const fact = signs.length > 0 ? `Kept by ${blockers.map(({ what }) => what).join('; ')}` : none
+  const evidence = signs.length === 0 && hasFixedLabels ? [] : [{ fact, source: 'provider', at: now, children: [] }]
+  return {
+    tree: { ...tree, children: [...tree.children, ...evidence] },
+    heldBack: [...blockers, ...heldBack],
+    outlook: {
+      ...withNotes(withMissingMachine(outlook, facts), ...notesOf(facts), ...unchecked),
+      blocks: [...(outlook.blocks ?? []), ...signsWith(signs, 'group').map(blockOf)],
+    },
+  }
+}
+
+export const withFreshRead = (recorded: Answer, facts: Facts): Answer => {
+  const { keeping, error, askedId, isInUse } = facts
+  const found = keeping ? findSigns({ ...keeping, block: null, isRetained: false }) : []
+  const signs = error === undefined ? found : signsWith(found, 'group')
+  const saving = signsWith(signs, 'member')
+  const own = saving.filter(({ member }) => member?.nativeId === askedId)
+  if (own.length > 0)
+    return {
+      ...recorded,
+      heldBack: own.map((sign) => ({ what: redact(signText(sign)), until: null })),
+      outlook: { standing: 'saved', next: isInUse ? [] : [step(`discard ${facts.removedLeaseId ?? askedId} --reason TEXT`, 'delete it')] },
+    }
+  const hadSign = hasSign(recorded.outlook)
+  const saved = isCompanion(facts) || hadSign ? [] : saving.flatMap(({ member }) => member ?? [])
+  const stays = [...(recorded.outlook.stays ?? []), ...saved.map(({ kind, nativeId }) => `the saved ${kind} ${nativeId}`)]
+  const outlook = withReadBackstop({ ...recorded.outlook, stays }, facts, signs)
+  const answer = { ...recorded, outlook }
+  if (isInUse) return withSignsInUse(answer, facts, signs)
+  if (!hadSign || error !== undefined || !keeping || !isWhole(keeping)) return answer
+  return signs.length === 0 ? withoutSign(answer, facts.now) : { ...answer, outlook: { ...outlook, readAt: undefined } }
+}
