@@ -18,6 +18,10 @@ import { Installation, Key, Stop } from '../src/api/schemas/installation.ts'
 import { closed } from '../src/api/schemas/kinds.ts'
 import { Access, accessAnswer, capped, Cleanup, Lease, Machine } from '../src/api/schemas/leases.ts'
 import { Plan, PlannedRemoval } from '../src/api/schemas/plans.ts'
+import { Rollout } from '../src/api/schemas/prune-application.ts'
+import { pruneSweep } from '../src/api/schemas/prune-sweeps.ts'
+import { VolumeCoverage } from '../src/api/schemas/prune-volumes.ts'
+import * as prune from '../src/api/schemas/prune.ts'
 import { Removal, RemovalMember } from '../src/api/schemas/removals.ts'
 import * as status from '../src/api/schemas/status.ts'
 import * as sweeps from '../src/api/schemas/sweeps.ts'
@@ -79,6 +83,7 @@ export const generated: Files = {
     NotificationTroubleView: at(status.Status, 'notificationTroubles'),
     NotificationTestView: testResult,
   },
+  './prune.ts': { PruneItemView: at(pruneSweep, 'items'), PruneSweepView: pruneSweep, VolumeCoverageView: VolumeCoverage },
   './removals.ts': { RemovalMemberView: RemovalMember, RemovalView: Removal },
   './status.ts': {
     CircuitView: status.Circuit,
@@ -91,6 +96,27 @@ export const generated: Files = {
     StatusView: status.Status,
     FreezeView: views.Freeze,
     DoctorCheck: status.Check,
+  },
+  './swarm.ts': {
+    FaultView: prune.Fault,
+    NoteView: at(prune.Release, 'notes'),
+    AppSetView: prune.AppSet,
+    SwarmView: prune.SwarmPlace,
+    LeftoversView: prune.Leftovers,
+    ReleaseView: prune.Release,
+    RequestView: prune.SyncRequest,
+    EndedRequestView: prune.EndedSyncRequest,
+    RolloutView: Rollout,
+    ApplicationView: prune.Application,
+    PruneStatusView: prune.PruneStatus,
+    PlanEntryView: at(prune.ReleasePlan, 'entries'),
+    ReleasePlanView: prune.ReleasePlan,
+    ApplicationPlanView: prune.ApplicationPlan,
+    PlanAnswerView: prune.PlanAnswer,
+    DiffView: prune.Diff,
+    RevisionView: at(prune.History, 'revisions'),
+    HistoryView: prune.History,
+    ApplyAnswerView: prune.applied,
   },
   './sweeps.ts': {
     SweepCellView: sweeps.SweepCell,
@@ -136,7 +162,7 @@ const named = Object.entries({ ...generated, ...imported }).flatMap(([file, type
 const sourceOf = async (file: string, types: Record<string, Schema>): Promise<string> => {
   const used = new Set<(typeof named)[number]>()
   const nameOf = (schema: Schema): string | undefined => {
-    const found = named.find(({ reference, shape }) => reference === schema.$ref || shape === shapeOf(schema))
+    const found = named.find(({ reference, shape }) => reference === schema.$ref || (shape !== undefined && shape === shapeOf(schema)))
     if (found && found.file !== file) used.add(found)
     return found?.name
   }

@@ -1,7 +1,7 @@
 /** The API form of the service's views: times as ISO 8601 UTC and durations in seconds, as everywhere in the API. */
-import type * as service from './loop/service.ts'
-import type * as sweep from './sweep/view-types.ts'
-import type * as volumes from './volumes/service.ts'
+
+export type * from '../model/wire/prune.ts'
+export type * from '../model/wire/swarm.ts'
 
 type IsTime<K> = K extends 'at' | 'holderUntil' | `${string}At` ? true : false
 type Time<V> = V extends number ? string : V
@@ -14,22 +14,15 @@ export type Wire<T> = T extends readonly (infer One)[]
     ? { -readonly [K in keyof T as WireName<K>]: IsTime<K> extends true ? Time<T[K]> : Wire<T[K]> }
     : T
 
-export type PruneStatusView = Wire<service.StatusView>
-export type PruneSweepView = Wire<sweep.PruneSweepView>
-export type PruneItemView = Wire<sweep.PruneItemView>
-export type AppSetView = Wire<service.AppSetView>
-export type SwarmView = Wire<service.SwarmView>
-export type LeftoversView = Wire<service.LeftoversView>
-export type ApplicationView = Wire<service.ApplicationView>
-export type ReleaseView = Wire<service.ReleaseView>
-export type ApplicationPlanView = Wire<service.PlanView>
-export type ReleasePlanView = Wire<service.ReleasePlanView>
-export type PlanAnswerView = Wire<service.PlanAnswer>
-export type VolumeCoverageView = Wire<volumes.VolumeCoverageView>
-export type DiffView = Wire<service.DiffView>
-export type HistoryView = Wire<service.HistoryView>
-export type RevisionView = Wire<service.RevisionView>
-export type ApplyAnswerView = Wire<service.ApplyAnswer>
+type Ms<V> = V extends string ? number : V
+type InternalName<K> = K extends `${infer Name}Seconds` ? `${Name}Ms` : K
+
+/** The view that `wire` converts to a JSON type. A forecast and a rival have ISO times in both forms. */
+export type Internal<T> = T extends readonly (infer One)[]
+  ? readonly Internal<One>[]
+  : T extends object
+    ? { [K in keyof T as InternalName<K>]: K extends 'forecast' | 'rival' ? T[K] : IsTime<K> extends true ? Ms<T[K]> : Internal<T[K]> }
+    : T
 
 const isTime = (key: string): boolean => key === 'at' || key === 'holderUntil' || key.endsWith('At')
 

@@ -1,4 +1,4 @@
-/** Run-time check of the API schemas. `src/api/wire.check.ts` compares them with the wire types at compile time. */
+/** Run-time check of the API schemas. */
 import { Compile } from 'typebox/compile'
 import type { TSchema } from 'typebox'
 import { describe, expect, test } from 'vitest'

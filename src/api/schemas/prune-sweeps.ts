@@ -2,23 +2,25 @@
 import { Type } from 'typebox'
 import { pruneRules, pruneStates } from '../../model/prune/sweep/unit.ts'
 import { Forecast } from './forecast.ts'
-import { answer, closed, flag, may, oneOf, orNull, ref, text, textOrNull, time, timeOrNull } from './kinds.ts'
+import { answer, closed, described, flag, may, oneOf, orNull, ref, text, textOrNull, time, timeOrNull } from './kinds.ts'
 
 const texts = (description: string) => Type.Array(text(), { description })
 
-const item = Type.Object({
+const item = answer('One release, or what one release dropped.', {
   target: text({ description: '`swarm/CLUSTER/RELEASE`, as used in holds and receipts.' }),
   release: text(),
   application: textOrNull(),
-  rule: orNull(oneOf(pruneRules)),
-  stage: oneOf(['spared', 'reported', 'quarantine', 'waiting', ...pruneStates]),
+  rule: described(orNull(oneOf(pruneRules)), 'null: it is not to be deleted.'),
+  stage: oneOf(['spared', 'reported', 'quarantine', 'waiting', ...pruneStates], {
+    description: '`reported`: it would be deleted if pruning were enabled. `waiting`: for an approval, a hold, an apply or its turn.',
+  }),
   why: text(),
-  nextAt: timeOrNull(),
-  forecast: may(ref(Forecast)),
+  nextAt: timeOrNull({ description: 'When its next step is expected; null: that does not depend on time.' }),
+  forecast: may(described(ref(Forecast), 'As of the sweep. Missing once its removal has ended, and while it is not to be deleted.')),
   objects: Type.Array(
     Type.Object({ kind: oneOf(['service', 'network', 'config', 'secret', 'record']), name: text(), id: text(), gone: flag() }),
   ),
-  volumes: Type.Array(text()),
+  volumes: Type.Array(text(), { description: 'The volumes to delete with it, including their data.' }),
   notes: texts('The objects that are retained, with reasons.'),
   proof: texts('The evidence for the removal.'),
   finding: textOrNull(),
@@ -34,15 +36,15 @@ const hold = Type.Object({
   ),
 })
 
-export const pruneSweep = Type.Object({
+export const pruneSweep = answer('The newest sweep of one Swarm.', {
   swarm: text(),
   clusterId: text(),
   sweptAt: time(),
   mode: oneOf(['report', 'delete'], { description: 'The controller-level opt-in. Applications have their own.' }),
-  gate: oneOf(['open', 'needs-approval', 'held', 'unknown']),
+  gate: oneOf(['open', 'needs-approval', 'held', 'unknown'], { description: '`unknown`: the Swarm could not be read.' }),
   why: text(),
   heldBy: Type.Array(hold),
-  plan: orNull(Type.Object({ id: text(), why: text(), command: text() })),
+  plan: described(orNull(Type.Object({ id: text(), why: text(), command: text() })), 'The plan that needs approval.'),
   items: Type.Array(item),
   pruned: texts('Applications that left the app set and are fully deleted.'),
   residual: texts('Applications whose deletable resources are all deleted.'),

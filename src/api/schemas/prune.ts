@@ -1,10 +1,9 @@
 /** The responses about applications: status, plans and history. */
 import { holdReasons } from '../../model/prune/holds.ts'
-import { rolloutStates } from '../../model/prune/rollout/types.ts'
 import { Type, type TSchema } from 'typebox'
-import { answer, component, flag, may, oneOf, orNull, ref, text, textOrNull, time, timeOrNull, whole, wholeOrNull } from './kinds.ts'
+import { answer, component, described, flag, oneOf, orNull, ref, text, textOrNull, time, timeOrNull, whole, wholeOrNull } from './kinds.ts'
+import { chartSource, policy, Rollout } from './prune-application.ts'
 import { pruneSweep } from './prune-sweeps.ts'
-import { roles } from '../../model/prune/role.ts'
 
 export const syncs = ['synced', 'out-of-sync', 'unknown'] as const
 export const healths = ['healthy', 'progressing', 'degraded', 'missing', 'unknown'] as const
@@ -25,7 +24,7 @@ const planActions = [
 ] as const
 const listOrNull = <T extends TSchema>(schema: T) => orNull(Type.Array(schema))
 
-const Fault = component(
+export const Fault = component(
   'ApplicationFault',
   {
     file: text(),
@@ -42,13 +41,13 @@ export const AppSet = component(
   'AppSet',
   {
     mode: oneOf(['file', 'folder', 'git']),
-    source: text(),
-    commit: textOrNull(),
+    source: text({ description: 'For display: a path, or repository, revision and path, without credentials.' }),
+    commit: textOrNull({ description: 'null: it was not read from a repository, or never loaded.' }),
     loadedAt: Type.Unsafe<string | null>({
       ...timeOrNull(),
       description: 'null: unknown, because no app set has loaded since the active controller started.',
     }),
-    triedAt: timeOrNull(),
+    triedAt: timeOrNull({ description: 'The last load attempt; null: none.' }),
     faults: Type.Array(ref(Fault), { description: 'Errors from the latest load; empty: the load succeeded.' }),
     stale: flag({ description: 'The previous app set is still in use because the current one failed to load.' }),
     empty: flag({ description: 'The app set loaded and contains no applications.' }),
@@ -74,7 +73,7 @@ export const SwarmPlace = component(
     clusterId: textOrNull({ description: 'As reported by the Swarm; null: the Swarm has never responded.' }),
     nodes: wholeOrNull(),
     error: textOrNull({ description: 'null: the Swarm is reachable and usable.' }),
-    standing: orNull(Standing),
+    standing: described(orNull(Standing), 'Whether this installation may write there, and who else owns the id; null: not contacted yet.'),
     lookedAt: timeOrNull(),
   },
   'A destination Swarm, and whether this installation may write to it.',
@@ -86,7 +85,9 @@ export const Leftovers = component(
     swarm: text(),
     clusterId: text(),
     lookedAt: time(),
-    unknown: textOrNull({ description: 'If not null, the other fields are not reliable.' }),
+    unknown: textOrNull({
+      description: 'Why the listing is incomplete, in which case the other fields prove nothing; null: it is complete.',
+    }),
     left: Type.Array(Type.Object({ reason: oneOf(['departed', 'moved', 'orphaned']), release: text(), uid: text(), application: text() }), {
       description: 'Releases of this controller that no application declares on this Swarm. They are reported but not modified.',
     }),
@@ -118,7 +119,7 @@ export const Release = component(
   {
     release: text(),
     wave: whole(),
-    uid: textOrNull(),
+    uid: textOrNull({ description: 'null: it has no record yet.' }),
     revision: wholeOrNull({ description: 'The current revision; null: none was committed.' }),
     sync: oneOf(syncs),
     health: oneOf(healths),
@@ -143,64 +144,22 @@ const request = {
   at: time(),
   approve: textOrNull({ description: 'The hash of the approved plan; null: any plan.' }),
 }
-const SyncRequest = component('SyncRequest', request, 'A requested sync that has not finished.')
-const EndedSyncRequest = component(
+export const SyncRequest = component('SyncRequest', request, 'A requested sync that has not finished.')
+export const EndedSyncRequest = component(
   'EndedSyncRequest',
   { ...request, endedAt: time(), outcome: oneOf(['applied', 'unchanged', 'changed', 'refused', 'failed']), text: text() },
   'A requested sync and its outcome.',
 )
 
-const rolloutState = () => ({
-  state: oneOf(rolloutStates),
-  why: textOrNull({ description: 'Why it has not worked; null: it has.' }),
-  steadyAt: timeOrNull(),
-})
-const Rollout = component(
-  'Rollout',
-  {
-    ...rolloutState(),
-    workedAt: timeOrNull(),
-    services: Type.Array(
-      Type.Object({
-        release: text(),
-        service: text(),
-        ...rolloutState(),
-        role: may(oneOf(roles)),
-        blocksVolumes: may(flag({ description: 'It may be an unfinished migration, so prune deletes no volume.' })),
-      }),
-    ),
-  },
-  'Whether the commit has worked: every declared service has run its spec for the grace period without a failure, or has completed.',
-)
-
-const chartSource = Type.Object({
-  release: text(),
-  path: textOrNull(),
-  ref: textOrNull(),
-  version: textOrNull(),
-  repositories: Type.Array(Type.Object({ name: text(), url: text() })),
-  values: Type.Array(text()),
-  adopt: flag(),
-})
-
-const policy = Type.Object({
-  automated: flag(),
-  intervalSeconds: Type.Number(),
-  wait: flag(),
-  timeoutSeconds: Type.Number(),
-  historyMax: whole(),
-  prune: flag(),
-  pruneVolumes: flag(),
-  pruneResources: flag(),
-  pruneFirst: flag(),
-})
 export const Application = component(
   'Application',
   {
     name: text(),
-    state: oneOf(['waiting', 'active', 'draining']),
-    swarm: text(),
-    clusterId: textOrNull(),
+    state: oneOf(['waiting', 'active', 'draining'], {
+      description: '`draining`: it left the app set, and its work is being stopped. `waiting`: no reconciliation has finished yet.',
+    }),
+    swarm: text({ description: 'The name of the destination in the app set.' }),
+    clusterId: textOrNull({ description: 'null: the Swarm was never reached.' }),
     source: Type.Object({
       repoURL: text(),
       revision: text(),
@@ -218,13 +177,13 @@ export const Application = component(
     faults: faults(),
     failures: whole({ description: 'Consecutive failed reconciliations.' }),
     releases: Type.Array(ref(Release)),
-    declared: listOrNull(text()),
+    declared: described(listOrNull(text()), 'The releases in the last successful plan; null: there was none.'),
     planHash: textOrNull(),
     plannedAt: timeOrNull(),
-    syncedAt: timeOrNull(),
-    dueAt: timeOrNull(),
-    request: orNull(ref(SyncRequest)),
-    ended: orNull(ref(EndedSyncRequest)),
+    syncedAt: timeOrNull({ description: 'When the last successful sync finished.' }),
+    dueAt: timeOrNull({ description: 'When the next reconciliation is due; null: one is running, or no controller is active.' }),
+    request: described(orNull(ref(SyncRequest)), 'The pending request.'),
+    ended: described(orNull(ref(EndedSyncRequest)), 'The last finished request.'),
     updatedAt: time(),
   },
   'An application in the app set and its status.',
@@ -244,7 +203,7 @@ export const PruneStatus = component(
   {
     controllerId: text(),
     holder: textOrNull({ description: 'The process that runs the active controller; null: none.' }),
-    holderUntil: timeOrNull(),
+    holderUntil: timeOrNull({ description: 'When the lock of the active controller expires.' }),
     appSet: ref(AppSet),
     swarms: Type.Array(ref(SwarmPlace)),
     leftovers: Type.Array(ref(Leftovers)),
@@ -253,7 +212,7 @@ export const PruneStatus = component(
     }),
     sweeps: Type.Array(pruneSweep, { description: 'Planned and running prune actions, from the latest sweep of each Swarm.' }),
     applications: Type.Array(ref(Application)),
-    updatedAt: timeOrNull(),
+    updatedAt: timeOrNull({ description: 'When the active controller last wrote this; null: never.' }),
   },
   'All applications of this installation and their destination Swarms.',
 )
@@ -266,7 +225,9 @@ const PlanEntry = Type.Object({
     description: 'Values that look like secrets are masked.',
   }),
   why: textOrNull(),
-  restarts: Type.Optional(Type.Boolean({ description: "An apply may replace the service's running tasks." })),
+  restarts: Type.Optional(
+    Type.Boolean({ description: "An apply may replace the service's running tasks. Missing in plans that earlier versions stored." }),
+  ),
 })
 export const ReleasePlan = component(
   'ReleasePlan',
@@ -274,16 +235,16 @@ export const ReleasePlan = component(
     release: text(),
     wave: whole(),
     uid: textOrNull(),
-    action: oneOf(['unchanged', 'install', 'upgrade', 'refused', 'unknown']),
+    action: oneOf(['unchanged', 'install', 'upgrade', 'refused', 'unknown'], { description: 'What a sync would do.' }),
     entries: Type.Array(PlanEntry),
     missing: Type.Array(named, { description: 'External resources that do not exist.' }),
     unknown: Type.Array(Type.Object({ kind: oneOf(kinds), why: text() })),
     notes: Type.Array(Note),
-    text: text(),
+    text: text({ description: 'For display; ends in a line feed.' }),
   },
   'The changes that a sync would make to one release.',
 )
-const ApplicationPlan = component(
+export const ApplicationPlan = component(
   'ApplicationPlan',
   {
     application: text(),
@@ -302,11 +263,14 @@ const ApplicationPlan = component(
   },
   'The changes that a sync would make now.',
 )
-export const PlanAnswer = Type.Union([
-  Type.Object({ kind: Type.Literal('prune'), sweep: pruneSweep }),
-  Type.Object({ kind: Type.Literal('plan'), plan: ref(ApplicationPlan) }),
-  Type.Object({ kind: Type.Literal('failed'), application: text(), error: text(), faults: faults() }),
-])
+export const PlanAnswer = Type.Union(
+  [
+    Type.Object({ kind: Type.Literal('prune'), sweep: pruneSweep }),
+    Type.Object({ kind: Type.Literal('plan'), plan: ref(ApplicationPlan) }),
+    Type.Object({ kind: Type.Literal('failed'), application: text(), error: text(), faults: faults() }),
+  ],
+  { description: '`failed`: no plan could be made. `prune`: what the latest sweep of a Swarm would delete.' },
+)
 export const Diff = component(
   'ApplicationDiff',
   {
@@ -326,9 +290,9 @@ const Revision = Type.Object({
   number: whole(),
   state: oneOf(['intent', 'committed']),
   current: flag(),
-  owner: text(),
-  createdAt: time(),
-  commit: textOrNull(),
+  owner: text({ description: 'The owner id that it was written under.' }),
+  createdAt: time({ description: "When its deploy started, by the database's clock." }),
+  commit: textOrNull({ description: 'The commit that it was read from; null: its record does not say.' }),
 })
 export const History = component(
   'ApplicationHistory',

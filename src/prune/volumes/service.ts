@@ -7,11 +7,9 @@ import { nodeText } from '../../model/prune/sweep/facts.ts'
 import { swarmScope } from '../../model/prune/sweep/unit.ts'
 import { listCoverage, lockCoverage, saveCoverage, type VolumeCoverage } from '../../store/prune/volumes.ts'
 import type { LoopContext } from '../loop/context.ts'
+import type * as api from '../wire.ts'
 
-export interface VolumeCoverageView extends Omit<VolumeCoverage, 'removalId'> {
-  removalId: string
-  complete: boolean
-}
+export type VolumeCoverageView = api.Internal<api.VolumeCoverageView>
 
 export interface VolumeService {
   /** Newest first. Without a release, lists the open removals; with one, all its removals. */

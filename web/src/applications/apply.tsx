@@ -1,15 +1,15 @@
 /** Applies exactly the plan that it has shown. */
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import type { ApplicationPlanView, DiffView, PlanEntryView } from '../../../src/model/wire/swarm.ts'
 import { Action } from '../action.tsx'
 import { ApiError, at, call, type Loaded } from '../api.ts'
 import { sentence } from '../format.ts'
 import { Badge, Load, Notice, Table, type Columns } from '../ui.tsx'
-import type { Change, Diff, SyncPlan } from './types.ts'
 
-export const Changes = ({ diff }: { diff: Diff }): JSX.Element => {
+export const Changes = ({ diff }: { diff: DiffView | ApplicationPlanView }): JSX.Element => {
   const rows = (diff.releases ?? []).flatMap(({ entries }) => entries).filter(({ action }) => action !== 'unchanged')
-  const columns: Columns<Change> = {
+  const columns: Columns<PlanEntryView> = {
     Object: ({ kind, name }) => `${kind} ${name}`,
     Action: ({ action, restarts }) => (
       <>
@@ -32,18 +32,18 @@ export const Changes = ({ diff }: { diff: Diff }): JSX.Element => {
   return <Table rows={rows} columns={columns} empty={<pre>{diff.text}</pre>} />
 }
 
-const makePlan = async (application: string, signal: AbortSignal): Promise<SyncPlan> => {
+const makePlan = async (application: string, signal: AbortSignal): Promise<ApplicationPlanView> => {
   const {
     plans: [answer],
-  } = await call<{ plans: { plan?: SyncPlan; error?: string }[] }>('POST', '/prune/plans', { application }, signal)
+  } = await call<{ plans: { plan?: ApplicationPlanView; error?: string }[] }>('POST', '/prune/plans', { application }, signal)
   if (!answer?.plan) throw new ApiError('failed', answer?.error ?? `${application} could not be planned`)
   return answer.plan
 }
 
 interface PreviewProps {
   name: string
-  plan: Loaded<SyncPlan>
-  setPlan: (plan: Loaded<SyncPlan>) => void
+  plan: Loaded<ApplicationPlanView>
+  setPlan: (plan: Loaded<ApplicationPlanView>) => void
 }
 
 /** Plans once each time that the dialog opens, so the plan never changes under its reader. */
@@ -80,7 +80,7 @@ const Preview = ({ name, plan, setPlan }: PreviewProps): JSX.Element => {
 }
 
 export const Apply = ({ name }: { name: string }): JSX.Element => {
-  const [plan, setPlan] = useState<Loaded<SyncPlan>>({})
+  const [plan, setPlan] = useState<Loaded<ApplicationPlanView>>({})
   return (
     <Action
       label="Apply"

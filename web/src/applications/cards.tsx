@@ -1,11 +1,12 @@
 /** An application's services, its recent commits, and what waits to be pruned. */
 import type { JSX } from 'preact'
+import type { PruneSweepView } from '../../../src/model/wire/prune.ts'
+import type { ApplicationView, HistoryView } from '../../../src/model/wire/swarm.ts'
 import { ruleTexts } from '../../../src/model/prune/sweep/rules.ts'
 import { at, useData } from '../api.ts'
 import { sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Empty, Load, Notice, Table, Time } from '../ui.tsx'
-import type { ApplicationView, History, PruneSweep } from './types.ts'
 
 export const Services = ({ services }: ApplicationView['rollout']): JSX.Element => (
   <Card title="Services">
@@ -28,7 +29,7 @@ const mostRevisions = 10
 /** The history is read from the Swarm, which is too much to repeat after each event. */
 export const Commits = ({ name }: { name: string }): JSX.Element => (
   <Card title="Recent commits">
-    <Load from={useData<{ history: History }>(at`/prune/applications/${name}/history`, 'once')}>
+    <Load from={useData<{ history: HistoryView }>(at`/prune/applications/${name}/history`, 'once')}>
       {({ history: { revisions, doubts } }) => (
         <>
           {doubts.map((doubt) => (
@@ -50,8 +51,8 @@ export const Commits = ({ name }: { name: string }): JSX.Element => (
   </Card>
 )
 
-const Waiting = ({ sweeps, of }: { sweeps: PruneSweep[]; of: ApplicationView | undefined }): JSX.Element => {
-  const itemsOf = ({ items }: PruneSweep): PruneSweep['items'] =>
+const Waiting = ({ sweeps, of }: { sweeps: PruneSweepView[]; of: ApplicationView | undefined }): JSX.Element => {
+  const itemsOf = ({ items }: PruneSweepView): PruneSweepView['items'] =>
     items.filter(({ application, stage }) => (!of || application === of.name) && stage !== 'gone' && stage !== 'withdrawn')
   const own = sweeps.filter((sweep) => !of || sweep.swarm === of.swarm || itemsOf(sweep).length > 0)
   const blocked = own.filter(({ gate, plan }) => gate !== 'open' || plan)
@@ -86,7 +87,7 @@ const Waiting = ({ sweeps, of }: { sweeps: PruneSweep[]; of: ApplicationView | u
 /** Without an application it also shows the releases of those that have left the app set. */
 export const Pruning = ({ of }: { of?: ApplicationView }): JSX.Element => (
   <Card title="Waiting to be pruned">
-    <Load from={useData<{ status: { sweeps: PruneSweep[] } }>('/prune/status')}>
+    <Load from={useData<{ status: { sweeps: PruneSweepView[] } }>('/prune/status')}>
       {({ status }) => <Waiting sweeps={status.sweeps} of={of} />}
     </Load>
   </Card>

@@ -1,14 +1,14 @@
 /** Swarm applications: sync state, health and the diff against git. */
 import type { JSX } from 'preact'
+import type { ApplicationView, DiffView } from '../../../src/model/wire/swarm.ts'
 import { at, useData } from '../api.ts'
 import { Apply, Changes } from '../applications/apply.tsx'
 import { Commits, Pruning, Services } from '../applications/cards.tsx'
-import type { ApplicationView, Diff, States } from '../applications/types.ts'
 import { sentence } from '../format.ts'
 import { link } from '../route.ts'
 import { Badge, Card, Empty, Fields, Load, Notice, Page, Table, Time, type Columns } from '../ui.tsx'
 
-const stateColumns: Columns<States> = {
+const stateColumns: Columns<Pick<ApplicationView, 'sync' | 'health' | 'drift'>> = {
   Sync: ({ sync }) => <Badge text={sync} />,
   Health: ({ health }) => <Badge text={health} />,
   Drift: ({ drift }) => <Badge text={drift} />,
@@ -44,7 +44,7 @@ export const Applications = (): JSX.Element => {
 }
 
 export const Application = ({ name }: { name: string }): JSX.Element => {
-  const diff = useData<{ diff: Diff }>(at`/prune/applications/${name}/diff`)
+  const diff = useData<{ diff: DiffView }>(at`/prune/applications/${name}/diff`)
   return (
     <Load from={useData<{ application: ApplicationView }>(at`/prune/applications/${name}`)}>
       {({
