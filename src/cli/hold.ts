@@ -7,7 +7,8 @@ import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
-import { guardNotHeld, relative } from './output/text.ts'
+import { holdWarnings } from '../leasing/mode.ts'
+import { relative } from './output/text.ts'
 
 const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const
 
@@ -92,7 +93,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
   act(command, async (flags, target = '') => {
     if (!flags['reason']) throw usageError('--reason TEXT is required')
     const session = await cli.session(flags)
-    const { client, direct } = session
+    const { client } = session
     const targetType = typeOf(target, flags['type'])
     const body = {
       targetType,
@@ -105,7 +106,7 @@ const defineAdd = (command: Command, cli: Cli): void => {
       if (targetType !== 'lease') throw error
       return add((await claimedLease(error, client, target, keepClaims(cli, session).store)).id)
     })
-    if (direct) cli.warn(guardNotHeld)
+    for (const warning of holdWarnings(session)) cli.warn(warning)
     if (hold.warning !== undefined) cli.warn(hold.warning)
     cli.show(
       flags,

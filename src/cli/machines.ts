@@ -78,7 +78,7 @@ export const define = (command: Command, cli: Cli): void => {
     const session = await cli.session(flags)
     const { client } = session
     const listed = (await readMachines(cli, client, options)).filter(({ backend }) => backend === (options.backend ?? backend))
-    const machines = await withOwnForecasts(session, listed)
+    const machines = await withOwnForecasts(session, listed, (text) => cli.warn(text))
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
     cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : 'no machines are running')

@@ -55,12 +55,12 @@ const defineList = (command: Command, cli: Cli): void => {
   examples(command, 'admin removals list', 'admin removals list --stuck -o json')
   act(command, async (flags) => {
     const { project, ...rest } = flags
-    const { client, direct } = await cli.session(rest)
+    const { client } = await cli.session(rest)
     const filter = { project: project as string | undefined, stuck: flags['stuck'] === true ? true : undefined }
     const read = async (query: Record<string, string | number | boolean | undefined>): Promise<RemovalView[]> =>
       (await client.get<{ removals: RemovalView[] }>('/v1/removals', { query })).removals
     const removals = await read({ ...filter, limit: flags['limit'] as number | undefined })
-    const onSwarms = direct || project !== undefined ? [] : await swarmRemovals(cli, client)
+    const onSwarms = project === undefined ? await swarmRemovals(cli, client) : []
     const none = onSwarms.length > 0 ? 'no open removals of machines' : 'no open removals'
     const now = cli.io.now()
     cli.list(

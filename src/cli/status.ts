@@ -3,9 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
-import { isEndless } from '../leasing/mode.ts'
-import { directAddress } from '../model/direct/claim-file.ts'
-import { unlistedBoxesText } from '../model/installation/stop.ts'
+import { isEndless, type Overview, overviewOf } from '../leasing/mode.ts'
 import { circuitText } from '../model/sweep/index.ts'
 import type { BudgetView, LeaseView, ReplicaView, StatusView, TroubleView } from '../model/wire/index.ts'
 import { keepClaims, settleAll } from './leasing/claim-keeper.ts'
@@ -33,9 +31,9 @@ export const define = (command: Command, cli: Cli): void => {
   act(command, async (flags, argument) => {
     if (argument !== undefined || flags['id'] !== undefined) return await ofLease(cli, flags, identifierOf(argument, flags['id']))
     if (flags['wait'] || flags['waitTimeout'] !== undefined) throw usageError('--wait requires a lease ID or slug')
-    const { client } = await cli.session(flags)
-    const { status } = await client.get<{ status: StatusView }>('/v1/status')
-    cli.show(flags, status, () => describeCoordinator(cli, client.url, status))
+    const session = await cli.session(flags)
+    const { status } = await session.client.get<{ status: StatusView }>('/v1/status')
+    cli.show(flags, status, () => describeCoordinator(cli, status, overviewOf(session, status)))
   })
 }
 
@@ -117,26 +115,26 @@ const clockText = (skewMs: number): string =>
 const locksText = ({ locksOf }: ReplicaView, nowMs: number): string =>
   locksOf.map(({ pipeline, count, oldestRenewedAt }) => `${count} ${pipeline} (${relative(oldestRenewedAt, nowMs)})`).join(', ') || 'none'
 
-const describeCoordinator = (cli: Cli, url: string, status: StatusView): string => {
+const describeCoordinator = (cli: Cli, status: StatusView, overview: Overview): string => {
+  const { running } = overview
   const now = Date.parse(status.now)
   // An older coordinator sends none of these.
-  const { review, running, caps = [], notificationTroubles = [], applicationTroubles = [] } = status as Partial<StatusView>
-  const unfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
+  const { review, caps = [], notificationTroubles = [], applicationTroubles = [] } = status as Partial<StatusView>
   const fields = cli.fields([
-    ['coordinator', `${url === directAddress ? 'none (direct)' : url}, version ${status.version}, installation ${status.installation}`],
+    ['coordinator', `${overview.coordinator}, version ${status.version}, installation ${status.installation}`],
     ['database', status.database],
     [
       'clock',
       `${status.now}${Math.abs(status.clockSkewMs) >= 1000 ? `, wall clock ${status.clockSkewMs > 0 ? 'ahead' : 'behind'} by ${Math.abs(status.clockSkewMs)} ms` : ''}`,
     ],
     ['expiry', status.expiryPaused === null ? null : `paused: ${status.expiryPaused}`],
-    ...(running && url !== directAddress ? runningFields(running) : []),
-    ['machines', url !== directAddress && running?.count ? 'list them with "leasehold machines"' : null],
+    ...(running ? runningFields(running) : []),
+    ['machines', running?.count ? 'list them with "leasehold machines"' : null],
     ...caps.map((one): [string, string] => ['monthly cap', capText(one)]),
     ['leases', counts(status.counts.leases)],
     ['box records', counts(status.counts.instances)],
     ['removals', counts(status.counts.removals)],
-    ['next', url === directAddress && unfinished ? 'run "leasehold cleanup" to resume unfinished deletions' : null],
+    ['next', overview.next],
     ['open findings', status.counts.findings],
     ['needs review', review ? reviewSummary(review) : status.forPerson.join(', ')],
     ...notificationTroubles.map((one): [string, string] => ['notifications', printable(`${one.target}: ${one.message}`)]),
@@ -148,8 +146,8 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
       one.state === 'gave-up' ? 'retries exhausted' : 'failing',
       printable(troubleText(one, now)),
     ]),
-    ...status.sweeps
-      .filter((one) => one.backends > 0 && url !== directAddress)
+    ...overview.sweeps
+      .filter((one) => one.backends > 0)
       .map((one): [string, string] => [
         'sweeps',
         `${printable(one.provider)}: ${one.canList ? `${one.mode} (${printable(one.origin)}), every ${briefDuration(one.intervalSeconds * 1000)}` : 'none (the provider cannot list resources)'}`,
@@ -159,13 +157,13 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
       'stopped',
       `removals in ${one.scope === '*' ? 'all scopes' : printable(one.scope)}: ${printable(one.why)}; see "leasehold admin installation"`,
     ]),
-    ['not counted', status.stops.length > 0 && url !== directAddress ? unlistedBoxesText : null],
+    ['not counted', overview.notCounted],
     ...status.budgets.map((one): [string, string] => ['rate', printable(budgetText(one, now))]),
     ['rate-limited', waitingText(status.waiting)],
     ...status.circuits.map((one): [string, string] => ['circuit', printable(`${one.scope}: ${circuitText(one)}`)]),
   ])
   const head = fields + (review ? reviewList(review) : '')
-  if (url === directAddress) return head
+  if (overview.replicas.length === 0) return head
   const replicas = cli.table(
     [
       { title: 'REPLICA', cell: (one) => `${one.id}${one.self ? ' *' : ''}` },
@@ -177,7 +175,7 @@ const describeCoordinator = (cli: Cli, url: string, status: StatusView): string 
       { title: 'CLOCK', cell: (one) => clockText(one.clockSkewMs) },
       { title: 'LOCKS', cell: (one) => locksText(one, now) },
     ],
-    status.replicas,
+    overview.replicas,
   )
   return `${head}\n${replicas}`
 }

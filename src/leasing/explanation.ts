@@ -1,5 +1,5 @@
 /** Reads explanations and forecasts, with a coordinator and in direct mode. */
-import { ApiError } from '../client/errors.ts'
+import { ApiError, messageOf } from '../client/errors.ts'
 import { segment } from '../client/index.ts'
 import { eachBounded } from '../lib/bounded.ts'
 import { autoCleanupMs, type Session } from './session.ts'
@@ -13,21 +13,28 @@ export const readExplanation = async (session: Session, key: string, query: { re
   return (await session.client.get<{ explanation: ExplanationView }>(`/v1/explain/${segment(key)}`, { deadlineMs, query })).explanation
 }
 
-/** Undefined for a lease's own token, which may not read it, and from an older coordinator. */
-export const readForecast = async (session: Session, leaseId: string): Promise<ForecastView | undefined> => {
+type Warn = (text: string) => void
+
+/** A lease's own token may not read a forecast, and an older coordinator refuses the query. */
+const expectedStatuses = new Set([400, 403, 404])
+
+/** A forecast only adds to a report, so a failure is a warning. */
+export const readForecast = async (session: Session, leaseId: string, warn: Warn): Promise<ForecastView | undefined> => {
   try {
     return (await readExplanation(session, leaseId, { recordsOnly: true })).forecast
   } catch (error) {
-    if (error instanceof ApiError && error.status < 500) return undefined
-    throw error
+    const isExpected = !session.direct && error instanceof ApiError && expectedStatuses.has(error.status)
+    if (!isExpected) warn(`could not read the forecast of ${leaseId}: ${messageOf(error)}`)
+    return undefined
   }
 }
 
 /** A list of machines has the forecasts of a coordinator, which direct mode replaces with its own. */
-export const withOwnForecasts = async (session: Session, machines: MachineView[]): Promise<MachineView[]> => {
+export const withOwnForecasts = async (session: Session, machines: MachineView[], warn: Warn): Promise<MachineView[]> => {
   if (!session.direct) return machines
   return eachBounded(machines, 8, async (machine) => {
-    const forecast = await readForecast(session, machine.subject.id)
-    return forecast ? { ...machine, forecast, endedBy: forecast.brief } : machine
+    const forecast = await readForecast(session, machine.subject.id, warn)
+    const { forecast: _ofCoordinator, ...facts } = machine
+    return forecast ? { ...facts, forecast, endedBy: forecast.brief } : { ...facts, endedBy: 'unknown' }
   })
 }

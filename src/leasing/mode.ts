@@ -1,7 +1,8 @@
 /** What a caller is told about its mode, so that commands need not ask which one it is. */
 import { hasEnded } from '../client/leases.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
-import type { LeaseView } from '../model/wire/index.ts'
+import { unlistedBoxesText } from '../model/installation/stop.ts'
+import type { LeaseView, StatusView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupMs } from './session.ts'
 
@@ -31,3 +32,30 @@ export const collectorOf = ({ direct }: Pick<Holder, 'direct'>): Collector => (d
 /** Without a coordinator, a kept lease never expires. */
 export const isEndless = ({ direct }: Pick<Holder, 'direct'>, lease: LeaseView): boolean =>
   direct !== undefined && lease.keep && !hasEnded(lease)
+
+/** The limit of a hold or freeze in this mode, if it has one. */
+export const holdWarnings = ({ direct }: Pick<Holder, 'direct'>): string[] =>
+  direct
+    ? [
+        'the guard inside a direct box ignores holds and freezes, and still stops the box when it expires; to keep a box, run "leasehold stop ID --retain"',
+      ]
+    : []
+
+/** The provider of a request that names no backend, while none is the default. */
+export const fallbackProvider = ({ direct }: Pick<Holder, 'direct'>): string | undefined => (direct ? 'process' : undefined)
+
+/** The parts of `status` that depend on the mode. */
+export interface Overview extends Pick<StatusView, 'sweeps' | 'replicas'> {
+  coordinator: string
+  /** An older coordinator does not send it. */
+  running: StatusView['running'] | undefined
+  next: string | null
+  notCounted: string | null
+}
+
+export const overviewOf = ({ direct, client }: Pick<Holder, 'direct' | 'client'>, status: StatusView): Overview => {
+  if (!direct) return { ...status, coordinator: client.url, next: null, notCounted: status.stops.length > 0 ? unlistedBoxesText : null }
+  const isUnfinished = ['preparing', 'removing', 'verifying'].some((state) => (status.counts.removals[state] ?? 0) > 0)
+  const next = isUnfinished ? 'run "leasehold cleanup" to resume unfinished deletions' : null
+  return { coordinator: 'none (direct)', running: undefined, sweeps: [], replicas: [], next, notCounted: null }
+}

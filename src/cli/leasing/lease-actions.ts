@@ -178,7 +178,7 @@ export const showLease = async (cli: Cli, flags: Parameters<Cli['session']>[0], 
   const known = await getLease(session.client, identifier, keeper.store)
   // A pod can be evicted while its lease is idle, and only a read shows that.
   const lease = known.state === 'active' && known.provider === 'kubernetes' ? await checkAccess(session.client, known) : known
-  const forecast = isHistory(lease) ? undefined : await readForecast(session, lease.id)
+  const forecast = isHistory(lease) ? undefined : await readForecast(session, lease.id, (text) => cli.warn(text))
   cli.show(flags, { ...lease, forecast }, () => describeLease(cli, lease, { isEndless: isEndless(session, lease), forecast }))
   await settleAll(keeper, [lease])
 }

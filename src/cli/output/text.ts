@@ -48,7 +48,3 @@ export const labelsText = (labels: Readonly<Record<string, string>>): string =>
   Object.entries(labels)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ')
-
-/** Said when a hold or a freeze is set without a coordinator. */
-export const guardNotHeld =
-  'the guard inside a direct box ignores holds and freezes, and still stops the box when it expires; to keep a box, run "leasehold stop ID --retain"'

@@ -5,6 +5,7 @@ import type { FleetView } from '../../model/wire/fleets.ts'
 import type { BackendView } from '../../model/wire/index.ts'
 import { openClaims } from '../../store/claims.ts'
 import { getLease } from '../../box/lease/get.ts'
+import { fallbackProvider } from '../../leasing/mode.ts'
 import { askApproval, installApproval, isApproved, recordApproval } from '../../leasing/settings/approvals.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Session } from '../../leasing/session.ts'
@@ -15,7 +16,8 @@ import type { Session } from '../../leasing/session.ts'
  */
 export type Approve = (session: Session, provider?: string) => Promise<void>
 
-const expectedProvider = async ({ client, settings, direct }: Session, flags: Flags): Promise<string | undefined> => {
+const expectedProvider = async (session: Session, flags: Flags): Promise<string | undefined> => {
+  const { client, settings } = session
   if (typeof flags['id'] === 'string') return (await getLease(client, flags['id'], openClaims(settings.data.value))).provider
   if (typeof flags['provider'] === 'string') return flags['provider']
   const query = { project: settings.project.value }
@@ -24,7 +26,7 @@ const expectedProvider = async ({ client, settings, direct }: Session, flags: Fl
   const name = flags['backend'] ?? fleets.find((one) => one.name === flags['fleet'])?.backend
   const matches = backends.filter((one) => (name === undefined ? one.isDefault : one.name === name))
   const backend = matches.find(({ project }) => project === 'default') ?? matches[0]
-  return backend?.provider ?? (direct && name === undefined ? 'process' : undefined)
+  return backend?.provider ?? (name === undefined ? fallbackProvider(session) : undefined)
 }
 
 /** @param applied the file's entries that are in effect */
