@@ -23,9 +23,11 @@ import { closeShared } from '../lib/remote/shared-ssh.ts'
 import { hex } from '../lib/ids.ts'
 import { sshKeyPair } from '../lib/ssh-key.ts'
 import { syncPath } from '../lib/sync-path.ts'
+import { unsavedUntil } from '../model/direct/auto-cleanup.ts'
 import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
 import { withClaimLock } from './claim-lock.ts'
+import { lastUnreturnedAt } from './run-copies.ts'
 import { hasLiveRun, lockRun, type RunKind } from './run-locks.ts'
 
 const maximumClaimBytes = 1024 * 1024
@@ -67,6 +69,8 @@ export interface ClaimStore {
   folder: string
   /** The holder's own files for a lease. They are deleted with its claim. */
   privateFiles(leaseID: string): { folder: string; sshKey: string; synced: string }
+  /** Until when the box is spared for results or edits that were not saved, in ms. */
+  unsavedUntil(claim: Claim): number
   /** Reads without a lock. */
   read(leaseID: string): ClaimRead
   /** Takes no lock and creates nothing. A bad file does not hide the others. */
@@ -152,6 +156,7 @@ export const openClaims = (data: string): ClaimStore => {
   return {
     folder,
     privateFiles,
+    unsavedUntil: (claim) => unsavedUntil(claim, lastUnreturnedAt(privateFiles(claim.leaseID).folder)),
     read,
     list: () => listFolder(folder),
     ids: () =>

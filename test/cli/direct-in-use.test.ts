@@ -87,7 +87,14 @@ describe('a direct lease', slow, () => {
     const world = directWorld()
     const lease = await world.warmup('--keep')
     expect(await world.cleanup()).toMatchObject({ status: 0, reasons: ['keep'] })
+    const repeat = async () => {
+      const { err } = await world.run('warmup --provider simulated --keep --slug again')
+      await world.json('stop again')
+      return err
+    }
+    expect(await repeat()).not.toContain(lease.id)
     makeUnready(world.fileOf(lease))
+    expect(await repeat()).toContain(`"leasehold stop ${lease.id}"`)
     expect(await world.cleanup()).toMatchObject({ status: 1, reasons: ['kept_unready'] })
     await world.json(`stop ${lease.id}`)
     expect(world.machines()).toEqual([])

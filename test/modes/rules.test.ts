@@ -59,6 +59,31 @@ withEachEngine('both modes', () =>
       expect(await json('stop two --no-wait')).toMatchObject({ cleanup: { state: 'held' } })
     })
 
+    it.runIf(mode === 'direct')('spares the edits of a killed --sync-back for a week, also after the TTL', async () => {
+      const { root, begin, cli, ok, json, pass, boxes, docker, read } = await open()
+      const image = `leasehold-edits:${process.pid}`
+      makeBusybox(root, (await dockerEngine()).host, image)
+      onTestFinished(() => docker('rmi', '--force', image))
+      execFileSync('git', ['init', '--quiet'], { cwd: join(root, 'a') })
+      writeFileSync(join(root, 'a/code'), 'sent\n')
+      for (const name of ['unsaved', 'saved'])
+        await (await begin(`--reuse ${name} --slug ${name} --image ${image} --ttl 1h --sync-back`)).kill()
+      await ok('ssh unsaved -- echo edited > code')
+      expect(await cli('stop --reuse saved')).toMatchObject({ status: 2, err: expect.stringContaining('Retry with') })
+      await ok('run --id saved --sync-back')
+      await (await begin('--id unsaved')).kill()
+      await pass(120)
+      expect(await cli('stop --reuse unsaved')).toMatchObject({ status: 2, err: expect.stringContaining('leasehold cp') })
+      expect((await cli('heartbeat unsaved')).err).toContain('leasehold cp')
+      await expect.poll(boxes).toMatchObject({ unsaved: 'stopped' })
+      await pass(6 * 24 * 60)
+      await json('cleanup')
+      expect([await boxes(), await read('unsaved', 'code')]).toEqual([{ unsaved: 'stopped' }, 'edited\n'])
+      await pass(24 * 60)
+      await ok('run -- true')
+      expect(await boxes()).toEqual({})
+    })
+
     it.runIf(mode === 'direct')('labels a box that is retained while it is stopped', async () => {
       const { ok, json, docker, reboot } = await open()
       const { cloudID } = await json('warmup --slug one')

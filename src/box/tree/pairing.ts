@@ -5,19 +5,20 @@ import { repositoryRoot } from '../../lib/git-root.ts'
 import { hex } from '../../lib/ids.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
+import { checkoutsIn, recordIn, runCopies } from '../../store/run-copies.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { placesOf } from '../detached/index.ts'
 import type { Protection } from './protect.ts'
-import { readRecord, runCopies } from './record.ts'
+import { readRecord } from './record.ts'
 import type { Pairing } from './sync.ts'
 
 /** A folder of the checkout's own, below the lease's private one. */
 export const checkoutFolder = ({ claims }: BoxContext, { id }: LeaseView, root: string): string =>
-  join(claims.privateFiles(id).folder, 'checkouts', sha256(root).slice(0, 16))
+  join(checkoutsIn(claims.privateFiles(id).folder), sha256(root).slice(0, 16))
 
 const recordFiles = (context: BoxContext, lease: LeaseView, root: string): { record: string; earlierRecord: string } => ({
-  record: join(checkoutFolder(context, lease, root), 'synced.json'),
+  record: recordIn(checkoutFolder(context, lease, root)),
   earlierRecord: context.claims.privateFiles(lease.id).synced,
 })
 

@@ -1,5 +1,5 @@
 /** What one checkout has sent to one box. Every hash in it was computed on this machine, so it can justify a change to the checkout. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
@@ -7,6 +7,7 @@ import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
 import { replaceFile } from '../../store/claims.ts'
+import { runCopies } from '../../store/run-copies.ts'
 
 export interface SyncRecord {
   checkout: string
@@ -66,12 +67,6 @@ export const withLock = async <T>(file: string, signal: AbortSignal, onWait: () 
   } finally {
     unlock()
   }
-}
-
-/** From the oldest to the newest. */
-export const runCopies = (file: string): string[] => {
-  const names = existsSync(`${file}.runs`) ? readdirSync(`${file}.runs`).toSorted() : []
-  return names.filter((name) => /^\d+-\w+$/.test(name)).map((name) => join(`${file}.runs`, name))
 }
 
 const deleteCopy = (copy: string): void => [copy, `${copy}.lock`].forEach((one) => rmSync(one, { force: true }))

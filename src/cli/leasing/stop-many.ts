@@ -12,7 +12,7 @@ import { confirm } from '../support/confirm.ts'
 import { asCliError, CliError, exitCodes, messageOf, usageError } from '../support/errors.ts'
 import { holderOf } from './box-context.ts'
 import { identifierOf } from './lease-actions.ts'
-import { treeLeasesToStop } from './stop-tree.ts'
+import { requireEditsReturned, treeLeasesToStop } from './stop-tree.ts'
 
 type StopOne = (cli: Cli, flags: Flags, identifier: string) => Promise<void>
 
@@ -53,6 +53,7 @@ export const findReused = async (session: Session, reuse: string): Promise<Lease
 const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOne): Promise<void> => {
   const session = await cli.session(flags)
   const lease = await findReused(session, reuse)
+  if (!flags['retain']) await requireEditsReturned(holderOf(cli, session, flags), lease)
   await stopOne({ ...cli, session: () => Promise.resolve(session) }, flags, lease.id)
   // This is only a reminder, so it must not fail the stop.
   for (const other of await myLiveLeases(session.client).catch(() => []))
@@ -69,7 +70,7 @@ export const stopLeases = async (cli: Cli, flags: Flags, named: string[], stopOn
       throw usageError('--reuse names the lease: omit the others, and --mine')
     if (flags['reuse'] !== thisTree) return stopReused(cli, flags, flags['reuse'], stopOne)
     const holder = holderOf(cli, await cli.session(flags), flags)
-    return stopEach(cli, flags, { session: holder, identifiers: await treeLeasesToStop(cli, holder) }, stopOne)
+    return stopEach(cli, flags, { session: holder, identifiers: await treeLeasesToStop(cli, flags, holder) }, stopOne)
   }
   if (!flags['mine'] && named.length <= 1) return stopOne(cli, flags, identifierOf(named[0], flags['id']))
   if (flags['mine'] && (named.length > 0 || flags['id'] !== undefined)) throw usageError('--mine takes no lease: use one or the other')

@@ -1,25 +1,37 @@
-/** `stop --reuse .` */
+/** Which boxes `stop --reuse` leaves. */
 import { retryAdvice } from '../../box/tree/index.ts'
 import { hasUnreturnedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
+import { hasStopped } from '../../leasing/stopped.ts'
 import { treeLeases, withTreeName } from '../../leasing/work-tree.ts'
-import { hasUnsavedResults } from '../../model/direct/auto-cleanup.ts'
+import { copyAdvice } from '../../model/lease/stopped.ts'
 import { thisTree, type VariantFacts, whyVariantStays } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
-import type { Cli } from '../support/cli.ts'
+import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, exitCodes, usageError } from '../support/errors.ts'
 import { leaseRequest } from './request.ts'
 
 const variantFacts = async (holder: Holder, lease: LeaseView): Promise<VariantFacts> => {
   const isInUse = (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) === true
   const read = holder.claims.read(lease.id)
-  const isUnsaved = read.kind === 'claim' && hasUnsavedResults(read.claim, Date.now())
+  const isUnsaved = read.kind === 'claim' && Date.now() < holder.claims.unsavedUntil(read.claim)
   return { isKept: lease.keep, isInUse, isUnsaved: isUnsaved || hasUnreturnedEdits(holder, lease) }
 }
 
+/** A `--sync-back` that still runs is left to the release, which refuses a box that is in use. */
+export const requireEditsReturned = async (holder: Holder, lease: LeaseView): Promise<void> => {
+  if (!hasUnreturnedEdits(holder, lease) || (await variantFacts(holder, lease)).isInUse) return
+  // A copy also works after the expiry, when no command can run.
+  const fetch = (await hasStopped(holder, lease)) ? copyAdvice(lease.id) : retryAdvice(lease.id)
+  throw usageError(
+    `nothing was stopped: ${lease.id} may have edits that --sync-back did not bring home. ` +
+      `${fetch}, or discard them with "leasehold stop ${lease.id}"`,
+  )
+}
+
 /** All the work tree's boxes, except other variants than the current one that are still wanted. */
-export const treeLeasesToStop = async (cli: Cli, holder: Holder): Promise<string[]> => {
+export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): Promise<string[]> => {
   const leases = await treeLeases(holder)
   if (leases.length === 0) throw new CliError('this work tree has no box; see "leasehold list"', exitCodes.notFound)
   // An invalid .leasehold.yml must not block a stop.
@@ -27,11 +39,7 @@ export const treeLeasesToStop = async (cli: Cli, holder: Holder): Promise<string
   const current = defaulted && (await withTreeName(holder, leaseRequest(defaulted.flags, holder.settings))).reuse
   // An interrupted create may have left an older lease with the same name.
   const [newest] = leases.filter(({ reuse }) => reuse === current).toSorted((a, b) => b.createdAt.localeCompare(a.createdAt))
-  if (newest && hasUnreturnedEdits(holder, newest))
-    throw usageError(
-      `nothing was stopped: ${newest.id} may have edits that --sync-back did not bring home. ` +
-        `${retryAdvice(newest.id)}, or discard them with "leasehold stop ${newest.id}"`,
-    )
+  if (newest && !flags['retain']) await requireEditsReturned(holder, newest)
   const ids: string[] = []
   for (const lease of leases) {
     const why = lease === newest ? null : whyVariantStays(await variantFacts(holder, lease))

@@ -1,6 +1,6 @@
 /** Finds the work of automatic cleanup in the claims and the database, and postpones it. `cleanup.ts` does the work. */
 import { cleanupDueAt, notesOf, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
-import { type Claim, isReady } from '../../model/direct/claim-file.ts'
+import { type Claim, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
@@ -12,13 +12,20 @@ import { projectFor } from '../actor.ts'
 import { leaseFacts } from '../facts.ts'
 import type { CreateInput } from '../leases/request.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
-import { deletionBlock, loadRecord } from './record.ts'
+import { deletionBlock, findRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
 
-export const dueAtOf = (claim: Claim, lease: LeaseRow, instanceState: string, graceMs: number): number | null => {
+export const dueAtOf = (
+  { claims }: DirectRuntime,
+  claim: Claim,
+  lease: LeaseRow,
+  instanceState: string,
+  graceMs: number,
+): number | null => {
   const facts = leaseFacts(lease)
   const isBeingDeleted = facts.releaseDeletes !== false && (instanceState === 'terminating' || !isLive(lease.state))
-  return cleanupDueAt({ claim, expiresAt: facts.expiresAt, isKept: isKeptOnRecord(facts), isBeingDeleted }, graceMs)
+  const unsavedUntil = claims.unsavedUntil(claim)
+  return cleanupDueAt({ claim, expiresAt: facts.expiresAt, unsavedUntil, isKept: isKeptOnRecord(facts), isBeingDeleted }, graceMs)
 }
 
 interface Overdue {
@@ -44,7 +51,7 @@ const overdueLeases = async (runtime: DirectRuntime, graceMs: number | null): Pr
     const read = runtime.claims.read(lease.id)
     if (read.kind !== 'claim') return []
     const isAutomatic = graceMs !== null && notesOf(read.claim).autoCleanup !== undefined
-    const dueAt = dueAtOf(read.claim, lease, lease.instanceState, isAutomatic ? graceMs : 0)
+    const dueAt = dueAtOf(runtime, read.claim, lease, lease.instanceState, isAutomatic ? graceMs : 0)
     return dueAt !== null && dueAt <= now ? [{ lease, claim: read.claim, isAutomatic }] : []
   })
 }
@@ -62,9 +69,14 @@ export const countExpired = async (runtime: DirectRuntime, graceMs: number | nul
   return count
 }
 
+const unlessLocked = ({ claims }: DirectRuntime, leaseID: string, work: (file: LockedClaim) => Promise<void>): Promise<void> =>
+  claims.locked(leaseID, work, 0).catch((error: unknown) => {
+    if (!(error instanceof ClaimLockTimeout)) throw error
+  })
+
 /** The leases on the request's backend that are due. They are marked, so that other commands leave them to this one. */
 export const takeDue = async (runtime: DirectRuntime, request: CreateInput, graceMs: number): Promise<string[]> => {
-  const { context, actor, claims } = runtime
+  const { context, actor } = runtime
   const overdue = (await overdueLeases(runtime, graceMs)).filter(({ isAutomatic }) => isAutomatic)
   if (overdue.length === 0) return []
   const { backend } = await chooseBackend(context, actor, projectFor(actor, request.project), request)
@@ -78,12 +90,20 @@ export const takeDue = async (runtime: DirectRuntime, request: CreateInput, grac
     taken.push(file.leaseID)
   }
   for (const one of overdue.filter(({ lease, claim }) => lease.backend === backend.name && !wasJustTried(claim, graceMs, now)))
-    await claims
-      .locked(one.lease.id, (file) => take(file, one), 0)
-      .catch((error: unknown) => {
-        if (!(error instanceof ClaimLockTimeout)) throw error
-      })
+    await unlessLocked(runtime, one.lease.id, (file) => take(file, one))
   return taken
+}
+
+/** Kept leases whose creator has died. No cleanup deletes their boxes, and the user never saw their ids. */
+export const abandonedKeptLeases = async (runtime: DirectRuntime): Promise<string[]> => {
+  const found: string[] = []
+  const check = async (file: LockedClaim): Promise<void> => {
+    const [read, record] = [file.read(), await findRecord(runtime, file.leaseID)]
+    if (read.kind === 'claim' && !isReady(read.claim) && record?.lease.keep && isLive(record.lease.state)) found.push(file.leaseID)
+  }
+  const unready = runtime.claims.list().claims.filter((claim) => isDirectClaim(claim) && !isReady(claim))
+  for (const { leaseID } of unready) await unlessLocked(runtime, leaseID, check)
+  return found
 }
 
 /** @returns when automatic cleanup may now delete the box, in ms; null if it never does */
@@ -99,6 +119,6 @@ export const spare = (
     const now = await runtime.context.store.now()
     const claim = file.write(read.claim, withNotes(read.claim, { [note]: String(now) }))
     const { lease, instance } = await loadRecord(runtime, leaseID)
-    const dueAt = graceMs === null ? null : dueAtOf(claim, lease, instance.state, graceMs)
+    const dueAt = graceMs === null ? null : dueAtOf(runtime, claim, lease, instance.state, graceMs)
     return dueAt === null ? null : Math.max(dueAt, now)
   })

@@ -5,7 +5,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { forgetAdvice } from '../../model/account.ts'
-import { hasUnsavedResults, notesOf, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
+import { notesOf, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
@@ -103,7 +103,7 @@ const classify = async (
     sight: isRemains ? { kind: 'remains' } : observed,
     removal: removalOf(record),
     isKept: isKeptOnRecord(leaseFacts(record.lease)),
-    isUnsaved: hasUnsavedResults(known.claim, known.nowMs),
+    isUnsaved: known.nowMs < run.runtime.claims.unsavedUntil(known.claim),
     listingGap: own ? own.gap : `backend ${record.lease.backend} was removed`,
     blockedBy,
   })
@@ -158,7 +158,7 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   const claim = authority.kind === 'claimed' ? authority.claim : null
   const now = surelyReached(await timeOf(runtime))
   if (run.graceMs !== undefined) {
-    const dueAt = claim && notesOf(claim).autoCleanup ? dueAtOf(claim, record.lease, record.instance.state, run.graceMs) : null
+    const dueAt = claim && notesOf(claim).autoCleanup ? dueAtOf(runtime, claim, record.lease, record.instance.state, run.graceMs) : null
     if (dueAt === null || dueAt > now || (await file.isInUse())) return null
   }
   const decided =

@@ -17,6 +17,7 @@ import { leaseFacts } from '../facts.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { engineWarnings } from '../leases/access.ts'
 import { createLease, putLease, type Created, type CreateInput } from '../leases/create.ts'
+import { abandonedKeptLeases } from './auto-cleanup.ts'
 import { ensureBackend, followEngine } from './backends.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, outOfReach, keepsFiles } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
@@ -133,6 +134,9 @@ export const createDirect = async (
   const notes = input.provider !== undefined && input.backend === undefined ? await ensureBackend(runtime, input.provider) : []
   await followEngine(runtime, input)
   const leaseID = input.leaseID ?? newID
+  const abandoned = input.keep ? await abandonedKeptLeases(runtime) : []
+  for (const id of abandoned.filter((one) => one !== leaseID))
+    notes.push(`an interrupted create left ${id}, which is kept and never expires; delete it with "leasehold stop ${id}"`)
   const create = async (file: LockedClaim): Promise<DirectCreated> => {
     const earlier = await earlierClaim(runtime, file)
     const reserve = (key: Pick<CreateInput, 'sshPublicKey'>): Promise<Created> =>

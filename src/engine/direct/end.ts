@@ -1,5 +1,5 @@
 /** Ends a direct lease through the normal removal path. The claim is deleted under its lock, after the deletion is verified. */
-import { notesOf } from '../../model/direct/auto-cleanup.ts'
+import { canDeleteInBackground } from '../../model/direct/auto-cleanup.ts'
 import { claimTime, claimUse, isReady, type Claim, releaseRefusals } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
@@ -94,12 +94,13 @@ const claimedHere = async (runtime: DirectRuntime, file: LockedClaim, claim: Cla
   return file.write(claim, { ...claim, repoRoot: runtime.repoRoot, claimedAt: claimTime(await runtime.context.store.now()) })
 }
 
-/** A process box is deleted faster than another process starts. A removal that has been tried before reports its outcome. */
 const canBeLeft = async (runtime: DirectRuntime, record: LeaseRecord, claim: Claim): Promise<boolean> =>
-  providerOf(runtime.context, record.lease.provider).isEngine === true &&
-  notesOf(claim).autoCleanup !== undefined &&
-  record.instance.state === 'busy' &&
-  (await deletionBlock(runtime, record)) === null
+  canDeleteInBackground({
+    claim,
+    isOnEngine: providerOf(runtime.context, record.lease.provider).isEngine === true,
+    isFirstTry: record.instance.state === 'busy',
+    isBlocked: (await deletionBlock(runtime, record)) !== null,
+  })
 
 /**
  * Runs every step that needs no waiting; `continueDirect` runs the rest.

@@ -53,11 +53,14 @@ const outlookOf = async (
     hasFixedLifetime: provider.backstop !== 'none' && provider.rearm === undefined,
     obeysKeepLabel: backstop === undefined && blocks.some(({ kind }) => kind === 'sign'),
     keepsFiles: provider.stopped !== undefined,
+    unsavedUntil: runtime.claims.unsavedUntil(claim),
     ttlEndsAt: hardEnd(facts),
-    autoCleanupAt: graceMs !== null && notesOf(claim).autoCleanup ? dueAtOf(claim, lease, instance.state, graceMs) : null,
+    autoCleanupAt: graceMs !== null && notesOf(claim).autoCleanup ? dueAtOf(runtime, claim, lease, instance.state, graceMs) : null,
   })
   const unread = read.kind === 'unreadable' ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
-  return withNotes({ ...outlook, blocks, stays }, ...unread)
+  // Only the records say how to end a removal that a sign has blocked.
+  const { next } = record.removals.length > 0 && blocks.some(({ kind }) => kind === 'sign') ? recorded : outlook
+  return withNotes({ ...outlook, blocks, stays, next }, ...unread)
 }
 
 /** @param graceMs of automatic cleanup; null if that is off */

@@ -3,7 +3,7 @@ import { withNotes } from '../../model/direct/auto-cleanup.ts'
 import { expiresAt, hardEnd } from '../../model/lease/clocks.ts'
 import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
 import type { MovingFacts } from '../../model/direct/labels.ts'
-import { decideTouch, isNegligible, type Touch } from '../../model/direct/touch.ts'
+import { decideEndAtTtl, decideTouch, isNegligible, type Touch } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { decideExtend, isLive } from '../../model/lease/index.ts'
 import { copyAdvice } from '../../model/lease/stopped.ts'
@@ -80,13 +80,21 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
     const hasFiles = keepsFiles(runtime, record.lease.provider)
     const hasStopped = hasFiles && observed.guard?.kind === 'ended'
-    const deletes = decision.kind === 'expire' && !hasStopped && (await deletionBlock(runtime, record)) === null
-    if (deletes) {
+    const end =
+      decision.kind === 'expire'
+        ? decideEndAtTtl({
+            hasStopped,
+            isBlocked: (await deletionBlock(runtime, record)) !== null,
+            isUnsaved: now < runtime.claims.unsavedUntil(claim),
+          })
+        : 'leave'
+    if (end !== 'leave')
       await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
+    if (end === 'delete') {
       await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at: now })
       await finish(runtime, file, claim, 0)
     }
-    const advice = hasFiles && !deletes ? `. ${copyAdvice(leaseID)}` : ''
+    const advice = hasFiles && end !== 'delete' ? `. ${copyAdvice(leaseID)}` : ''
     if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease${advice}`)
     const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
     const isFresh = input.onlyIfDue && observed.guard?.kind === 'armed' && isNegligible(observed.labels, leaseFacts(record.lease), to)

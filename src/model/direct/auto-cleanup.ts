@@ -27,26 +27,33 @@ export const withNotes = <C extends Pick<Claim, 'labels'>>(claim: C, notes: Part
 const unsavedMs = 7 * 86_400_000
 const longestRetryMs = 3_600_000
 
-export const unsavedUntil = (claim: Claim): number => Number(notesOf(claim).unsavedAt ?? -Infinity) + unsavedMs
-
-export const hasUnsavedResults = (claim: Claim, nowMs: number): boolean => nowMs < unsavedUntil(claim)
+/**
+ * Only a Docker or process box is spared, because a cloud's machine would be billed for the week.
+ * @param unreturnedAt the start of a `--sync-back` that has not finished
+ */
+export const unsavedUntil = (claim: Claim, unreturnedAt: number | null): number => {
+  const { autoCleanup, unsavedAt = -Infinity } = notesOf(claim)
+  return autoCleanup ? Math.max(Number(unsavedAt), unreturnedAt ?? -Infinity) + unsavedMs : -Infinity
+}
 
 export interface DueFacts {
   claim: Claim
   expiresAt: number
+  unsavedUntil: number
   isKept: boolean
   isBeingDeleted: boolean
 }
 
 /** In ms; null for a kept box. A create or removal is due at once, unless its command still has the claim's lock. */
-export const cleanupDueAt = ({ claim, expiresAt, isKept, isBeingDeleted }: DueFacts, graceMs: number): number | null => {
+export const cleanupDueAt = (facts: DueFacts, graceMs: number): number | null => {
+  const { claim, expiresAt, isKept, isBeingDeleted } = facts
   if (isBeingDeleted) return 0
   if (isKept) return null
   if (!isReady(claim)) return 0
-  const { boxState = '', replacedAt = 0, unsavedAt = 0 } = notesOf(claim)
+  const { boxState = '', replacedAt = 0 } = notesOf(claim)
   const rule = ruleOf(boxState)
   const end = expiresAt + (rule.kind === 'expiry' ? rule.graceSeconds + 1 : 0) * 1000
-  return Math.max(end + graceMs, Number(replacedAt) + graceMs, Number(unsavedAt) + unsavedMs)
+  return Math.max(end + graceMs, Number(replacedAt) + graceMs, facts.unsavedUntil)
 }
 
 /** A lease that automatic cleanup could not finish does not cost every command another try. */
@@ -59,3 +66,14 @@ export const onlyIfStopped = <V extends CleanupVerdict & Partial<Pick<CleanupRow
   const mayRun = verdict.reason !== 'gone' && verdict.guard?.kind !== 'ended'
   return changesSomething(verdict) && !isUnfinished && mayRun ? { ...verdict, ...verdictOf('not_stopped') } : verdict
 }
+
+export interface ReleasedBox {
+  claim: Claim
+  isOnEngine: boolean
+  isFirstTry: boolean
+  isBlocked: boolean
+}
+
+/** A process box is deleted faster than another process starts. A blocked or repeated removal reports its outcome. */
+export const canDeleteInBackground = ({ claim, isOnEngine, isFirstTry, isBlocked }: ReleasedBox): boolean =>
+  isOnEngine && notesOf(claim).autoCleanup !== undefined && isFirstTry && !isBlocked

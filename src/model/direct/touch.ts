@@ -55,3 +55,9 @@ export const decideTouch = (
   const lastTouchedAt = isExpired(hardEnd(clocks), time.recorded) ? nowMs : time.recorded
   return { kind: 'move', to: { ...clocks, state, keep: keep || touch.keep === true, idleSeconds, lastTouchedAt } }
 }
+
+/** What a heartbeat after the TTL does to the box. One with unsaved results only stops, and keeps its files. */
+export const decideEndAtTtl = (box: { hasStopped: boolean; isBlocked: boolean; isUnsaved: boolean }): 'leave' | 'stop' | 'delete' => {
+  if (box.hasStopped || box.isBlocked) return 'leave'
+  return box.isUnsaved ? 'stop' : 'delete'
+}

@@ -1,5 +1,4 @@
 /** What ends a box without a coordinator: its guard, then automatic cleanup or `cleanup`. */
-import { unsavedUntil } from '../direct/auto-cleanup.ts'
 import { changesSomething, decideCleanup, type CleanupFacts } from '../direct/cleanup.ts'
 import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
 import { firesWithinMs } from '../keeping/backstop.ts'
@@ -16,6 +15,7 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   /** `leasehold cp` reads the box after it has stopped. */
   keepsFiles: boolean
   ttlEndsAt: number
+  unsavedUntil: number
   /** By `cleanupDueAt`; null if automatic cleanup is off, or leaves this box. */
   autoCleanupAt: number | null
 }
@@ -41,10 +41,10 @@ const guardNotes = ({ sight, keepsFiles }: DirectFacts): string[] => {
 }
 
 export const directOutlook = (facts: DirectFacts): Outlook => {
-  const { claim, sight, autoCleanupAt, nowMs: now } = facts
+  const { claim, sight, autoCleanupAt, unsavedUntil, nowMs: now } = facts
   const id = claim.leaseID
   const decideAt = (nowMs: number) =>
-    decideCleanup({ ...facts, nowMs, isUnsaved: nowMs < unsavedUntil(claim), listingGap: null, blockedBy: null, liveRun: false })
+    decideCleanup({ ...facts, nowMs, isUnsaved: nowMs < unsavedUntil, listingGap: null, blockedBy: null, liveRun: false })
   const [present, eventual] = [decideAt(now), decideAt(Number.MAX_SAFE_INTEGER)]
   const guard = guardCauses(facts)
   const notes = guardNotes(facts)
@@ -61,7 +61,7 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   const box = sight.kind === 'present' ? sight : null
   // The table counts whole seconds, and says `delete` from the one after the deadline.
   const expiredAt = (directDeadlineMs(box?.labels ?? {}) ?? 0) + 1000
-  const dueAt = changesSomething(present) ? now : Math.max(now, expiredAt, unsavedUntil(claim))
+  const dueAt = changesSomething(present) ? now : Math.max(now, expiredAt, unsavedUntil)
   const hasStopped = box?.guard?.kind === 'ended'
   // Automatic cleanup deletes no box for its expiry while that box runs.
   const willStop = hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
@@ -72,6 +72,6 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
     ...(guard.length > 0 && dueAt > now ? [step(`stop ${id} --retain`, 'keep the box indefinitely')] : []),
     stop,
   ]
-  if (unsavedUntil(claim) > now) notes.push('A run could not save its results, so its files stay for a week.')
+  if (unsavedUntil > now) notes.push('A run has not saved its results, so its files stay for a week.')
   return { causes: [...guard, { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
 }
