@@ -63,16 +63,17 @@ const defineCreate = (command: Command, cli: Cli): void => {
   })
 }
 
-const reasonOf = ({ heldWhy, retryAt, setAsideWhy, outdated }: FleetView, now: number): string | null => {
+const reasonOf = ({ createError, heldWhy, retryAt, setAsideWhy, outdated }: FleetView, now: number): string | null => {
   const retry = retryAt && Date.parse(retryAt) > now && `next retry ${relative(retryAt, now)}`
   const waiting = outdated > 0 && `${counted(outdated, 'box', 'boxes')} to be replaced`
-  return [heldWhy, retry, setAsideWhy, waiting].filter(Boolean).join('; ') || null
+  const failure = createError && `last error: ${createError}`
+  return [failure, heldWhy, retry, setAsideWhy, waiting].filter(Boolean).join('; ') || null
 }
 
 const defineList = (command: Command, cli: Cli): void => {
   command
     .summary('List fleets')
-    .description('List fleets with their target size and box counts, and the reason if provisioning is suspended or boxes are not leased.')
+    .description('List fleets with their target size and box counts, and the reason if creates fail or boxes are not leased.')
     .option('--project <project>', 'filter by project')
   withJson(withConnection(command))
   examples(command, 'fleet list', 'fleet list --project web --json')

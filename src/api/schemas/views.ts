@@ -220,6 +220,7 @@ export const Fleet = component(
     pausedAt: timeOrNull(),
     heldAt: timeOrNull(),
     heldWhy: textOrNull(),
+    createError: textOrNull({ description: 'Why a new box failed within the last 30 minutes; null once a later one is ready.' }),
     retryAt: timeOrNull({ description: 'The earliest time at which a held fleet tries one box again; null if it is paused or not held.' }),
     deletedAt: timeOrNull(),
   },

@@ -1,8 +1,10 @@
 /** Reads a fleet and its boxes as the facts that `decideFleet` takes. */
 import { capRefusal } from '../../model/cost.ts'
+import { unsuccessfulCreates } from '../../model/fleet/failing.ts'
 import type { FleetFacts, MemberFacts } from '../../model/fleet/index.ts'
 import { madeFrom, replaceCauseOf, type ReplaceCause } from '../../model/fleet/replace.ts'
 import type { Config } from '../../providers/contract.ts'
+import { attemptsOf } from '../../store/attempts.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { endedMembers, livingMembers, type FleetRow } from '../../store/fleets.ts'
 import { machineOf, type InstanceRow } from '../../store/instances.ts'
@@ -60,6 +62,13 @@ export const readFleetState = async (session: Session, fleet: FleetRow, now: num
   const project = await findProject(session, fleet.project)
   const atCap = project !== undefined && capRefusal(fleet.project, project, now) !== null
   return { facts: { ...fleetFacts(fleet), atCap }, living, blocked, members }
+}
+
+/** The provider's reason for the fleet's newest failed create; null once a later create has worked. */
+export const readCreateError = async (session: Session, facts: FleetFacts, members: readonly MemberFacts[]): Promise<string | null> => {
+  const ids = unsuccessfulCreates(facts, members).map(({ id }) => id)
+  const attempts = (await attemptsOf(session, ids)).toSorted((a, b) => a.opened_at - b.opened_at)
+  return attempts.findLast(({ error }) => error !== null)?.error ?? null
 }
 
 /** Call this before a fleet's or backend's image or type changes, so that boxes of earlier versions become outdated like any other. */

@@ -36,6 +36,8 @@ export interface FleetView {
   pausedAt: string | null
   heldAt: string | null
   heldWhy: string | null
+  /** Why a new box failed within the last 30 minutes; null once a later one is ready. */
+  createError: string | null
   /** The earliest time at which a held fleet tries one box again; null if it is paused or not held. */
   retryAt: string | null
   deletedAt: string | null

@@ -58,7 +58,12 @@ export const Fleets = (): JSX.Element => (
             rows={fleets}
             columns={{
               Fleet: ({ project, name }) => <a href={link('fleets', project, name)}>{name}</a>,
-              State: ({ state }) => <Badge text={state} />,
+              State: ({ state, createError }) => (
+                <>
+                  <Badge text={state} />
+                  {createError && <small class="muted">Last error: {createError}</small>}
+                </>
+              ),
               Backend: ({ backend }) => backend,
               Ready: (fleet) => <Ready fleet={fleet} />,
               Starting: ({ coming }) => coming,
@@ -80,7 +85,9 @@ export const Fleet = ({ project, name }: { project: string; name: string }): JSX
       if (!fleet) return <NotFound what="fleet" />
       return (
         <Page title={name} badge={fleet.state} back={['#/fleets', 'Fleets']}>
-          {[fleet.heldWhy, fleet.setAsideWhy].map((text) => text && <Notice tone="warn">{sentence(text)}</Notice>)}
+          {[fleet.createError && `last error: ${fleet.createError}`, fleet.heldWhy, fleet.setAsideWhy].map(
+            (text) => text && <Notice tone="warn">{sentence(text)}</Notice>,
+          )}
           <Card title="Details">
             <Fields
               of={{

@@ -16,7 +16,7 @@ import { findProject } from '../../../store/projects.ts'
 import type { Session, Tx } from '../../../store/store.ts'
 import { projectFor, requireFull, requireOperator, type Actor } from '../../actor.ts'
 import { providerOf, type EngineContext } from '../../context.ts'
-import { readFleetState, recordMadeFrom } from '../../fleet/members.ts'
+import { readCreateError, readFleetState, recordMadeFrom } from '../../fleet/members.ts'
 import { chooseBackend, requireAllowed } from '../../provision/choose-backend.ts'
 import { requireKnown } from '../../reports/validate-filters.ts'
 import { event, fleetTarget, resolveAbout } from '../../record.ts'
@@ -73,6 +73,7 @@ const viewOf = async (session: Session, row: FleetRow, now: number): Promise<Fle
     pausedAt: isoOrNull(row.paused_at),
     heldAt: isoOrNull(row.held_at),
     heldWhy: row.held_why,
+    createError: await readCreateError(session, facts, members),
     retryAt: isoOrNull(retryAt(facts)),
     deletedAt: isoOrNull(row.deleted_at),
   }
