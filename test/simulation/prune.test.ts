@@ -8,7 +8,7 @@ import { filesOf } from '../support/prune-world.ts'
 import { tier } from '../support/tiers.ts'
 import { chanceOf } from './engine/random.ts'
 
-const worlds = Number(process.env['LEASEHOLD_PRUNE_FORECASTS'] ?? (tier === 'release' ? 100 : 2))
+const worlds = Number(process.env['LEASEHOLD_PRUNE_FORECASTS'] ?? (tier === 'release' ? 500 : 2))
 const names = ['a', 'b', 'c']
 
 /** @param misread a planted defect in each end @returns the broken promises */
