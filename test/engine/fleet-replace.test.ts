@@ -2,6 +2,7 @@ import { expect, it } from 'vitest'
 import { createDeclarations } from '../../src/engine/admin/backends/declared.ts'
 import { updateBackend } from '../../src/engine/admin/backends/update.ts'
 import { addHold, createFleet, listFindings, listFleetBoxes, replaceFleetBox, scaleFleet } from '../../src/engine/admin/index.ts'
+import { explainKey } from '../../src/engine/explain/index.ts'
 import { createLease } from '../../src/engine/leases/index.ts'
 import { drain } from '../support/drain.ts'
 import { ann, root } from '../support/engine.ts'
@@ -13,6 +14,7 @@ const minute = 60_000
 const refused = () => ({ kind: 'rejected', code: 'quota', message: 'the quota is used up' })
 
 const boxesOf = (engine) => listFleetBoxes(engine.context, root, 'ci')
+const explain = (engine, key) => explainKey(engine.context, root, key, new AbortController().signal)
 const statesOf = async (engine) => (await boxesOf(engine)).map(({ state }) => state)
 const causesOf = async (engine) => (await eventsOf(engine.context.store, 'removal.opened')).map(({ cause }) => cause)
 const setImage = async (engine, image) => updateBackend(engine.context, root, (await fleetNamed(engine)).backend, { config: { image } })
@@ -99,6 +101,35 @@ eachStore('a fleet that looks after itself', (open) => {
     expect(await causesOf(engine)).toEqual(['fleet-replaced'])
     expect((await boxesOf(engine)).map(({ name }) => name)).not.toContain(bad.name)
     expect(await fleetNamed(engine)).toMatchObject({ ready: 3, taken: 1, setAside: 1 })
+  })
+
+  it('forecasts no replacement while it is paused', async () => {
+    const { engine } = await started()
+    await fleetOf(engine, 1)
+    await scaleFleet(engine.context, root, 'ci', { paused: true })
+    const [{ instanceID }] = await boxesOf(engine)
+    await replaceFleetBox(engine.context, root, 'ci', instanceID)
+    await pass(engine, 2)
+    const firstEnd = async () => (await explain(engine, instanceID)).forecast.ends.find(({ by }) => by === 'fleet')
+    expect(await firstEnd()).toMatchObject({ earliest: null, blockedBy: [{ kind: 'pause' }] })
+    expect((await explain(engine, 'default/ci')).forecast).toMatchObject({
+      summary: [expect.stringContaining('is paused'), expect.stringContaining('Will not be deleted while its fleet is paused')],
+      next: [{ command: expect.stringContaining('fleet scale ci --resume') }],
+    })
+    await scaleFleet(engine.context, root, 'ci', { paused: false })
+    expect(await firstEnd()).toMatchObject({ earliest: expect.any(String), blockedBy: [] })
+  })
+
+  it.each(['rejected', 'uncertain'])('shows the reason of the first %s create, until a later one works', async (kind) => {
+    const { engine, provider } = await started()
+    provider.onCreate = () => ({ ...refused(), kind, resource: null })
+    expect((await createFleet(engine.context, root, { name: 'ci', size: 1 })).fleet.createError).toBeNull()
+    await drain(engine)
+    expect(await fleetNamed(engine)).toMatchObject({ state: 'running', createError: 'the quota is used up' })
+    expect((await explain(engine, 'default/ci')).heldBack).toMatchObject([{ what: 'a failed box: the quota is used up' }])
+    provider.onCreate = undefined
+    await pass(engine, 5, 2 * minute)
+    expect(await scaleFleet(engine.context, root, 'ci', { size: 2 })).toMatchObject({ ready: 1, createError: null })
   })
 
   it.each([

@@ -64,6 +64,10 @@ it('gives the time at which a pool deletes the older of two returned boxes', () 
   expect([...fleetCauses({ ...fleet, size: 2 }, outdated, true, now)]).toEqual([
     ['old', { condition: 'fleet-outdated', dueAt: now, latest: null }],
   ])
+  const paused = { ...fleet, size: 2, paused: true }
+  expect(fleetCauses(paused, outdated, true, now).get('old').blockedBy).toMatchObject([{ kind: 'pause' }])
+  const booting = { ...boxes[1], id: 'booting', state: 'provisioning' }
+  expect(fleetCauses(paused, [...outdated, booting], true, now).get('old').blockedBy).toBeUndefined()
 })
 
 describe('without a coordinator', () => {

@@ -113,8 +113,9 @@ export const comingSweeps = async (session: Session, scene: Scene, row: FindingR
   const nextAt = cleanup.lock_owner === null ? cleanup.due_at && Math.max(cleanup.due_at, pausedUntil, now) : now
   const problems = scene.problems.length > 0 ? scene.problems : listingProblems(report, work, row)
   const members = membersOf(row).map((one) => ({ facts: {}, scope: row.scope, ...one }) as Parameters<typeof manualSteps>[0][number])
+  const wasPartial = report?.cells.some(({ state, location }) => state !== 'complete' && location === members[0]?.location) === true
   const base = {
-    sweeps: { nextAt, intervalMs: work.settings.intervalMs.value, problems },
+    sweeps: { nextAt, intervalMs: work.settings.intervalMs.value, problems, wasPartial },
     manual: members.every((one) => one.immutableId) ? manualSteps(members, work.provider, work.config) : '',
   }
   if (scene.mode !== 'delete') return base

@@ -116,17 +116,14 @@ const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): A
     refusal === 'blocked' || refusal === 'denied' ? fixes[refusal] : 'If the error persists, fix the cause; retries need no action.'
   const notes = [
     ...(refusal === 'denied' ? ['The retry will fail unless the permission below is granted first.'] : []),
-    ...(refusal === 'blocked' ? [`The next retry is at ${iso(at)}.`] : []),
     ...(budgetSince === null ? [] : [`Retries end at ${iso(budgetSince + retryBudgetMs)}, and sweeps take over.`]),
   ]
-  const block: Blocker = { kind: 'refusal', what: errorOf(row), until: null }
-  const refused = { blocks: [block], readAt: row.failed_at ?? undefined }
   const next = [advice(fix), ...retryNow(scene, row, removal), inspect(row)]
   return {
     text: 'Deletion failed and will be retried.',
     heldBack: [...lastFailure(row), ...(refusal === 'blocked' ? [] : scene.problems)],
     change: `the retry at ${iso(at)}`,
-    outlook: { causes: [{ condition: 'retry-succeeds', dueAt: at }], notes, next, ...(refusal === 'blocked' ? refused : {}) },
+    outlook: { causes: [{ condition: refusal === 'blocked' ? 'refusal-ends' : 'retry-succeeds', dueAt: at }], notes, next },
   }
 }
 
@@ -148,17 +145,19 @@ const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => 
     change,
     outlook: { causes: [cause], notes, next: [inspect(row)] },
   })
-  if (removal.refusal === 'protected')
+  if (removal.refusal === 'protected') {
+    const sign: Blocker = { kind: 'sign', what: row.held_by ?? '', until: null }
+    const next = [advice(keptRemedy(scene, row)), inspect(row)]
     return {
       verdict: 'held',
       text: blockedText(row, removal),
-      heldBack: [{ kind: 'sign', what: row.held_by ?? '', until: null }],
+      heldBack: [sign],
       change: `removing the cause, which is checked again at ${iso(at)}${orClose(row)}`,
-      outlook: {
-        ...waitingFor(scene, { kind: 'sign', what: row.held_by ?? '', until: null }, [advice(keptRemedy(scene, row)), inspect(row)]),
-        readAt: Math.min(now, at - blockedRecheckMs),
-      },
+      outlook: removal.awaitsProvider
+        ? { causes: [{ condition: 'refusal-ends', dueAt: at }], next }
+        : { ...waitingFor(scene, sign, next), readAt: Math.min(now, at - blockedRecheckMs) },
     }
+  }
   const waits = waitsUntil(row)
   if (waits !== null) {
     const cause: Cause = { condition: 'ordered', dueAt: waits }

@@ -306,7 +306,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
       return null
     case 'open': {
       const until = stuckAtOf(attempt)
-      return {
+      const creating: Conclusion = {
         verdict: 'inFlight',
         reason: now >= until ? 'inFlight.stuck' : 'inFlight.attempt-open',
         text: 'The create attempt is in progress.',
@@ -314,6 +314,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         change: 'the outcome of the attempt: bound, absent or abandoned',
         outlook: { causes: whileCreating(scene), next: [] },
       }
+      return withBackstopOf(scene, creating, { attempt, isPostponed: false })
     }
     case 'absent':
       return {

@@ -12,7 +12,7 @@ import type { InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
-import { readFleetState } from '../fleet/members.ts'
+import { readCreateError, readFleetState } from '../fleet/members.ts'
 import type { Owner } from './owner.ts'
 import { leaseNode } from './owner-tree.ts'
 import { once } from './shared-reads.ts'
@@ -39,6 +39,8 @@ const memberNode = (
   ])
 }
 
+const pausedText = 'The fleet is paused: no boxes are created or replaced.'
+
 const summaryOf = (
   row: FleetRow,
   missing: number,
@@ -60,7 +62,7 @@ const summaryOf = (
   if (row.paused_at !== null)
     return {
       verdict: 'held',
-      text: 'The fleet is paused: no boxes are created or replaced.',
+      text: pausedText,
       change: `leasehold fleet scale ${row.name} --resume`,
     }
   if (outdated > 0)
@@ -116,6 +118,11 @@ export const explainFleet = async (session: Session, context: EngineContext, row
   const retained = new Set<string | null>(
     leases.filter((lease) => lease.state === 'released' && lease.release_deletes === 0).map(({ id }) => id),
   )
+  const createError = await readCreateError(session, facts, all)
+  const failures = createError === null ? [] : [`a failed box: ${createError}`]
+  const isPaused = facts.paused && !facts.deleted
+  const resume = step(`fleet scale ${row.name} --resume --project ${row.project}`, 'resume the fleet')
+  const outlook = isPaused ? { notes: [pausedText, ...notes], next: [resume] } : { notes, next: [] }
   const earlyFailures = earlyEnds(facts, all, now)
   return {
     type: 'fleet',
@@ -123,9 +130,9 @@ export const explainFleet = async (session: Session, context: EngineContext, row
     subject: `fleet ${row.id}`,
     verdict: summary.verdict,
     reason: null,
-    heldBack: [...new Set(blocked.values())].map((what) => ({ what, until: null })),
+    heldBack: [...failures, ...new Set(blocked.values())].map((what) => ({ what, until: null })),
     change: summary.change,
-    outlook: notes.length > 0 ? { notes, next: [] } : undefined,
+    outlook: outlook.notes.length > 0 ? outlook : undefined,
     tree: conclusionNode({ ...summary, reason: null }, now, [
       node(
         'instance',

@@ -1,4 +1,4 @@
-/** Reads a box that is in use or kept from its provider, for its explanation. */
+/** Reads a box that is in use, kept or due for deletion from its provider, for its explanation. */
 import { needsFreshRead, withFreshRead, type FreshRead, type RecordedBox } from '../../model/explain/fresh-read.ts'
 import type { EngineContext } from '../context.ts'
 import type { Watched } from '../groups/watched.ts'
@@ -38,6 +38,7 @@ export const withSigns = async (context: EngineContext, explained: Explained, ke
     machine: group.machine,
     askedId: key.nativeId,
     removedLeaseId: group.removal && lease?.id,
+    installation: group.removal?.facts.removal.attempt.installation,
     visibleAt: attempt.opened_at + provider.visibilitySeconds * 1000,
     canRearm: provider.rearm !== undefined,
     hasFixedLabels: provider.hasFixedLabels === true,

@@ -2,7 +2,7 @@
 import { decideFleet, recheckMs, surplusRestMs, type FleetFacts, type MemberFacts } from '../fleet/index.ts'
 import { replacementQueue } from '../fleet/replace.ts'
 import { retryAt } from '../fleet/retry.ts'
-import type { Cause } from './forecast.ts'
+import type { Blocker, Cause } from './forecast.ts'
 
 /** A busy coordinator may decide this much later than it is due. */
 const lateMs = 60_000
@@ -40,6 +40,17 @@ const rejoined = ({ fleet, members, now }: Pool): MemberFacts[] => {
   return [...back, ...Array.from({ length }, () => ({ ...coming, id: '', createdAt: now, changedAt: now }))]
 }
 
+const pause: Blocker = { kind: 'pause', what: 'the pause of its fleet', until: null }
+
+/** The boxes that the fleet deletes without another create, if all that are on their way become ready. */
+const replacedWithoutCreate = (pool: Pool): Set<string> => {
+  const { fleet, now } = pool
+  const ready = rejoined(pool)
+    .filter(({ state }) => state !== 'terminating' && state !== 'terminated')
+    .map((one): MemberFacts => ({ ...one, state: 'idle', checkedAt: now, deadAt: Infinity }))
+  return new Set(decideFleet(fleet, ready, now).remove.map(({ id }) => id))
+}
+
 /** The deletion of each idle box that has one, by box id. It has a latest time only if it comes whatever the other boxes do. */
 export const fleetCauses = (fleet: FleetFacts, members: readonly MemberFacts[], rearms: boolean, now: number): Map<string, Cause> => {
   const pool = { fleet, members, rearms, now }
@@ -55,8 +66,11 @@ export const fleetCauses = (fleet: FleetFacts, members: readonly MemberFacts[], 
     const latest = possible.length === timely.length + late.length ? Math.max(...possible.map(({ dueAt }) => dueAt + recheckMs)) : null
     if (possible[0]) causes.set(id, { ...possible[0], latest })
   }
-  // A replacement can be ready at any time, or never.
-  for (const { id, cause } of replacementQueue(members))
-    if (causes.get(id)?.dueAt !== now) causes.set(id, { condition: cause, dueAt: now, latest: null })
+  const replaced = replacedWithoutCreate(pool)
+  // A replacement can be ready at any time, or never. A box that is set aside joins the queue when its hold ends.
+  for (const { id, cause } of replacementQueue(members.map((one) => ({ ...one, aside: false })))) {
+    const blocks = fleet.paused && !replaced.has(id) ? { blockedBy: [pause] } : {}
+    if (causes.get(id)?.dueAt !== now) causes.set(id, { condition: cause, dueAt: now, latest: null, ...blocks })
+  }
   return causes
 }

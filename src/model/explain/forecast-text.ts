@@ -25,6 +25,9 @@ const predicates: Record<Condition, (end: End, now: number) => string> = {
   'under-way': () => 'is being deleted now',
   'call-sent': () => 'may be deleted despite any block: its delete call was already sent',
   'retry-succeeds': ({ dueAt, latest }) => `will be deleted if the retry at ${iso(latest ?? dueAt)} succeeds`,
+  'refusal-ends': ({ dueAt }) => `may be deleted by the retry at ${iso(dueAt)} or a later one, once the cause below no longer blocks that`,
+  'change-unseen': (end, now) =>
+    `may be deleted ${when(end, now)}, but only if the cause below is removed or its delete call was already sent`,
   'disks-wait-ends': ({ dueAt }) => `will be deleted at ${iso(dueAt)}, when the waiting time of the disks ends`,
   'wait-ends': () => 'will be deleted as soon as the wait below ends',
   'conflict-ends': (end, now) => `may be deleted ${when(end, now)}, if the ownership conflict has ended by then`,
@@ -41,7 +44,7 @@ const predicates: Record<Condition, (end: End, now: number) => string> = {
   'fleet-old': (end, now) => `will be deleted and replaced ${when(end, now)}, because it is then too old for a full lease`,
   'fleet-outdated': () => 'will be deleted once its fleet has a replacement ready, because its image or type is outdated',
   'fleet-replaced': () => 'will be deleted once its fleet has a replacement ready, as an operator asked',
-  'fleet-deleted': () => 'is being deleted now, with its fleet',
+  'fleet-deleted': ({ blockedBy }) => `${blockedBy.length > 0 ? 'will be deleted' : 'is being deleted now,'} with its fleet`,
   'wipe-fails': () => 'will return to its fleet if the wipe is verified, and be deleted otherwise',
   'host-idle': () => 'will be released on request, or once it is idle if automatic release is on',
   'still-undeclared': (end, now) => `will be pruned ${when(end, now)}, unless it is declared again`,
@@ -87,8 +90,8 @@ const blockText = ({ kind, id }: Blocker, end: End | undefined): string => {
         : `will be deleted only after plan ${shortPlanId(id)} is approved, by the sweep that follows the approval`
     case 'review':
       return 'will not be deleted until it has had a manual review'
-    case 'refusal':
-      return 'will not be deleted until the provider stops refusing that, for the cause below'
+    case 'pause':
+      return 'will not be deleted while its fleet is paused'
     case 'account':
       return 'will not be deleted until the problem below is fixed'
     case 'hold':
@@ -116,7 +119,8 @@ const endTexts = (end: End, now: number): string[] => {
   }
   const [first, second] = new Set(blockedBy.filter(({ until }) => until === null).map((one) => blockText(one, end)))
   const isFinal = second === undefined && blockedBy.some(({ kind }) => kind === 'mode' || kind === 'approval')
-  const after = second ? `it ${second}` : dueAt <= now && end.by !== 'sweep' && end.by !== 'cleanup' ? 'deletion resumes' : `it ${own}`
+  const resumes = dueAt <= now && end.by !== 'sweep' && end.by !== 'cleanup' && end.by !== 'fleet'
+  const after = second ? `it ${second}` : resumes ? 'deletion resumes' : `it ${own}`
   return isFinal ? [first ?? own] : [first ?? own, `After that, ${after}.`]
 }
 
@@ -184,6 +188,7 @@ const briefText = ({ ends, standing, blockedBy }: Forecast, now: number): string
   const blocks = (end?.blockedBy ?? blockedBy).filter(({ until }) => until === null).map(({ kind }) => kind)
   const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? 'manual deletion'}${blocked}`
+  if (end.condition === 'refusal-ends') return `a retry of its refused deletion${blocked}`
   const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderNames[end.by]
   if (end.earliest === null || end.earliest <= now) return `${name}${blocked}`
   const isExact = end.latest === end.earliest || end.condition === 'still-running' || end.by === 'guard'

@@ -7,7 +7,7 @@ import { firesWithinMs } from '../keeping/backstop.ts'
 import { blockedRecheckMs } from '../removal/retry.ts'
 import { advice, step, type Step } from './next-step.ts'
 
-export const blockKinds = ['hold', 'freeze', 'stop', 'sign', 'mode', 'approval', 'review', 'account', 'refusal'] as const
+export const blockKinds = ['hold', 'freeze', 'stop', 'sign', 'mode', 'approval', 'review', 'account', 'pause'] as const
 
 export interface Blocker {
   what: string
@@ -30,6 +30,8 @@ export const enders = {
   'under-way': 'removal',
   'call-sent': 'removal',
   'retry-succeeds': 'removal',
+  'refusal-ends': 'removal',
+  'change-unseen': 'removal',
   'disks-wait-ends': 'removal',
   'wait-ends': 'removal',
   'if-found': 'removal',
@@ -198,7 +200,10 @@ const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]
 const rankOf = ({ condition, earliest }: End): number =>
   condition === 'coordinator-down' ? Number.MAX_VALUE : (earliest ?? Number.MAX_SAFE_INTEGER)
 
-const nextOf = (outlook: Outlook, [first]: readonly End[]): Step[] => {
+const isUnlikely = ({ condition }: End): boolean => condition === 'refusal-ends' || condition === 'change-unseen'
+
+const nextOf = (outlook: Outlook, ends: readonly End[]): Step[] => {
+  const first = ends.find((end) => !isUnlikely(end))
   const { blocks = [], next, backstop } = outlook
   const lifts = blocks.flatMap(({ lift }) => lift ?? [])
   const unblocked = next.filter((one) => !one.deletes)
@@ -219,6 +224,6 @@ export const forecastOf = (outlook: Outlook): Forecast => {
   const { causes = [], blocks = [], standing = null, goneAt = null, remaining = [], stays = [], readAt = null, notes = [] } = outlook
   const own = causes.map((cause) => endOf(cause, blocks))
   const timers = backstopCauses(outlook, own).map((cause) => endOf(cause, blocks))
-  const ends = [...own, ...timers].toSorted((a, b) => rankOf(a) - rankOf(b))
+  const ends = [...own, ...timers].toSorted((a, b) => rankOf(a) - rankOf(b) || Number(isUnlikely(a)) - Number(isUnlikely(b)))
   return { ends, standing, goneAt, blockedBy: blocks, remaining, stays, readAt, notes, next: nextOf(outlook, ends) }
 }

@@ -1,4 +1,4 @@
-/** Updates the explanation of a box that is in use or kept with a fresh read from its provider. */
+/** Updates the explanation of a box that is in use, kept or due for deletion with a fresh read from its provider. */
 import { iso } from '../../lib/iso-time.ts'
 import { redact } from '../../lib/redact.ts'
 import { keepsMachine, restartedDeadline } from '../keeping/backstop.ts'
@@ -7,7 +7,7 @@ import { ineffectiveText, keepLikeLabels } from '../keeping/ineffective.ts'
 import type { ReadMember } from '../keeping/member.ts'
 import { findSigns, type KeepingFacts } from '../keeping/rule.ts'
 import { idOfSign, remedies, signsWith, signText, type Sign } from '../keeping/signs.ts'
-import { withNotes, type Blocker, type Outlook } from './forecast.ts'
+import { enders, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
 import type { Explanation } from './index.ts'
 import { advice, step } from './next-step.ts'
 
@@ -22,6 +22,8 @@ export interface RecordedBox {
   askedId: string | null
   /** The lease, if its box has a removal. */
   removedLeaseId: string | undefined
+  /** The installation that its removal expects in the ownership tags. */
+  installation: string | undefined
   /** From this time on, the provider must show the machine. */
   visibleAt: number
   canRearm: boolean
@@ -31,7 +33,7 @@ export interface RecordedBox {
 }
 
 interface ReadGroup extends KeepingFacts {
-  members: readonly (ReadMember & { backstopAt?: number | undefined; unchecked?: string })[]
+  members: readonly (ReadMember & { backstopAt?: number | undefined; unchecked?: string; tags: { installation: string | null } })[]
   isPartial?: boolean
 }
 
@@ -46,11 +48,13 @@ type Facts = RecordedBox & FreshRead & { now: number }
 const isSign = ({ kind }: Blocker): boolean => kind === 'sign'
 const hasSign = ({ blocks = [] }: Outlook): boolean => blocks.some(isSign)
 const isCompanion = ({ askedId, machine }: RecordedBox): boolean => askedId !== null && askedId !== machine?.nativeId
+const isPromise = ({ condition }: Cause): boolean =>
+  ['ordered', 'under-way', 'retry-succeeds', 'disks-wait-ends', 'wait-ends', 'unchanged', 'quarantine-ends', 'its-turn'].includes(condition)
 const isWhole = (keeping: ReadGroup): boolean => keeping.isPartial !== true && keeping.members.length > 0
 const sentence = (text: string): string => `${text[0]?.toUpperCase()}${text.slice(1)}.`
 
 export const needsFreshRead = (outlook: Outlook, box: RecordedBox): boolean =>
-  box.isInUse || box.isKept || hasSign(outlook) || isCompanion(box)
+  box.isInUse || box.isKept || hasSign(outlook) || isCompanion(box) || outlook.causes?.some(isPromise) === true
 
 /** What only a read shows about the backstop: a restart moves one that the cloud enforces, and a machine may obey its keep label itself. */
 const withReadBackstop = (outlook: Outlook, { machine, canRearm, keeping }: Facts, signs: readonly Sign[]): Outlook => {
@@ -124,6 +128,27 @@ const withSignsInUse = ({ tree, heldBack, outlook }: Answer, facts: Facts, signs
   }
 }
 
+/** Withdraws the promise of a deletion that will meet a sign or a changed tag. Its earliest time stays, because a call may be on its way. */
+const withNewObstacles = (answer: Answer, { keeping, installation }: Facts, signs: readonly Sign[]): Answer => {
+  const { causes = [] } = answer.outlook
+  const retagged = keeping?.members.filter(({ tags }) => installation && tags.installation && tags.installation !== installation) ?? []
+  const obstacles = [
+    ...[...signsWith(signs, 'group'), ...signs.filter(({ code }) => code === 'possible-keep-label')].map(blockOf),
+    ...retagged.map(({ resource }) => ({ what: `${resource.kind} ${resource.nativeId}: its tags name another installation`, until: null })),
+  ]
+  if (obstacles.length === 0 || !causes.some(isPromise)) return answer
+  const withdrawn = (cause: Cause): Cause => ({
+    ...cause,
+    condition: enders[cause.condition] === 'sweep' ? 'found-orphaned' : 'change-unseen',
+    latest: null,
+  })
+  return {
+    ...answer,
+    heldBack: [...obstacles, ...answer.heldBack],
+    outlook: { ...answer.outlook, causes: causes.map((cause) => (isPromise(cause) ? withdrawn(cause) : cause)) },
+  }
+}
+
 export const withFreshRead = (recorded: Answer, facts: Facts): Answer => {
   const { keeping, error, askedId, isInUse } = facts
   const found = keeping ? findSigns({ ...keeping, block: null, isRetained: false }) : []
@@ -142,6 +167,7 @@ export const withFreshRead = (recorded: Answer, facts: Facts): Answer => {
   const outlook = withReadBackstop({ ...recorded.outlook, stays }, facts, signs)
   const answer = { ...recorded, outlook }
   if (isInUse) return withSignsInUse(answer, facts, signs)
-  if (!hadSign || error !== undefined || !keeping || !isWhole(keeping)) return answer
+  if (!hadSign) return withNewObstacles(answer, facts, signs)
+  if (error !== undefined || !keeping || !isWhole(keeping)) return answer
   return signs.length === 0 ? withoutSign(answer, facts.now) : { ...answer, outlook: { ...outlook, readAt: undefined } }
 }

@@ -32,7 +32,7 @@ export interface ExplainInput extends SweepFacts {
   /** The same holds and freezes in detail, if known. */
   stops?: readonly Blocker[]
   /** When the backend's next sweep is due, in ms, and what kept the last one from listing the resource. */
-  sweeps?: { nextAt: number | null; intervalMs: number; problems: readonly Blocker[] } | undefined
+  sweeps?: { nextAt: number | null; intervalMs: number; problems: readonly Blocker[]; wasPartial?: boolean } | undefined
   /** The provider's commands that delete the group. */
   manual?: string
 }
@@ -87,7 +87,8 @@ const fixListing = (problems: readonly Blocker[]): Step[] => [
 
 /** When the sweep that ends the quarantine begins at the latest. */
 const lastSweepAt = ({ sweeps, graceMs, now }: ExplainInput, quarantine: Quarantine): number | null => {
-  if (sweeps?.nextAt == null) return null
+  // A kind that the last sweep could not list may add a member, which restarts the quarantine.
+  if (sweeps?.nextAt == null || sweeps.wasPartial) return null
   const at = sweeps.nextAt
   const then = advance(quarantine, { kind: 'orphan', fingerprint: quarantine.fingerprint, at, complete: true })
   if (then.kind === 'again' && isEligible(then.quarantine, graceMs, at)) return at

@@ -64,7 +64,7 @@ export const afterRefusal = (facts: Facts, member: Member, refusal: Refusal): St
   // These retries would end after 15 minutes, and a protection may be lifted much later.
   if (refusal.kind === 'blocked' && facts.removal.kind === 'unleased') {
     const sign = { code: 'protection', member: { kind: member.kind, nativeId: member.nativeId }, detail: refusal.by } as const
-    return { kind: 'wait', reason: 'blocked', why: signText(sign), refusal: 'protected', signs: [sign] }
+    return { kind: 'wait', reason: 'blocked', why: signText(sign), refusal: 'blocked', signs: [sign] }
   }
   return { ...fail(facts, why), ...(refusal.kind === 'blocked' || refusal.kind === 'denied' ? { refusal: refusal.kind } : {}) }
 }

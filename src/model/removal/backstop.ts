@@ -9,7 +9,8 @@ export const leavesMachine = (step: Step): boolean =>
   step.kind === 'review' || (step.kind === 'wait' && step.reason === 'blocked') || ('refusal' in step && step.refusal === 'blocked')
 
 /** The provider refused the deletion, the resource disagrees with the records, or the removal waits for an operator. */
-export const isUnderReview = ({ phase, refusal }: Removal): boolean => phase === 'review' || phase === 'unreadable' || refusal === 'blocked'
+export const isUnderReview = ({ phase, refusal, awaitsProvider }: Removal): boolean =>
+  phase === 'review' || phase === 'unreadable' || refusal === 'blocked' || awaitsProvider
 
 /** No pass reports the removal again, and only an operator can resume it. */
 export const hasStopped = ({ phase, refusal }: Removal): boolean => phase === 'review' || (phase === 'exhausted' && refusal === 'blocked')

@@ -7,6 +7,7 @@ import { removalPolicy, type MissingMemberPolicy } from './missing-member.ts'
 import type { RemovalKey } from './ownership.ts'
 import {
   acknowledgedOf,
+  awaitsProvider,
   baselineOf,
   identitiesOf,
   objectIn,
@@ -60,6 +61,7 @@ export type Removal = Phase &
     /** The members that are gone without an explanation. */
     missing: readonly MissingMember[]
     refusal: Refused | null
+    awaitsProvider: boolean
     evidence: RemovalEvidence | null
     onMissingMember: MissingMemberPolicy
     /** The removal continues on the premise that its machine is gone. */
@@ -107,6 +109,7 @@ export const parseRemoval = (row: RemovalRecord, config: Readonly<Record<string,
     acknowledged: acknowledgedOf(row),
     missing: stopped?.missing ?? [],
     refusal: refusalOf(row),
+    awaitsProvider: awaitsProvider(row),
     evidence: objectIn<RemovalEvidence>(row.evidence),
     onMissingMember: removalPolicy(isPartial ? {} : config, row.version, stopped),
     machineVanished: row.cause === 'vanished' || baseline?.vanished !== undefined,

@@ -128,9 +128,14 @@ export const failingOf = (row: Columns<'failures' | 'failed_at' | 'first_failed_
   firstFailedAt: row.first_failed_at,
 })
 
+/** The provider refused the delete call of an unleased box, which is repeated without counting as a failure. No read shows the cause. */
+export const awaitsProvider = (row: Columns<'refusal' | 'held_by' | 'state'>): boolean =>
+  row.refusal === 'blocked' && row.held_by !== null && row.state === 'removing'
+
 /** Null once the block is lifted, or a later call was accepted. */
 export const refusalOf = (row: Columns<'refusal' | 'held_by' | 'failed_at' | 'state'>): Refused | null => {
   if (isOverRemoval(row.state)) return null
+  if (awaitsProvider(row)) return 'protected'
   return (row.refusal === 'protected' ? row.held_by !== null : row.failed_at !== null && row.state !== 'verifying') ? row.refusal : null
 }
 

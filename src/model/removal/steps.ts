@@ -96,9 +96,9 @@ export type LabelStep = { kind: 'label'; member: Member }
 export type DeleteStep = { kind: 'delete'; member: Member; read: Present; isAlone: boolean; along: { nativeId: string; version: string }[] }
 
 export type WaitStep = { kind: 'wait' } &
-  /** `refusal` and `signs` are set if a read showed the block. */
+  /** `refusal` is `protected` if a read showed the block, and `blocked` if only the delete call did. */
   (
-    | { reason: 'blocked'; why: string; refusal?: 'protected'; signs?: readonly Sign[] }
+    | { reason: 'blocked'; why: string; refusal?: 'protected' | 'blocked'; signs?: readonly Sign[] }
     | { reason: 'no-provider' | 'throttled' }
     | { reason: 'unknown-account'; why: string }
     | { reason: 'other-account'; why: string; reached: string }

@@ -8,11 +8,11 @@ export interface ForecastEndView {
   by: string
   action: 'delete' | 'stop'
   /**
-   * `not-renewed`, `create-fails`, `machine-missing`, `ordered`, `under-way`, `call-sent`, `retry-succeeds`, `disks-wait-ends`,
-   * `wait-ends`, `if-found`, `conflict-ends`, `unchanged`, `quarantine-ends`, `found-orphaned`, `within-limits`, `its-turn`,
-   * `fleet-surplus`, `fleet-old`, `fleet-outdated`, `fleet-replaced`, `fleet-deleted`, `wipe-fails`, `host-idle`,
-   * `still-undeclared`, `prune-waits`, `prune-continues`, `still-running`, `block-ended`, `coordinator-down`, `box-expired`,
-   * `next-box`, `cleanup-run`. More may be added.
+   * `not-renewed`, `create-fails`, `machine-missing`, `ordered`, `under-way`, `call-sent`, `retry-succeeds`, `refusal-ends`,
+   * `change-unseen`, `disks-wait-ends`, `wait-ends`, `if-found`, `conflict-ends`, `unchanged`, `quarantine-ends`, `found-orphaned`,
+   * `within-limits`, `its-turn`, `fleet-surplus`, `fleet-old`, `fleet-outdated`, `fleet-replaced`, `fleet-deleted`, `wipe-fails`,
+   * `host-idle`, `still-undeclared`, `prune-waits`, `prune-continues`, `still-running`, `block-ended`, `coordinator-down`,
+   * `box-expired`, `next-box`, `cleanup-run`. More may be added.
    */
   condition: string
   /** It does not begin before this time. Null: not until someone lifts a block. */
@@ -22,7 +22,7 @@ export interface ForecastEndView {
   /** Heartbeats can postpone it until this time. */
   renewableUntil: string | null
   blockedBy: {
-    /** `hold`, `freeze`, `stop`, `sign`, `mode`, `approval`, `review`, `account`, `refusal`. More may be added. */
+    /** `hold`, `freeze`, `stop`, `sign`, `mode`, `approval`, `review`, `account`, `pause`. More may be added. */
     kind: string
     /** The plan that needs approval, or the sweep mode. */
     id: string | null

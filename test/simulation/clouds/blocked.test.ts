@@ -1,6 +1,15 @@
 /** What blocks a deletion also postpones the backstop. The leases have a TTL of 10 minutes, so the backstop fires after 15. */
 import { expect, it } from 'vitest'
-import { addFreeze, addHold, closeRemoval, getRemoval, reviewFinding } from '../../../src/engine/admin/index.ts'
+import {
+  addFreeze,
+  addHold,
+  closeRemoval,
+  createFleet,
+  getRemoval,
+  listFleetBoxes,
+  reviewFinding,
+  scaleFleet,
+} from '../../../src/engine/admin/index.ts'
 import { explainKey } from '../../../src/engine/explain/index.ts'
 import { root } from '../../support/engine.ts'
 import { eachStore } from '../../support/stores.ts'
@@ -42,13 +51,33 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
   ])('is postponed for days by %s, and a finding opens at once', async (_what, arrange, code, config) => {
     const { one, lease } = await expired(arrange, { config })
     expect(await findings(one)).toContain(code)
-    expect(await resultOf(one, lease.id)).toMatch(/^Will not be deleted until/)
+    expect(await resultOf(one, lease.id)).toMatch(code === 'kept' ? /^Will not be deleted until/ : /^May be deleted by the retry at/)
     for (let step = 0; step < 4; step++) {
       await one.advance(20 * 3600)
       await one.engine.runDue('all')
     }
     expect(one.isRunning(lease.cloudID)).toBe(true)
     expect(await one.leaseView(lease.id)).not.toHaveProperty('destroyedAt')
+  })
+
+  it.each([false, true])("is postponed for a fleet's refused box, whose forecast names the next retry (lifted: %s)", async (isLifted) => {
+    const one = await start()
+    const { context } = one.engine
+    await createFleet(context, root, { name: 'ci', size: 1 })
+    await one.advance(0)
+    await one.advance(1)
+    const [{ cloudID, instanceID }] = await listFleetBoxes(context, root, 'ci')
+    protect(one)
+    await scaleFleet(context, root, 'ci', { size: 0 })
+    await one.advance(0)
+    if (isLifted) one.hooks.remove = undefined
+    const retryAt = new Date((await one.store.now()) + 60_000).toISOString()
+    expect(await resultOf(one, instanceID)).toContain(`May be deleted by the retry at ${retryAt}`)
+    for (const seconds of [60, 20 * 3600, 20 * 3600]) {
+      await one.advance(seconds)
+      await one.engine.runDue('all')
+      expect(one.isRunning(cloudID)).toBe(!isLifted)
+    }
   })
 
   it.each([

@@ -9,7 +9,6 @@ import { providerName, type LyingCloud } from './cloud.ts'
 import type { Crew, Mutant } from './crew.ts'
 import type { WorldDatabase } from './database.ts'
 import type { Chance } from './random.ts'
-import { rescuer } from './strangers.ts'
 import { ownerKind, type Thing } from './things.ts'
 import type { Watch } from './watch.ts'
 
@@ -34,7 +33,8 @@ const attendedMs = 80 * minute
 const unattendedMs = 26 * 60 * minute
 /** An end that "will" come, without a latest time, must come within this time of its earliest. */
 const eventuallyMs = 45 * minute
-const certain = new Set(['ordered', 'under-way', 'retry-succeeds', 'unchanged', 'quarantine-ends', 'its-turn'])
+const certain = new Set(['ordered', 'under-way', 'retry-succeeds', 'unchanged', 'quarantine-ends', 'its-turn', 'fleet-replaced'])
+const refusalsOf = `select 1 from removals where ref = ? and (held_by like '%termination protection' or (refusal = 'blocked' and error like '%termination protection'))`
 
 const timeOf = (time: string | null): number => (time === null ? Infinity : Date.parse(time))
 const firstOf = (ends: ForecastEndView[], time: (end: ForecastEndView) => number): number => Math.min(...ends.map(time))
@@ -47,20 +47,10 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     for (let left = ms; left > 0; left -= minute) await wait(Math.min(left, minute), false)
   }
   const groupOf = ({ ref }: Thing): Thing[] => cloud.things.filter((one) => one.ref === ref)
-  /** Someone did something to the group that only a sweep or a delete call would show. */
-  const isMeddled = (thing: Thing): boolean =>
-    groupOf(thing).some(
-      (one) =>
-        one.locked ||
-        one.maker !== 'ours' ||
-        one.endedBy === 'stranger' ||
-        one.attachedTo.includes(rescuer) ||
-        one.tags.installation === rescuer ||
-        'keep' in one.labels ||
-        'team' in one.labels,
-    )
+  const wasRefused = ({ ref }: Thing): boolean => database.rows(refusalsOf, ref).length > 0
+  /** In this cloud, only a delete call shows a protection. */
+  const hasHiddenLock = (thing: Thing): boolean => groupOf(thing).some((one) => one.locked && cloud.exists(one)) && !wasRefused(thing)
 
-  const calmedAt = now()
   const locked = cloud.things.filter((thing) => thing.locked)
   cloud.calm()
   for (const thing of locked) thing.locked = true
@@ -69,7 +59,7 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
   await attend(chance.of([1, 5, 40, 100, 200, 400]) * 1000)
 
   const context = { ...crew.context()!, store: database.store, providers: new Map([[providerName, cloud.provider]]) }
-  const promises = new Map<Thing, ForecastView & { reason: string }>()
+  const promises = new Map<Thing, ForecastView & { reason: string; mayFail: boolean }>()
   for (const thing of cloud.things) {
     const { location, nativeId } = thing.resource
     const isAmbiguous = cloud.things.some((other) => other !== thing && other.resource.nativeId === nativeId)
@@ -80,7 +70,7 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     const view = await explainKey(mutant.explain?.(context) ?? context, root, key, new AbortController().signal).catch((error) => {
       if (error.code !== 'not_found') throw error
     })
-    if (view?.forecast) promises.set(thing, { ...view.forecast, reason: view.reason ?? view.verdict })
+    if (view?.forecast) promises.set(thing, { ...view.forecast, reason: view.reason ?? view.verdict, mayFail: hasHiddenLock(thing) })
   }
 
   const askedAt = now()
@@ -90,7 +80,7 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
   else for (let left = unattendedMs; left > 0; left -= 10 * minute) await wait(10 * minute, true)
 
   const needsApproval = database.rows(`select 1 from plans where state = 'waiting'`).length > 0
-  for (const [thing, { ends, standing, summary, reason, readAt }] of promises) {
+  for (const [thing, { ends, standing, summary, reason, mayFail }] of promises) {
     const { kind, nativeId } = thing.resource
     const broken = (how: string): void => {
       const said = `at ${new Date(askedAt).toISOString()} (${isAttended ? 'coordinator up' : 'coordinator down'}, ${reason}): ${summary.join(' ')}`
@@ -98,29 +88,20 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     }
     const timers = ends.filter(({ by, condition }) => by === 'backstop' && !(isAttended && condition === 'coordinator-down'))
     const deletions = ends.filter(({ by }) => by !== 'backstop')
-    // Meddling can make a promised deletion fail, which leaves the machine to a backstop that is not postponed.
-    const possible = [...timers, ...ends.filter(({ by, latest }) => by === 'backstop' && latest !== null && isMeddled(thing))]
-    // A refusal of one call was a fault, and that has ended.
-    const wasRefusedOnce =
-      !groupOf(thing).some(({ locked }) => locked) && ends.some(({ blockedBy }) => blockedBy.some(({ kind }) => kind === 'refusal'))
+    // A deletion that fails leaves the machine to a backstop that is not postponed.
+    const possible = [...timers, ...ends.filter(({ by, latest }) => by === 'backstop' && latest !== null && mayFail)]
     // Once its machine is destroyed, a disk is deleted as a leftover.
     const byEngine = kind === ownerKind ? deletions : [...deletions, ...possible]
     const endedAt = thing.endsAt ?? Infinity
     const ending = thing.endsAt === null ? 'is still there' : `was ended by the ${thing.endedBy} at ${new Date(endedAt).toISOString()}`
-    // The forecast says that it rests on a read from the time of the faults.
-    const isStale = timeOf(readAt) <= calmedAt && thing.endedBy === 'engine' && !('keep' in thing.labels) && !thing.locked
-    if (
-      !wasRefusedOnce &&
-      !isStale &&
-      endedAt < firstOf(thing.endedBy === 'backstop' ? possible : byEngine, ({ earliest }) => timeOf(earliest))
-    )
-      broken(ending)
+    if (endedAt < firstOf(thing.endedBy === 'backstop' ? possible : byEngine, ({ earliest }) => timeOf(earliest))) broken(ending)
     // A disk ends with its machine only if it is set to.
     const withMachine = kind === ownerKind || thing.cascades
-    const isDeleted = isAttended && !isMeddled(thing) && (withMachine || cloud.provider.topology !== undefined)
+    // While its ref is being deleted, a copy gets that forecast, which says that it assumes no copy.
+    const isDeleted = isAttended && thing.maker === 'ours' && !mayFail && (withMachine || cloud.provider.topology !== undefined)
     const due = [
       ...(isDeleted ? deletions.filter(({ condition }) => !(condition === 'quarantine-ends' && needsApproval)) : []),
-      ...(withMachine && thing.maker === 'ours' && !wasRefusedOnce && !(isAttended && isMeddled(thing)) ? timers : []),
+      ...(withMachine && thing.maker === 'ours' && !(isAttended && mayFail) ? timers : []),
     ]
     const deadline = firstOf(due, deadlineOf)
     if (deadline < now() && endedAt > deadline) broken(ending)

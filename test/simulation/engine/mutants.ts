@@ -197,7 +197,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'explain',
     who: 'explains a hold without its end',
-    seed: 11,
+    seed: 30,
     mutant: explainsRowsAs(/from "holds"/, (row) => ({ ...row, until_at: null })),
   },
   {
@@ -226,7 +226,7 @@ export const mutants: readonly Named[] = [
   {
     breaks: 'explain',
     who: 'explains a pool as if it had no surplus',
-    seed: 33,
+    seed: 27,
     mutant: explainsRowsAs(/from "fleets"/, (row) => ({ ...row, size: 10 })),
   },
   {

@@ -1,5 +1,5 @@
-/** A warm pool in a generated world: it is scaled, and its boxes are leased and returned. */
-import { createFleet, scaleFleet } from '../../../src/engine/admin/index.ts'
+/** A warm pool in a generated world: it is scaled, and its boxes are leased, returned and replaced. */
+import { createFleet, listFleetBoxes, replaceFleetBox, scaleFleet } from '../../../src/engine/admin/index.ts'
 import { createLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { ann, root } from '../../support/engine.ts'
 import type { Crew } from './crew.ts'
@@ -21,9 +21,13 @@ export const makePool = (chance: Chance, crew: Crew): (() => void) => {
       await createLease(context, ann, { leaseID, fleet: name, ttlSeconds: 600 })
     },
     giveBack: (context) => releaseLease(context, ann, leases.shift() ?? '', {}),
+    async replace(context) {
+      const box = (await listFleetBoxes(context, root, name)).find(({ state }) => state === 'ready')
+      if (box) await replaceFleetBox(context, root, name, box.instanceID)
+    },
   }
   return () => {
-    const request = requests[chance.weighted({ nothing: 8, create: 4, scale: 1, lease: 3, giveBack: 3 })]
+    const request = requests[chance.weighted({ nothing: 8, create: 4, scale: 1, lease: 3, giveBack: 3, replace: 2 })]
     crew.ask(
       ({ engine }) => request(engine.context),
       () => {},
