@@ -5,6 +5,7 @@ import { Transform } from 'node:stream'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
+import { tier } from '../support/tiers.ts'
 import { checkoutAt, filesIn, sh } from './boxes/checkout.ts'
 import { busyBox, localBox } from './boxes/local.ts'
 
@@ -33,7 +34,7 @@ const step = fc.record({
   path: fc.constantFrom('a', 'b', 'src/c', 'src/d e', 'src/deep/f'),
   cut: fc.constantFrom(null, null, null, null, null, null, 150, 300, 500),
 })
-const seeds = Array.from({ length: Number(process.env.LEASEHOLD_SYNC_RUNS ?? 4) }, (_, at) => at + 1)
+const seeds = Array.from({ length: Number(process.env.LEASEHOLD_SYNC_RUNS ?? (tier === 'release' ? 8 : 1)) }, (_, at) => at + 1)
 
 it.each(seeds)("the box gets the caller's tree, and no edit vanishes without a warning and a copy (seed %i)", async (seed) => {
   const { folder: root, remove } = scratchFolder()

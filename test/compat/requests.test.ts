@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { rowsOfTier } from '../support/tiers.ts'
 import { losses, outline, outlineOutput } from './compare.ts'
 import type { Coordinator } from './coordinator.ts'
 import { readJson, releases, withUpgraded, type RecordedCommand } from './fixtures.ts'
@@ -18,7 +19,7 @@ const rerunCommand = async ({ cli }: Coordinator, { line, result }: RecordedComm
   return losses(result, { exit, ...outlineOutput(stdout) }, `${line}: `)
 }
 
-describe.each(releases)('the CLI of release %s', (release) => {
+describe.each(rowsOfTier(releases, 2))('the CLI of release %s', (release) => {
   const recorded = readJson<RecordedCommand[]>(release, 'requests.json')
 
   it.each([

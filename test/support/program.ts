@@ -38,6 +38,11 @@ const bundle = async (folder: string): Promise<void> => {
   })
   // The layout that bin/leasehold takes for a checkout.
   cpSync(join(root, 'bin'), join(folder, 'bin'), { recursive: true })
+  // Many tests have a home folder of their own, where the code cache would start empty.
+  writeFileSync(
+    join(folder, 'bin/cache.cjs'),
+    `require('node:module').enableCompileCache(${JSON.stringify(join(root, '.tmp/compiled'))})\n`,
+  )
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
   mkdirSync(join(folder, 'src'))
   writeFileSync(join(folder, 'src/main.ts'), "import '../bundle/main.js'\n")

@@ -11,6 +11,9 @@ export const tierOf = ({ CI = '', LEASEHOLD_TEST_RELEASE = '' }): Tier => {
 
 export const tier = tierOf(process.env)
 
+/** The rows of a slow table: the first `count` at a merge, and the others in the release tier. List the file in `partlyRelease`. */
+export const rowsOfTier = <T>(rows: readonly T[], count = 1): T[] => (tier === 'release' ? rows.slice(count) : rows.slice(0, count))
+
 /** Every other file belongs to the merge tier. Suites that need a service skip themselves in the quick tier. */
 const quick = [
   'test/*.test.ts',
@@ -47,6 +50,9 @@ const releaseOnly = [
 /** Files that run other or more tests in the release tier. */
 const partlyRelease = [
   'test/system/{install,kubernetes,runners-real}.test.ts',
+  'test/system/{coordinator,daytona}.test.ts',
+  'test/cli/{boxes/parallel,own-code-model}.test.ts',
+  'test/compat/requests.test.ts',
   'test/deploy/files.test.ts',
   'test/library/boxes.test.ts',
   'test/providers/docker/services.test.ts',

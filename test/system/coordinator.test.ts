@@ -21,6 +21,7 @@ import {
 import { serviceOr } from '../support/services/skip.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/databases.ts'
 import { patience, until } from '../support/until.ts'
+import { tier } from '../support/tiers.ts'
 
 const hourMs = 3_600_000
 
@@ -161,15 +162,16 @@ const suite = (make: () => Promise<TestDatabase>, postgres: boolean) => () => {
     })
 }
 
-describe('the coordinator on SQLite', () => {
+describe.runIf(tier !== 'release')('the coordinator on SQLite', () => {
   suite(async () => sqliteDatabase(), false)()
 })
 const { url } = inject('postgres')
-serviceOr(
-  'PostgreSQL',
-  url !== null,
-  'apt-get install postgresql',
-)(
-  'the coordinator on PostgreSQL',
-  suite(() => postgresDatabase(url as string), true),
-)
+if (tier === 'release')
+  serviceOr(
+    'PostgreSQL',
+    url !== null,
+    'apt-get install postgresql',
+  )(
+    'the coordinator on PostgreSQL',
+    suite(() => postgresDatabase(url as string), true),
+  )
