@@ -1,6 +1,8 @@
 /** `leasehold explain ID`: whether something will be deleted, when and why. */
 import type { Command } from 'commander'
 import { readExplanation } from '../leasing/explanation.ts'
+import { resolveThisTree } from '../leasing/work-tree.ts'
+import { holderOf } from './leasing/box-context.ts'
 import { act, type Cli } from './support/cli.ts'
 import { explanationText } from './output/explain-text.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
@@ -16,8 +18,9 @@ export const define = (command: Command, cli: Cli): void => {
     'explain simulated/sim-a/i-3f9c2a51 --verbose',
     'explain fd_0190f3c2a1b47d4c8e5f60718293a4b5 -o json',
   )
-  act(command, async (flags, key = '') => {
+  act(command, async (flags, name = '') => {
     const session = await cli.session(flags)
+    const key = await resolveThisTree(holderOf(cli, session, flags), name)
     const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key))
     cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true, cli.needsDirectFlag))
   })

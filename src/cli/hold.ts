@@ -3,6 +3,8 @@ import type { Command } from 'commander'
 import { claimedLease } from '../box/lease/get.ts'
 import type { HoldView } from '../model/wire/index.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
+import { resolveThisTree } from '../leasing/work-tree.ts'
+import { holderOf } from './leasing/box-context.ts'
 import { act, type Cli } from './support/cli.ts'
 import { usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
@@ -49,8 +51,10 @@ export const define = (command: Command, cli: Cli): void => {
     .argument('<id>', "the hold's ID, or the name of a lease or resource with only one hold")
   withJson(withConnection(remove))
   examples(remove, 'hold remove hd_0190f3c2a1b47d4c8e5f60718293a4b5')
-  act(remove, async (flags, id = '') => {
-    const { client } = await cli.session(flags)
+  act(remove, async (flags, name = '') => {
+    const session = await cli.session(flags)
+    const { client } = session
+    const id = await resolveThisTree(holderOf(cli, session, flags), name)
     // A second removal changes nothing. Only the text output points that out.
     const before = flags.json ? undefined : await findHold(client, id)
     const { body } = await client.call<{ hold?: HoldView }>('DELETE', `/v1/holds/${segment(id)}`)
@@ -90,10 +94,11 @@ const defineAdd = (command: Command, cli: Cli): void => {
     'hold add simulated/sim-a/i-3f9c2a51 --reason "owner unknown"',
     'hold add machine:0f3a --type scope --reason "account migration"',
   )
-  act(command, async (flags, target = '') => {
+  act(command, async (flags, name = '') => {
     if (!flags['reason']) throw usageError('--reason TEXT is required')
     const session = await cli.session(flags)
     const { client } = session
+    const target = await resolveThisTree(holderOf(cli, session, flags), name)
     const targetType = typeOf(target, flags['type'])
     const body = {
       targetType,

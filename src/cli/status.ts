@@ -3,15 +3,17 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
+import { attachLease } from '../leasing/handle.ts'
 import { isEndless, type Overview, overviewOf } from '../leasing/mode.ts'
 import { circuitText } from '../model/sweep/index.ts'
 import type { BudgetView, LeaseView, ReplicaView, StatusView, TroubleView } from '../model/wire/index.ts'
+import { holderOf } from './leasing/box-context.ts'
 import { keepClaims, settleAll } from './leasing/claim-keeper.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { identifierOf, showLease } from './leasing/lease-actions.ts'
 import { cannotBeEntered, describeLease, hasEnded } from './output/lease-text.ts'
-import { checkAccess, getLease, pollLease, removalIsFinal } from '../box/lease/get.ts'
+import { checkAccess, pollLease, removalIsFinal } from '../box/lease/get.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
 import { capText, runningFields } from './output/cost-text.ts'
 import { reviewList, reviewSummary } from './output/review-text.ts'
@@ -44,7 +46,7 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   }
   const session = await cli.session(flags)
   const keeper = keepClaims(cli, session)
-  const first = await getLease(session.client, identifier, keeper.store)
+  const { lease: first } = await attachLease(holderOf(cli, session, flags), identifier)
   const limitMs = (flags['waitTimeout'] as number | undefined) ?? defaultWaitMs
   const { lease: waited, settled } = await cli.waiting(flags, `Waiting for ${first.id}`, waitUntilSettled(session, first, limitMs))
   const lease = settled && waited.state === 'active' ? await checkAccess(session.client, waited) : waited

@@ -15,7 +15,8 @@ import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
 import { autoCleanupMs } from './session.ts'
 import { type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
-import { reportNewVariant, withTreeName } from './work-tree.ts'
+import { reportEarlierEdits } from './unreturned.ts'
+import { reportNewVariant, resolveThisTree, withTreeName } from './work-tree.ts'
 
 export interface Extension {
   bySeconds: number
@@ -117,12 +118,17 @@ export const acquireLease = async (holder: Holder, given: LeaseRequest, options:
   const created = await createLease(holder, request, options)
   // A failed explanation must not lose the new lease.
   if (request !== given && !created.reused) await reportNewVariant(holder, created.lease).catch(() => {})
+  if (request.reuse !== undefined && !created.reused) await reportEarlierEdits(holder).catch(() => {})
   return handleOf(holder, created, createAgain)
 }
 
 /** Finds a lease by its id or slug, whatever its state, and changes nothing. */
 export const attachLease = async (holder: Holder, identifier: string, signal?: AbortSignal): Promise<LeaseHandle> =>
-  handleOf(holder, { lease: await getLease(holder.client, identifier, holder.claims, signal), leaseToken: null }, null)
+  handleOf(
+    holder,
+    { lease: await getLease(holder.client, await resolveThisTree(holder, identifier), holder.claims, signal), leaseToken: null },
+    null,
+  )
 
 /** Finds the lease that a release of this name ends. Null if only an unsent create had the name, which is now cancelled. */
 export const attachToStop = async (holder: Holder, identifier: string): Promise<LeaseHandle | null> => {

@@ -22,6 +22,7 @@ import { usesTerminal } from '../lib/remote/relay.ts'
 import { notesOf } from '../model/direct/auto-cleanup.ts'
 import type { Install } from '../model/repo/defaults.ts'
 import type { LeaseHandle } from './handle.ts'
+import { warnBeforeTtl } from './unreturned.ts'
 import type { UseOptions } from './use.ts'
 
 export interface PrepareOptions extends Omit<UseOptions, 'as'> {
@@ -213,7 +214,8 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
       void leaseEnd.report('running', `lease ${lease.id} ended while the command was running: ${(ended.reason as BoxError).why}`)
     })
     const startedAt = performance.now()
-    const end = await (options.supervise?.(command) ?? command.result)
+    const endWatch = options.sync?.back && tree?.record ? warnBeforeTtl(handle) : null
+    const end = await (options.supervise?.(command) ?? command.result).finally(endWatch)
     const durationMs = Math.round(performance.now() - startedAt)
     if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
     else if (end.problem !== null) holder.reporter.notice(end.problem)

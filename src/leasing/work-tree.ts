@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { invalidInput } from '../box/errors.ts'
 import { gitIn } from '../box/transfer/git.ts'
 import type { LeaseRequest } from '../client/create.ts'
+import { ApiError } from '../client/errors.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { hex } from '../lib/ids.ts'
 import { differingAspects, thisTree, treeName, treePrefix } from '../model/lease/tree-name.ts'
@@ -76,6 +77,16 @@ export const myLiveLeases = async (client: Holder['client']): Promise<LeaseView[
 export const treeLeases = async (holder: Holder): Promise<LeaseView[]> => {
   const prefix = treePrefix(placeOf(holder))
   return (await myLiveLeases(holder.client)).filter(({ reuse }) => reuse?.startsWith(prefix))
+}
+
+/** Turns `.` into the id of the lease that this work tree and branch used last. Any other name is returned as it is. */
+export const resolveThisTree = async (holder: Holder, name: string): Promise<string> => {
+  if (name !== thisTree) return name
+  const { reuse: current = '' } = await withTreeName(holder, { reuse: thisTree })
+  const leases = (await treeLeases(holder)).filter(({ reuse = '' }) => !differingAspects(current, reuse).includes('branch'))
+  const [latest] = leases.toSorted((a, b) => b.lastTouchedAt.localeCompare(a.lastTouchedAt))
+  if (!latest) throw new ApiError(404, { error: 'not_found', message: 'this work tree has no box on this branch' })
+  return latest.id
 }
 
 /** Says why a work tree that had a box got a new one. */

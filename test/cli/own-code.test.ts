@@ -217,6 +217,28 @@ describe('--sync-back', () => {
     expect([await home.back({ base: record }), await home.back()]).toMatchObject([{ conflicts: ['a'] }, { conflicts: ['a'] }])
   })
 
+  it('makes a parallel sync wait that would replace its edits', async () => {
+    const { record } = await home.sync()
+    const end = await storeRunCopy(home.pairing.record, record)
+    inBox('echo edited > a; rm src/b')
+    const waiting = Promise.withResolvers()
+    home.pairing.info = waiting.resolve
+    const syncing = home.sync()
+    expect(await Promise.race([waiting.promise, syncing])).toContain('waiting for the running --sync-back')
+    expect(await home.back({ base: record })).toMatchObject({ written: ['a'], deleted: ['src/b'] })
+    end('delete')
+    expect((await syncing).warnings).toEqual([])
+  })
+
+  it('is named once by the next sync if it did not finish, and its new files still return', async () => {
+    const end = await storeRunCopy(home.pairing.record, (await home.sync()).record)
+    inBox('echo made > new')
+    end('keep')
+    expect((await home.sync()).warnings).toEqual([expect.stringContaining('did not finish')])
+    expect((await home.sync()).warnings).toEqual([])
+    expect(await home.back()).toMatchObject({ written: ['new'] })
+  })
+
   it('writes nothing that is ignored, excluded or inside .git', async () => {
     home.sh('echo secret > .env; echo mine > x.mp4; git init -q sub; echo log > sub/.gitignore')
     await home.sync({ git: true, excludes: ['*.mp4'] })

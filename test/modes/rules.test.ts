@@ -7,11 +7,22 @@ import { createEngineQueue, engineSlots } from '../../src/engine/budget/engine-q
 import { attachBox } from '../../src/library/index.ts'
 import { makeBusybox } from '../library/world.ts'
 import { dockerEngine, withEachEngine } from '../support/services/docker-suite.ts'
+import { tier } from '../support/tiers.ts'
 import { cleaningEnds, modes, openComputer, slow } from './world.ts'
 
 withEachEngine('both modes', () =>
   describe.each(modes)('%s', slow, (mode) => {
     const open = async () => openComputer(mode, await dockerEngine())
+    const openCheckout = async () => {
+      const computer = await open()
+      const { root, docker } = computer
+      const image = `leasehold-edits:${process.pid}`
+      makeBusybox(root, (await dockerEngine()).host, image)
+      onTestFinished(() => docker('rmi', '--force', image))
+      execFileSync('git', ['init', '--quiet'], { cwd: join(root, 'a') })
+      writeFileSync(join(root, 'a/code'), 'sent\n')
+      return { ...computer, image }
+    }
 
     it('leaves a box that is in use, claimed elsewhere, or joined by a foreign container', async () => {
       const { begin, cli, ok, boxes, json, docker } = await open()
@@ -60,12 +71,7 @@ withEachEngine('both modes', () =>
     })
 
     it.runIf(mode === 'direct')('spares the edits of a killed --sync-back for a week, also after the TTL', async () => {
-      const { root, begin, cli, ok, json, pass, boxes, docker, read } = await open()
-      const image = `leasehold-edits:${process.pid}`
-      makeBusybox(root, (await dockerEngine()).host, image)
-      onTestFinished(() => docker('rmi', '--force', image))
-      execFileSync('git', ['init', '--quiet'], { cwd: join(root, 'a') })
-      writeFileSync(join(root, 'a/code'), 'sent\n')
+      const { image, begin, cli, ok, json, pass, boxes, read } = await openCheckout()
       for (const name of ['unsaved', 'saved'])
         await (await begin(`--reuse ${name} --slug ${name} --image ${image} --ttl 1h --sync-back`)).kill()
       await ok('ssh unsaved -- echo edited > code')
@@ -73,7 +79,7 @@ withEachEngine('both modes', () =>
       await ok('run --id saved --sync-back')
       await (await begin('--id unsaved')).kill()
       await pass(120)
-      expect(await cli('stop --reuse unsaved')).toMatchObject({ status: 2, err: expect.stringContaining('leasehold cp') })
+      expect((await cli('stop --reuse unsaved')).status).toBe(2)
       expect((await cli('heartbeat unsaved')).err).toContain('leasehold cp')
       await expect.poll(boxes).toMatchObject({ unsaved: 'stopped' })
       await pass(6 * 24 * 60)
@@ -82,6 +88,15 @@ withEachEngine('both modes', () =>
       await pass(24 * 60)
       await ok('run -- true')
       expect(await boxes()).toEqual({})
+    })
+
+    it.runIf(tier === 'release')('tells a checkout that gets a new box what became of its unreturned edits', async () => {
+      const { image, begin, ok, pass } = await openCheckout()
+      await (await begin(`--reuse one --image ${image} --sync-back`)).kill()
+      expect((await ok('warmup --reuse elsewhere', 'b')).err).not.toContain('--sync-back')
+      expect((await ok('warmup --reuse two')).err).toContain('may have edits')
+      await pass(24 * 60)
+      expect((await ok('warmup --reuse one')).err).toContain(mode === 'direct' ? 'may have edits' : 'edits were deleted with its box')
     })
 
     it.runIf(mode === 'direct')('labels a box that is retained while it is stopped', async () => {

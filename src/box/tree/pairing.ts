@@ -5,19 +5,19 @@ import { repositoryRoot } from '../../lib/git-root.ts'
 import { hex } from '../../lib/ids.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
-import { checkoutsIn, recordIn, runCopies } from '../../store/run-copies.ts'
+import { checkoutsIn, recordIn } from '../../store/run-copies.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { placesOf } from '../detached/index.ts'
 import type { Protection } from './protect.ts'
-import { readRecord } from './record.ts'
+import { readRecord, readRunCopies } from './record.ts'
 import type { Pairing } from './sync.ts'
 
 /** A folder of the checkout's own, below the lease's private one. */
-export const checkoutFolder = ({ claims }: BoxContext, { id }: LeaseView, root: string): string =>
+export const checkoutFolder = ({ claims }: BoxContext, { id }: Pick<LeaseView, 'id'>, root: string): string =>
   join(checkoutsIn(claims.privateFiles(id).folder), sha256(root).slice(0, 16))
 
-const recordFiles = (context: BoxContext, lease: LeaseView, root: string): { record: string; earlierRecord: string } => ({
+const recordFiles = (context: BoxContext, lease: Pick<LeaseView, 'id'>, root: string): { record: string; earlierRecord: string } => ({
   record: recordIn(checkoutFolder(context, lease, root)),
   earlierRecord: context.claims.privateFiles(lease.id).synced,
 })
@@ -34,9 +34,9 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
   }
 }
 
-/** Whether a `--sync-back` of the caller's checkout has not finished. */
-export const hasUnreturnedEdits = (context: BoxContext, lease: LeaseView): boolean =>
-  runCopies(recordFiles(context, lease, repositoryRoot(context.folder)).record).length > 0
+/** Whether a `--sync-back` of the caller's checkout has ended without its edits. */
+export const hasAbandonedEdits = async (context: BoxContext, lease: Pick<LeaseView, 'id'>): Promise<boolean> =>
+  (await readRunCopies(recordFiles(context, lease, repositoryRoot(context.folder)).record)).ended.length > 0
 
 export const newDownloadFolder = (parent: string, { slug }: LeaseView): string => join(parent, `leasehold-${slug}-${hex(3)}`)
 

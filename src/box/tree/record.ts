@@ -87,11 +87,20 @@ export const storeRunCopy = async (file: string, record: SyncRecord): Promise<(t
   }
 }
 
-/** Deletes the copies of runs that have ended, once their edits have been returned or archived. */
-export const deleteEndedCopies = async (file: string): Promise<void> => {
+/** Sorts the copies by whether their run's client is alive. */
+export const readRunCopies = async (file: string): Promise<{ live: string[]; ended: string[] }> => {
+  const copies: { live: string[]; ended: string[] } = { live: [], ended: [] }
   for (const copy of runCopies(file)) {
     const unlock = await tryFileLock(`${copy}.lock`)
-    if (unlock !== null) deleteCopy(copy)
     unlock?.()
+    if (existsSync(copy)) copies[unlock === null ? 'live' : 'ended'].push(copy)
   }
+  return copies
+}
+
+/** Deletes the copies of runs that have ended, once their edits have been returned or archived. @returns whether there were any */
+export const deleteEndedCopies = async (file: string): Promise<boolean> => {
+  const { ended } = await readRunCopies(file)
+  for (const copy of ended) deleteCopy(copy)
+  return ended.length > 0
 }

@@ -13,7 +13,7 @@ import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { findBoxEdits, planArchive } from './box-edits.ts'
 import { imageCopyWarning } from './image-copy.ts'
 import { listTree } from './read-box.ts'
-import { deleteEndedCopies, readRecord, type SyncRecord, withLock, writeRecord } from './record.ts'
+import { deleteEndedCopies, readRecord, readRunCopies, type SyncRecord, withLock, writeRecord } from './record.ts'
 import { startSession, type SyncSession } from './session.ts'
 import { incompleteWarning, type Survey, survey } from './survey.ts'
 import { isCurrent, readList, updateBox } from './update.ts'
@@ -152,7 +152,9 @@ function* entriesOf(
   }
 }
 
-type Attempt = Synced | { session: SyncSession; waitsFor: (others: TreeUser[]) => TreeUser | undefined } | 'outdated'
+type Attempt = Synced | { session: SyncSession; waitsFor: (others: TreeUser[]) => TreeUser | undefined } | 'outdated' | 'edits-due'
+
+const isReturning = async ({ record }: Pairing): Promise<boolean> => (await readRunCopies(record)).live.length > 0
 
 const attempt = async (
   session: SyncSession,
@@ -172,10 +174,17 @@ const attempt = async (
   }
 
   const edits = await findBoxEdits(session, tree, record, steps)
+  const replacesEdits = edits.edited.length + edits.deleted.length > 0
+  // A run of this checkout that is still going would report success without the replaced edits.
+  if ((replacesEdits || edits.hasCommits) && (await isReturning(pairing))) {
+    await session.endTurn('leave')
+    await session.release()
+    return 'edits-due'
+  }
   const { save, discard, warnings, notes } = await planArchive(session, edits, steps, pairing.lease)
   if (steps.reinstalls) discard.push('.leasehold-install/done')
   // The edits may be those of an install that is still running, or whose client died. That install must run again.
-  if (steps.reinstalls || edits.edited.length + edits.deleted.length > 0) discard.push('.leasehold-install/pending')
+  if (steps.reinstalls || replacesEdits) discard.push('.leasehold-install/pending')
   if (found.isListLost) warnings.push(lostListWarning)
   const fromImage = remove.filter((path) => imageFiles.has(path))
   if (fromImage.length > 0) warnings.push(`deleted the image's files that your tree lacks: ${someOf(fromImage)}`)
@@ -209,7 +218,12 @@ const attempt = async (
   const isRecordOld = found.isRecordOld || foreign !== record.foreign || excludes.join('\n') !== tree.excludes.join('\n')
   if (!isUpToDate || isRecordOld) writeRecord(pairing.record, record)
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
-  await deleteEndedCopies(pairing.record)
+  const wasAbandoned = await deleteEndedCopies(pairing.record)
+  if (wasAbandoned && !wishes.returns)
+    warnings.push(
+      'an earlier --sync-back did not finish, so any files that its command created are only in the box, and will be deleted with it. ' +
+        `Fetch them with "leasehold run --id ${pairing.lease.name}${pairing.lease.flags} --sync-back"`,
+    )
   if (remove.includes('.git/HEAD')) notes.push("deleted the box's git repository, which only --sync-git sends")
   for (const note of notes) pairing.info(note)
   const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
@@ -231,6 +245,11 @@ export const syncTree = async (shell: Shell, readTree: () => Promise<WorkTree>, 
     const result = await inTurn(shell, pairing, run, (session, record) => attempt(session, record, readTree(), { ...pairing, run }))
     if (result === 'outdated') {
       tries += 1
+      continue
+    }
+    if (result === 'edits-due') {
+      pairing.info('waiting for the running --sync-back of this checkout, whose edits this sync would replace; --no-sync does not wait')
+      while (await isReturning(pairing)) await sleep(pollMs, undefined, { signal: shell.signal })
       continue
     }
     if ('record' in result) return result

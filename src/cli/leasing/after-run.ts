@@ -3,9 +3,10 @@ import { posix, relative } from 'node:path'
 import { hasCode } from '../../box/errors.ts'
 import { isGone, keepsFiles } from '../../box/lease/get.ts'
 import { stateFolder } from '../../box/tree/box-list.ts'
-import { retryAdvice } from '../../box/tree/index.ts'
 import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
+import { isOverdue } from '../../leasing/mode.ts'
 import type { RunResult } from '../../leasing/run.ts'
+import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
@@ -30,13 +31,13 @@ export interface Run {
 export const isUnsaved = ({ downloaded, syncedBack }: RunResult): boolean =>
   [downloaded, syncedBack].some(({ state }) => state !== 'saved' && state !== 'not-wanted')
 
-export const reportSyncBack = ({ cli, flags }: Run, { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>): void => {
+export const reportSyncBack = ({ cli, handle, flags }: Run, { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>): void => {
   if (!('why' in syncedBack)) return
   cli.say(`--sync-back failed: ${syncedBack.why}`)
   if (isGone(lease)) return
   const copy = `leasehold cp ${lease.slug}:PATH .${flags['direct'] ? ' --direct' : ''}`
   const byHand = `Copy the files that you need with "${copy}". Edits that a sync replaced are in the box's ${stateFolder}/replaced-*.tar`
-  cli.say(syncedBack.state === 'failed' ? retryAdvice(named(flags, lease)) : byHand)
+  cli.say(syncedBack.state === 'failed' ? fetchAdvice(handle.holder, lease) : byHand)
 }
 
 /** Prints the lease of a detached command, which then lives until its TTL. */
@@ -78,9 +79,10 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
   if (isOwn && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
+  const state = isOverdue(handle.holder, handle.lease) ? 'has expired' : 'is still active'
   if (handle.isUnrenewed)
     cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
-  else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) is still active; release it with "leasehold stop ${lease.id}"`)
+  else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) ${state}; release it with "leasehold stop ${lease.id}"`)
   else if (options.keep && !unfinished) info(keptText(handle, name))
   else cli.say(notReleasedText(context, result))
 }
@@ -112,7 +114,8 @@ const notReleasedText = (context: Run, result: RunResult): string => {
   const name = named(flags, lease)
   const canIdleOut = lease.idleTimeoutSeconds < lease.ttlSeconds
   const idle = canIdleOut ? `after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or ` : ''
-  const end = handle.endsByItself() ? `It expires ${idle}at its TTL` : endlessText(handle)
+  const expiry = isOverdue(handle.holder, lease) ? 'It has expired' : `It expires ${idle}at its TTL`
+  const end = handle.endsByItself() ? expiry : endlessText(handle)
   const next = keepsFiles(lease) ? `${copyAdvice(lease.id)}, or delete` : 'Delete'
   if (hasCode(result.failure, 'box_dead', 'lease_ended'))
     return `lease ${lease.id} was not released. ${end}. ${next} it with "leasehold stop ${lease.id}"`

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { beat } from '../../client/heartbeat.ts'
+import { attachLease } from '../../leasing/handle.ts'
 import { readForecast } from '../../leasing/explanation.ts'
 import { isEndless, listReminder } from '../../leasing/mode.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -17,7 +18,7 @@ import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
 import { describeLease, isHistory, isLeftToOther, leaseColumns, named, reuseColumn } from '../output/lease-text.ts'
-import { checkAccess, getLease, requireLivePoolBox } from '../../box/lease/get.ts'
+import { checkAccess, requireLivePoolBox } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
 import { leasesWithBoxes } from './remaining-boxes.ts'
@@ -145,7 +146,7 @@ export const defineHeartbeat = (command: Command, cli: Cli): void => {
     const session = await cli.session(flags)
     const { client } = session
     const idle = idleSeconds(flags)
-    const id = isLeaseId(identifier) ? identifier : (await getLease(client, identifier, keepClaims(cli, session).store)).id
+    const id = isLeaseId(identifier) ? identifier : (await attachLease(holderOf(cli, session, flags), identifier)).lease.id
     const lease = await beat(
       client,
       id,
@@ -175,7 +176,7 @@ export const identifierOf = (argument: string | undefined, option: unknown): str
 export const showLease = async (cli: Cli, flags: Parameters<Cli['session']>[0], identifier: string): Promise<void> => {
   const session = await cli.session(flags)
   const keeper = keepClaims(cli, session)
-  const known = await getLease(session.client, identifier, keeper.store)
+  const { lease: known } = await attachLease(holderOf(cli, session, flags), identifier)
   // A pod can be evicted while its lease is idle, and only a read shows that.
   const lease = known.state === 'active' && known.provider === 'kubernetes' ? await checkAccess(session.client, known) : known
   const forecast = isHistory(lease) ? undefined : await readForecast(session, lease.id, (text) => cli.warn(text))

@@ -1,10 +1,8 @@
 /** Which boxes `stop --reuse` leaves. */
-import { retryAdvice } from '../../box/tree/index.ts'
-import { hasUnreturnedEdits } from '../../box/tree/pairing.ts'
+import { hasAbandonedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
-import { hasStopped } from '../../leasing/stopped.ts'
+import { unreturnedText } from '../../leasing/unreturned.ts'
 import { treeLeases, withTreeName } from '../../leasing/work-tree.ts'
-import { copyAdvice } from '../../model/lease/stopped.ts'
 import { thisTree, type VariantFacts, whyVariantStays } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { applyRepoFile } from '../repo/defaults.ts'
@@ -16,18 +14,15 @@ const variantFacts = async (holder: Holder, lease: LeaseView): Promise<VariantFa
   const isInUse = (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) === true
   const read = holder.claims.read(lease.id)
   const isUnsaved = read.kind === 'claim' && Date.now() < holder.claims.unsavedUntil(read.claim)
-  return { isKept: lease.keep, isInUse, isUnsaved: isUnsaved || hasUnreturnedEdits(holder, lease) }
+  return { isKept: lease.keep, isInUse, isUnsaved: isUnsaved || (await hasAbandonedEdits(holder, lease)) }
 }
 
 /** A `--sync-back` that still runs is left to the release, which refuses a box that is in use. */
 export const requireEditsReturned = async (holder: Holder, lease: LeaseView): Promise<void> => {
-  if (!hasUnreturnedEdits(holder, lease) || (await variantFacts(holder, lease)).isInUse) return
-  // A copy also works after the expiry, when no command can run.
-  const fetch = (await hasStopped(holder, lease)) ? copyAdvice(lease.id) : retryAdvice(lease.id)
-  throw usageError(
-    `nothing was stopped: ${lease.id} may have edits that --sync-back did not bring home. ` +
-      `${fetch}, or discard them with "leasehold stop ${lease.id}"`,
-  )
+  if (await hasAbandonedEdits(holder, lease))
+    throw usageError(
+      `nothing was stopped: ${unreturnedText(holder, lease)}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`,
+    )
 }
 
 /** All the work tree's boxes, except other variants than the current one that are still wanted. */
@@ -43,6 +38,7 @@ export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): 
   const ids: string[] = []
   for (const lease of leases) {
     const why = lease === newest ? null : whyVariantStays(await variantFacts(holder, lease))
+    if (why !== null && (await hasAbandonedEdits(holder, lease))) cli.warn(unreturnedText(holder, lease))
     if (why === null) ids.push(lease.id)
     else cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}${holder.commandFlags ?? ''}" deletes it`)
   }

@@ -1,0 +1,31 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { fetchAdvice, warnBeforeTtl } from '../../src/leasing/unreturned.ts'
+
+const minute = 60_000
+beforeEach(() => void vi.useFakeTimers({ now: 0 }))
+afterEach(() => void vi.useRealTimers())
+
+it.each([
+  [true, [0, 1, 1, 2]],
+  [false, [0, 0, 0, 0]],
+])('warns once before each TTL of a box that ends by itself: %s', (ends, counts) => {
+  const [warn, lease] = [vi.fn<() => void>(), { id: 'lh_0123456789ab', ttlSeconds: 3600 }]
+  warnBeforeTtl({ lease, holder: { reporter: { warn } }, endsAt: () => lease.ttlSeconds * 1000, endsByItself: () => ends })
+  const after = (minutes) => {
+    vi.advanceTimersByTime(minutes * minute)
+    return warn.mock.calls.length
+  }
+  const first = [after(49), after(5)]
+  lease.ttlSeconds *= 2
+  expect([...first, after(50), after(10)]).toEqual(counts)
+})
+
+it.each([
+  ['a live lease', { expiresAt: '1970-01-02T00:00:00Z' }, 'run'],
+  ['an expired lease', {}, 'cp'],
+  ['a kept lease', { keep: true }, 'run'],
+  ['a retained box', { retainedAt: '1969-12-30T00:00:00Z' }, 'run'],
+])('suggests a command that can reach the edits of %s', (_, facts, command) => {
+  const lease = { provider: 'docker', state: 'active', keep: false, retainedAt: null, expiresAt: '1969-12-31T00:00:00Z', ...facts }
+  expect(fetchAdvice({ direct: {} }, lease)).toContain(`"leasehold ${command} `)
+})
