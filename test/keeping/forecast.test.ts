@@ -1,10 +1,11 @@
 /** Answers of `explain` that once differed from what then happened. */
 import { expect, it } from 'vitest'
+import { addHold } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
 import { listMachines } from '../../src/engine/explain/machines.ts'
 import { root } from '../support/engine.ts'
 import { simulated } from './clouds.ts'
-import { holdLease, retain } from './support.ts'
+import { forgetCreate, holdLease, retain, short, wrapProvider } from './support.ts'
 
 const explain = (e, key, options = {}) => explainKey(e.engine.context, root, key, new AbortController().signal, options)
 const forecast = async (e, key, options = {}) => (await explain(e, key, options)).forecast
@@ -17,6 +18,59 @@ it('says that the saved disk of a live lease stays, also by its plain id', async
   for (const key of [box.member, `simulated/sim-a/${box.member}`])
     expect(await forecast(e, key)).toMatchObject({ standing: 'saved', ends: [] })
   expect((await forecast(e, box.lease.id)).stays).toEqual([expect.stringContaining(box.member)])
+})
+
+it('spares a saved disk in every sentence, and names it once its machine is gone', async () => {
+  const e = await simulated()
+  const box = await e.box()
+  const text = async () => (await forecast(e, box.lease.id)).summary.join(' ')
+  expect(await text()).toContain('destroyed with its disk')
+  box.turnFlagOff()
+  const spared = /destroyed with any disk that is not saved .* will not delete the saved disk/
+  expect(await text()).toMatch(spared)
+  const lift = box.labelMachine('DoNotDelete', 'true')
+  await e.end(box.lease.id)
+  await e.pass(2)
+  expect(await text()).toMatch(spared)
+  lift()
+  await e.pass(3)
+  expect(await text()).toContain(`machine is gone, and what remains (disk ${box.member} in sim-a) will not be deleted`)
+})
+
+it.each([
+  ['retained', retain],
+  ['held', holdLease],
+])('gives the postponed time of a backstop that only stops a %s box', async (_, keep) => {
+  const e = await simulated()
+  wrapProvider(e, () => ({ backstop: 'stops' }))
+  const box = await e.box(short)
+  await keep(e, box.lease)
+  await e.pass(80)
+  const minutesEarly = async (options) => {
+    const { earliest } = (await forecast(e, box.lease.id, options)).ends.at(-1)
+    return Math.round((e.cloud.look(box.machine).deadlineAt - Date.parse(earliest)) / 60_000)
+  }
+  expect(await minutesEarly({})).toBe(0)
+  expect(await minutesEarly({ recordsOnly: true })).toSatisfy((minutes) => minutes >= 0 && minutes <= 60)
+})
+
+it('puts the sweep of a briefly held orphan before its restored backstop', async () => {
+  const e = await simulated()
+  const box = await e.box({ ttlSeconds: 14_400 })
+  await forgetCreate(e, box)
+  await e.sweep(1)
+  const targetID = `simulated/sim-a/${box.machine}`
+  await addHold(e.engine.context, root, { targetType: 'resource', targetID, reason: 'wanted', durationSeconds: 90 })
+  const [sweep, restored, unattended] = (await forecast(e, targetID)).ends
+  const offMs = ({ earliest }) => Math.abs(e.cloud.look(box.machine).deadlineAt - Date.parse(earliest))
+  expect([sweep.by, restored.condition]).toEqual(['sweep', 'block-ended'])
+  expect(offMs(unattended)).toBe(0)
+  expect(Date.parse(restored.earliest) - Date.parse(box.lease.createdAt)).toBe(14_700_000)
+})
+
+it('says that the lease is active, which does not show that its box runs', async () => {
+  const e = await simulated()
+  expect((await explain(e, (await e.box()).lease.id)).tree.fact).toContain('The box has an active lease.')
 })
 
 it('gives a retained box no end but its unattended backstop, whatever the time of its reminder', async () => {

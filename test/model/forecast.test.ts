@@ -3,7 +3,7 @@ import { directOutlook } from '../../src/model/explain/direct-outlook.ts'
 import { fleetCauses } from '../../src/model/explain/fleet-outlook.ts'
 import { forecastOf } from '../../src/model/explain/forecast.ts'
 import { forecastText } from '../../src/model/explain/forecast-text.ts'
-import { undecided } from '../../src/model/explain/sweep-outlook.ts'
+import { approvalOutlook, undecided, verdictOutlook } from '../../src/model/explain/sweep-outlook.ts'
 
 const [now, minute, hour] = [Date.UTC(2026, 5, 1, 12), 60_000, 3_600_000]
 const endsOf = (outlook) => forecastOf(outlook).ends.map(({ condition, earliest }) => [condition, earliest && (earliest - now) / minute])
@@ -45,12 +45,36 @@ describe('a forecast', () => {
       true,
       [
         ['found-orphaned', 60],
-        ['block-ended', 60],
+        ['block-ended', 480],
         ['coordinator-down', 480],
       ],
     ],
   ])('applies %s', (_, until, moves, ends) => {
     expect(endsOf({ ...orphan, backstop: { ...backstop, moves }, blocks: [{ kind: 'hold', what: 'hold', until }] })).toEqual(ends)
+  })
+
+  it.each([
+    ['well after the hold', 90, 1440, 90],
+    ['during the hold', 30, 1440, 120],
+    ['just after the hold', 62, 1440, 120],
+    ['just after the hold, and not postponed yet', 62, 62, 62],
+  ])('restores a backstop that was due %s', (_, original, current, restored) => {
+    const timer = { ...backstop, at: now + current * minute, originalAt: now + original * minute }
+    const blocks = [{ kind: 'hold', what: 'hold', until: now + hour }]
+    expect(endsOf({ ...orphan, backstop: timer, blocks })[1]).toEqual(['block-ended', restored])
+  })
+
+  it('requires approval for a running machine too', () => {
+    const text = forecastText(forecastOf({ ...approvalOutlook('pl_1', now), backstop }), now)
+    expect(text[1]).toMatch(/^Apart from its backstop, it will be deleted only after plan/)
+  })
+
+  it.each([
+    [{ kind: 'wait', limit: 'sweep', id: '' }, 'or keep the resource'],
+    [null, 'keep the resource; otherwise no action is needed'],
+  ])('says that no action is needed only if no approval is (plan: %j)', (plan, text) => {
+    const input = { mode: 'delete', graceMs: minute, now, target: 'm', verdict: { kind: 'orphan' }, quarantine: null, plan }
+    expect(verdictOutlook(input, [], []).next.at(-1).text).toBe(text)
   })
 })
 

@@ -10,12 +10,13 @@ import { remedyText } from '../../model/keeping/report.ts'
 import type { SignCode } from '../../model/keeping/signs.ts'
 import { isUnderReview, remainingMachine } from '../../model/removal/backstop.ts'
 import { nextStep } from '../../model/removal/decide.ts'
+import { isSameMember, memberText } from '../../model/removal/identity.ts'
 import type { Removal } from '../../model/removal/parse.ts'
 import { fingerprintOf, remainingOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
 import { blockedRecheckMs, nextTryMs, retryBudgetMs } from '../../model/removal/retry.ts'
 import { canWithdraw } from '../../model/removal/state.ts'
 import type { Facts } from '../../model/removal/steps.ts'
-import { awaitsAcknowledgement } from '../../model/removal/stopped.ts'
+import { awaitsAcknowledgement, isMissing } from '../../model/removal/stopped.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { missingProvider } from '../context.ts'
@@ -87,15 +88,15 @@ const waitingFor = ({ now }: Scene, block: Blocker, next: Step[]): Outlook => ({
 })
 
 const inReview = (scene: Scene, row: RemovalRow, removal: Removal, why: string): Answer => {
-  const isMissing = awaitsAcknowledgement(stoppedOf(row))
+  const hasMissing = awaitsAcknowledgement(stoppedOf(row))
   const acknowledge = `admin removals acknowledge ${row.id} --fingerprint ${fingerprintOf(row).slice(0, 12)} --reason TEXT`
-  const next = isMissing
+  const next = hasMissing
     ? [advice('Find out why the resource is missing.'), step(acknowledge, 'then delete the rest')]
     : [advice('Fix the cause above at the provider.'), ...retryNow(scene, row, removal)]
   return {
     text: 'The removal needs manual review.',
     heldBack: [{ what: why, until: null }],
-    change: isMissing
+    change: hasMissing
       ? `acknowledging the missing resources: leasehold admin removals show ${row.id}`
       : 'manual review: the removal-needs-person finding gives the cause',
     outlook: waitingFor(scene, { kind: 'review', what: why, until: null }, [...next, inspect(row)]),
@@ -274,6 +275,16 @@ const closed = (scene: Scene, { removal: row, config }: RemovalWork, { removal }
   }
 }
 
+/** Names the resources that the outlook is about once the box's own machine is gone. */
+const withRemaining = (outlook: Outlook, row: RemovalRow, { removal, provider }: Facts): Outlook => {
+  const { machine } = removal.attempt
+  if (removal.kind === 'orphan' || machine === null || machine.kind !== provider?.ownerKind) return outlook
+  // A machine that is only missing may still exist.
+  if (removal.missing.some((one) => isMissing(one, machine))) return outlook
+  const others = remainingOf(row, null).filter((member) => !isSameMember(member, machine))
+  return { remaining: others.map(memberText), ...outlook }
+}
+
 export const concludeRemoval = (scene: Scene, row: RemovalRow): Conclusion => {
   if (row.state === 'gone') {
     const text = 'The resource was deleted, and the deletion was verified.'
@@ -284,7 +295,7 @@ export const concludeRemoval = (scene: Scene, row: RemovalRow): Conclusion => {
   const facts = factsOf(scene.context, work)
   const answer = facts.removal.phase === 'finished' ? closed(scene, work, facts) : answerOf(scene, work, facts)
   const conclusion = { verdict: 'inFlight', reason: 'inFlight.removal-open', ...answer }
-  if (remainingMachine(facts) === null) return conclusion
+  if (remainingMachine(facts) === null) return { ...conclusion, outlook: withRemaining(answer.outlook, row, facts) }
   const isKept = facts.removal.refusal === 'protected' && work.attempt.kept_since !== null
   return withBackstopOf(scene, conclusion, { attempt: work.attempt, isPostponed: isKept || isUnderReview(facts.removal) })
 }

@@ -90,7 +90,7 @@ const retained = (lease: LeaseRow): Conclusion => ({
 const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion => {
   const { lease, instance } = owner
   if (lease !== null && lease.state === 'released' && lease.release_deletes === 0) return retained(lease)
-  const tracked = { verdict: 'tracked', reason: 'tracked.bound', text: 'The box is in active use.' }
+  const tracked = { verdict: 'tracked', reason: 'tracked.bound', text: 'The box is recorded as in use.' }
   if (instance !== null && instance.wiping_since !== null)
     return {
       ...tracked,
@@ -132,9 +132,10 @@ const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion
       outlook: { standing: 'in-use', next: [] },
     }
   const kept = lease.keep === 1 ? ' Its lease was created with --keep.' : ''
-  if (isLive(lease.state)) return { ...tracked, text: `${tracked.text}${kept}`, ...concludeLive(lease, provider) }
+  if (isLive(lease.state)) return { ...tracked, text: `The box has an active lease.${kept}`, ...concludeLive(lease, provider) }
   return {
     ...tracked,
+    text: 'The lease has ended.',
     heldBack: [],
     change: `the deletion that follows the end of lease ${lease.id}`,
     outlook: {

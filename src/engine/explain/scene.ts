@@ -16,7 +16,8 @@ import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
 import { isInState } from '../../store/removals.ts'
 import type { StopRow } from '../../store/stops.ts'
 import type { Session } from '../../store/store.ts'
-import { firesWithinMs, restoredDeadline } from '../../model/keeping/backstop.ts'
+import { firesWithinMs, keptLookMs, restoredDeadline } from '../../model/keeping/backstop.ts'
+import { retainSeconds } from '../../model/lease/clocks.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
 import { backstopDestroys, recordedDeadline } from '../keeping/deadline.ts'
 import type { EngineContext } from '../context.ts'
@@ -157,12 +158,24 @@ export const backstopOf = (
   const poolLifeMs = idleLifeMs + backstopSeconds(provider) * 1000
   // A pool's box gets its recorded deadline only when it is ready.
   const at = recordedDeadline(provider, records) ?? (isPooled ? attempt.opened_at + poolLifeMs : null)
+  if (at === null) return undefined
   const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed'
-  const original = recordedDeadline(provider, { ...records, attempt: undefined })
-  const restoredAt = moves && attempt.kept_since !== null && original !== null ? restoredDeadline(original, now) : undefined
-  return at === null
-    ? undefined
-    : { at, restoredAt, latestAt: isPooled ? now + poolLifeMs : undefined, moves, onlyStops: !backstopDestroys(provider, attempt) }
+  const originalAt = recordedDeadline(provider, { ...records, attempt: undefined }) ?? undefined
+  const backstop = {
+    at,
+    originalAt,
+    latestAt: isPooled ? now + poolLifeMs : undefined,
+    moves,
+    onlyStops: !backstopDestroys(provider, attempt),
+  }
+  if (!moves || attempt.kept_since === null) return backstop
+  // A backstop that only stops its machine is postponed at every look too, but its new deadline is not recorded.
+  const lookedAt = Math.max(attempt.kept_since, now - keptLookMs)
+  return {
+    ...backstop,
+    restoredAt: originalAt === undefined ? undefined : restoredDeadline(originalAt, now),
+    postponedTo: provider.backstop === 'stops' ? lookedAt + retainSeconds * 1000 : undefined,
+  }
 }
 
 interface BackstopOptions {

@@ -7,7 +7,14 @@ import type { Blocker, Condition, End, Forecast, Standing } from './forecast.ts'
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
 
 const timer = "its backstop (the machine's own shutdown timer)"
-const ended = ({ action }: End): string => (action === 'stop' ? 'stopped, keeping its files,' : 'destroyed with its disk')
+
+/** `sparesMembers`: part of the group, such as a saved disk, outlasts this end. */
+type WordedEnd = End & { sparesMembers: boolean }
+
+const ended = ({ action, sparesMembers }: WordedEnd): string => {
+  if (action === 'stop') return 'stopped, keeping its files,'
+  return sparesMembers ? 'destroyed with any disk that is not saved' : 'destroyed with its disk'
+}
 
 /** A latest time is always marked as one. */
 const when = ({ dueAt, latest }: End, now: number): string => {
@@ -17,7 +24,7 @@ const when = ({ dueAt, latest }: End, now: number): string => {
 }
 
 /** Each continues "It ...". */
-const predicates: Record<Condition, (end: End, now: number) => string> = {
+const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
   'not-renewed': ({ dueAt }) => `will be deleted when the lease expires at ${iso(dueAt)}`,
   'create-fails': () => 'is still being created, and will be deleted if that fails',
   'machine-missing': () => 'is probably gone already; once another check confirms that, its remaining resources are cleaned up',
@@ -54,8 +61,11 @@ const predicates: Record<Condition, (end: End, now: number) => string> = {
     end.dueAt > now
       ? `will be ${ended(end)} at ${iso(end.dueAt)} by ${timer}`
       : `may already be ${ended(end)} by ${timer}, which was set for ${iso(end.dueAt)}`,
-  'block-ended': (end) => `may be ${ended(end)} by ${timer} once the block has expired at ${iso(end.dueAt)}`,
-  'coordinator-down': (end) => `would be ${ended(end)} at ${iso(end.dueAt)} by its backstop`,
+  'block-ended': (end, now) => `may be ${ended(end)} ${when(end, now)} by ${timer}, which is no longer postponed once the hold expires`,
+  'coordinator-down': (end, now) => {
+    const isExact = end.latest !== null && end.dueAt > now
+    return `would be ${ended(end)} ${when({ ...end, latest: isExact ? end.dueAt : null }, now)} by its backstop`
+  },
   'box-expired': (end, now) =>
     `${end.dueAt > now ? 'will be' : 'has expired, and is'} ${ended(end)} by its guard ${end.dueAt > now ? 'at' : 'as of'} ${iso(end.dueAt)}`,
   'next-box': ({ dueAt }, now) =>
@@ -102,7 +112,7 @@ const blockText = ({ kind, id }: Blocker, end: End | undefined): string => {
 }
 
 /** The first is a predicate, and the others are sentences. */
-const endTexts = (end: End, now: number): string[] => {
+const endTexts = (end: WordedEnd, now: number): string[] => {
   const { blockedBy, dueAt, earliest, latest, renewableUntil } = end
   const own = predicates[end.condition](end, now)
   if (earliest === dueAt) {
@@ -128,13 +138,15 @@ const endTexts = (end: End, now: number): string[] => {
 const leadIn = (end: End | null, first: End | null): string => {
   if (end?.by === 'backstop') return 'If it still runs, it'
   if (first?.by === 'guard') return first.action === 'stop' ? 'The stopped box' : 'What remains of it'
-  if (first?.by === 'backstop') return first.action === 'stop' ? 'Apart from that, it' : 'If it is stopped before then, it'
-  return 'Otherwise it'
+  if (first?.by !== 'backstop') return 'Otherwise it'
+  // A block that does not expire applies before the backstop too, whether or not the machine runs.
+  return first.action === 'stop' || end?.earliest == null ? 'Apart from its backstop, it' : 'If it still exists, it'
 }
 
 /** Sentences, of which the first gives the first end, or says why there is none. */
 export const forecastText = (forecast: Forecast, now: number): string[] => {
-  const { ends, standing, goneAt, blockedBy, remaining, stays, readAt, notes } = forecast
+  const { standing, goneAt, blockedBy, remaining, stays, readAt, notes } = forecast
+  const ends = forecast.ends.map((end) => ({ ...end, sparesMembers: stays.length > 0 }))
   const lasting = blockedBy.find(({ until }) => until === null)
   const own = standing === null ? [] : [standingTexts[standing]]
   const standingPart = lasting && standing === 'retained' ? [blockText(lasting, undefined), `After that, it ${own.join()}.`] : own
@@ -153,13 +165,13 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
   return [
     ...sentences,
     ...(goneAt === null ? [] : [`Deletion was verified at ${iso(goneAt)}.`]),
-    ...(stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []),
     ...notes,
     ...(readAt === null ? [] : [`This is based on a read of the provider at ${iso(readAt)}.`]),
     ...unattended.map(
       (end) =>
         `${end.latest === null ? 'Without a running coordinator' : 'If that fails or no coordinator runs'}, it ${predicates[end.condition](end, now)}.`,
     ),
+    ...(stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []),
   ]
 }
 

@@ -3,7 +3,7 @@
  * `test/simulation` checks it against what then happens. Times are in ms.
  */
 import type { FleetRemovalCause } from '../fleet/index.ts'
-import { firesWithinMs } from '../keeping/backstop.ts'
+import { firesWithinMs, restoredDeadline } from '../keeping/backstop.ts'
 import { blockedRecheckMs } from '../removal/retry.ts'
 import { advice, step, type Step } from './next-step.ts'
 
@@ -113,6 +113,10 @@ export interface Backstop {
   latestAt?: number | undefined
   /** If it was postponed: where the coordinator sets it back to once nothing keeps the machine. */
   restoredAt?: number | undefined
+  /** The deadline before any postponement. */
+  originalAt?: number | undefined
+  /** A postponement that the records do not show has moved it at least this far. */
+  postponedTo?: number | undefined
   /** The coordinator keeps postponing it, for a cause other than a hold or freeze. */
   isPostponed: boolean
   /** A hold on this target would postpone it. */
@@ -183,7 +187,7 @@ const endOf = (cause: Cause, shared: readonly Blocker[]): End => {
 
 const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]): Cause[] => {
   if (backstop === undefined) return []
-  const { at, onlyStops, restoredAt = at } = backstop
+  const { at, onlyStops, restoredAt = at, originalAt = at, postponedTo = at } = backstop
   const timer = { dueAt: Math.min(at, restoredAt), latest: Math.max(at, backstop.latestAt ?? at) + firesWithinMs, onlyStops }
   // The coordinator moves no backstop while its database could be a copy.
   const moves = backstop.moves && blocks.every(({ kind }) => kind !== 'stop')
@@ -191,10 +195,13 @@ const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]
   const isPostponed = moves && postponedUntil > -Infinity
   const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= timer.dueAt))
   if (!isPostponed) return [isTooLate ? { ...timer, condition: 'coordinator-down' } : { ...timer, condition: 'still-running' }]
-  const postponed: Cause = { dueAt: at, onlyStops, condition: 'coordinator-down' }
+  const postponed: Cause = { dueAt: postponedTo, onlyStops, condition: 'coordinator-down' }
   if (isTooLate || postponedUntil === Infinity) return [postponed]
   // The end of the last block restores the original deadline, which may be earlier than the postponed one.
-  return [{ dueAt: postponedUntil, onlyStops, condition: 'block-ended' }, postponed]
+  const restored = restoredDeadline(originalAt, postponedUntil)
+  // A deadline that outlasts the block may never be moved.
+  const dueAt = postponedTo > postponedUntil ? Math.min(postponedTo, restored) : restored
+  return [{ dueAt, onlyStops, condition: 'block-ended' }, postponed]
 }
 
 const rankOf = ({ condition, earliest }: End): number =>

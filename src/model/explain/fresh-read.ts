@@ -68,8 +68,9 @@ const withReadBackstop = (outlook: Outlook, { machine, canRearm, keeping }: Fact
   const read = keeping.members.find(({ resource }) => resource.immutableId === machine.immutableId)?.backstopAt
   // A read decides about signs, and the records about the other causes, such as a retention.
   const isPostponed = keepsMachine(signs) || (backstop.isPostponed && !(isWhole(keeping) && hasSign(outlook)))
+  const postponedTo = read === undefined ? backstop.postponedTo : restartedDeadline(backstop.at, read)
   return canRearm
-    ? { ...outlook, backstop: { ...backstop, isPostponed } }
+    ? { ...outlook, backstop: { ...backstop, isPostponed, postponedTo } }
     : { ...outlook, backstop: { ...backstop, at: restartedDeadline(backstop.at, read) } }
 }
 
@@ -162,7 +163,7 @@ export const withFreshRead = (recorded: Answer, facts: Facts): Answer => {
       outlook: { standing: 'saved', next: isInUse ? [] : [step(`discard ${facts.removedLeaseId ?? askedId} --reason TEXT`, 'delete it')] },
     }
   const hadSign = hasSign(recorded.outlook)
-  const saved = isCompanion(facts) || hadSign ? [] : saving.flatMap(({ member }) => member ?? [])
+  const saved = isCompanion(facts) || (hadSign && !recorded.outlook.backstop) ? [] : saving.flatMap(({ member }) => member ?? [])
   const stays = [...(recorded.outlook.stays ?? []), ...saved.map(({ kind, nativeId }) => `the saved ${kind} ${nativeId}`)]
   const outlook = withReadBackstop({ ...recorded.outlook, stays }, facts, signs)
   const answer = { ...recorded, outlook }

@@ -114,7 +114,7 @@ const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from:
     return {
       causes: [{ ...cause, condition: 'within-limits' }],
       notes,
-      next: [step('plans', 'approve the plan after that sweep'), keep(target)],
+      next: [step('plans', 'approve the plan after that sweep'), { ...keep(target), text: 'or keep the resource' }],
     }
   if (plan?.kind === 'wait' || (plan?.kind === 'begin' && plan.later.length > 0))
     return { causes: [{ ...cause, condition: 'its-turn' }], notes, next }
