@@ -21,7 +21,7 @@ import { concludeAttempt, concludeAbandoned, concludeForked, concludeOwner } fro
 import { concludeRemoval } from './conclude-removal.ts'
 import { explainFleet, explainReturned } from './fleet.ts'
 import { explainFinding } from './finding.ts'
-import { readLive } from './live-read.ts'
+import { readLive, type LiveRead } from './live-read.ts'
 import { leftoverNode, showsRecorded, withLeftovers, withUnswept } from './leftovers.ts'
 import { loadOwner, type Owner } from './owner.ts'
 import { ownerNodes } from './owner-tree.ts'
@@ -191,6 +191,24 @@ const unverifiedKey = async (
   return isVerified ? null : full
 }
 
+const explainCompanion = async (
+  context: EngineContext,
+  actor: Actor,
+  key: string,
+  lookup: LiveRead & { kind: 'tracked' },
+  signal: AbortSignal,
+) => {
+  const now = await context.store.now()
+  const owned: OfOwner = { kind: 'owner', type: 'resource', ref: lookup.ref, subject: `resource ${key}` }
+  const recorded = await context.store.read((session) => explainOwner(session, context, owned, now))
+  if (!recorded || !visible(actor, recorded)) throw notFound(key, '')
+  const tracked = await withSigns(context, recorded, { ref: lookup.ref, attemptId: null, nativeId: nativeIdIn(key) }, signal)
+  // This is a companion. The attempt's own resource would have been found in the database.
+  const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
+  const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])
+  return { explained: { ...tracked, ...attached, tree }, ref: lookup.ref, now: await context.store.now() }
+}
+
 /**
  * @returns with the ref whose records decided the answer, if any
  * @throws LeaseholdError not_found, also for what belongs to another project
@@ -213,6 +231,7 @@ export const explainSubject = async (
     const unverified = recordsOnly ? null : await unverifiedKey(context, named, explained, key)
     const live = unverified === null ? null : await readLive(context, actor, unverified, signal)
     if (live?.kind === 'judged') return { explained: live.explained, ref: null, now: await context.store.now() }
+    if (live?.kind === 'tracked' && explained.verdict === 'ended') return explainCompanion(context, actor, key, live, signal)
     const group = groupKeyOf(named, key)
     return {
       explained: group && !recordsOnly ? await withSigns(context, explained, group, signal) : explained,
@@ -228,14 +247,7 @@ export const explainSubject = async (
     throw notFound(key, lookup.why === '' ? bare : lookup.why)
   }
   if (lookup.kind === 'judged') return { explained: lookup.explained, ref: null, now: await context.store.now() }
-  const owned: OfOwner = { kind: 'owner', type: 'resource', ref: lookup.ref, subject: `resource ${key}` }
-  const recorded = await context.store.read((session) => explainOwner(session, context, owned, now))
-  if (!recorded || !visible(actor, recorded)) throw notFound(key, '')
-  const tracked = await withSigns(context, recorded, { ref: lookup.ref, attemptId: null, nativeId: nativeIdIn(key) }, signal)
-  // This is a companion. The attempt's own resource would have been found in the database.
-  const attached = { verdict: 'tracked', reason: 'tracked.attached', text: verdictReasons['tracked.attached'].text }
-  const tree = conclusionNode(attached, now, [lookup.seen, ...tracked.tree.children])
-  return { explained: { ...tracked, ...attached, tree }, ref: lookup.ref, now: await context.store.now() }
+  return explainCompanion(context, actor, key, lookup, signal)
 }
 
 /** @param key any id, a slug, a reuse name, a ref, `provider/location/native-id`, `project/backend` or `project/fleet`, a project, a scope, or a native id that only one resource has */

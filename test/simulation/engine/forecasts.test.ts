@@ -13,6 +13,10 @@ beforeAll(async () => {
 })
 afterAll(() => database.close())
 
+it.runIf(tier === 'release')("forecasts a live machine's disk by its lease, not by a resolved finding", async () => {
+  expect((await playWorld(database, 800, { ending: 'forecast' })).violations).toEqual([])
+})
+
 it(`every forecast comes true in ${worlds} worlds`, { timeout: 60_000 + worlds * 3_000 }, async () => {
   const totals: Record<string, number> = {}
   const broken: string[] = []
