@@ -28,8 +28,6 @@ export interface BoxContext {
   /** The caller's folder. Only a process box runs commands there. */
   folder: string
   reporter: Reporter
-  /** What a suggested command needs to find the lease, such as ` --direct`. */
-  commandFlags?: string
   /** Default: `loadTransport`. */
   transport?: (access: Access) => Promise<Transport>
 }

@@ -13,7 +13,7 @@ const hasServices = (access: Access): access is Access & { kind: 'docker'; servi
 
 /** In a box that existed before, a service may have died or been stopped by a reboot. @throws BoxError service_failed */
 export const ensureServices = async (
-  { claims, reporter, commandFlags = '' }: BoxContext,
+  { claims, reporter }: BoxContext,
   { access, lease }: Connection,
   signal: AbortSignal,
 ): Promise<void> => {
@@ -29,7 +29,7 @@ export const ensureServices = async (
   } catch (error) {
     signal.throwIfAborted()
     const why = messageOf(error)
-    throw new BoxError('service_failed', `${why}. For a new box, delete this one with "leasehold stop ${lease.id}${commandFlags}"`, { why })
+    throw new BoxError('service_failed', `${why}. For a new box, delete this one with "leasehold stop ${lease.id}"`, { why })
   }
 }
 

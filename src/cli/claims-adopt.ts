@@ -20,8 +20,8 @@ export const defineAdopt = (command: Command, cli: Cli): void => {
   withJson(withConnection(command))
   examples(command, 'admin claims adopt lh_0123456789ab', 'admin claims adopt lh_0123456789ab --provider docker --yes')
   act(command, async (flags, leaseID = '') => {
-    if (!isLeaseId(leaseID)) throw usageError(`${JSON.stringify(leaseID)} is not a lease ID; "leasehold cleanup --dry-run" lists the IDs`)
     const { direct } = await cli.direct(await cli.settings(flags))
+    if (!isLeaseId(leaseID)) throw usageError(`${JSON.stringify(leaseID)} is not a lease ID; "leasehold cleanup --dry-run" lists the IDs`)
     const evidence = await direct.evidence(leaseID, flags['provider'] as string | undefined)
     if (!flags.json || !flags['yes']) cli.io.err(describe(cli, evidence))
     if (!flags['yes']) {

@@ -22,6 +22,6 @@ export const define = (command: Command, cli: Cli): void => {
     const session = await cli.session(flags)
     const key = await resolveThisTree(holderOf(cli, session, flags), name)
     const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key))
-    cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true, cli.needsDirectFlag))
+    cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true))
   })
 }

@@ -4,7 +4,6 @@ import { formatDuration } from '../lib/duration.ts'
 import { iso } from '../lib/iso-time.ts'
 import { attachLease } from '../leasing/handle.ts'
 import { holderOf } from './leasing/box-context.ts'
-import { named } from './output/lease-text.ts'
 import { act, type Cli } from './support/cli.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
 
@@ -22,7 +21,7 @@ export const define = (command: Command, cli: Cli): void => {
     const { lease } = handle
     const end = iso(handle.endsAt())
     const ttl = formatDuration(lease.ttlSeconds * 1000)
-    const untilTtl = `leasehold heartbeat ${named(flags, lease)} --idle ${Math.ceil(lease.ttlSeconds / 3600)}h`
+    const untilTtl = `leasehold heartbeat ${lease.slug} --idle ${Math.ceil(lease.ttlSeconds / 3600)}h`
     const earlier =
       `It still ends earlier, at ${lease.expiresAt}, if it is idle for ${formatDuration(lease.idleTimeoutSeconds * 1000)}. ` +
       `To keep it until its TTL, run "${untilTtl}"; extend also takes --idle.\n`

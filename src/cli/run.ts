@@ -21,7 +21,6 @@ import { readRunOptions, type RunOptions } from './leasing/run-options.ts'
 import { findReused } from './leasing/stop-many.ts'
 import { underInterrupts } from './leasing/supervise.ts'
 import { findLease } from './leasing/use-box.ts'
-import { named } from './output/lease-text.ts'
 import { applyRepoFile, type Defaulted, withRepoOptions } from './repo/defaults.ts'
 import { missingInstallHint } from './repo/starter.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -232,10 +231,10 @@ export const ownFailure = (error: unknown): never => {
 }
 
 /** These flags are accepted with `--id` for compatibility. Only a create can mark a lease keep. */
-const warnOfUnusedFlags = ({ cli, options, flags }: Run, lease: LeaseView): void => {
+const warnOfUnusedFlags = ({ cli, options }: Run, lease: LeaseView): void => {
   const warn = (flag: string, more = ''): void => cli.warn(`${flag} has no effect with --id: lease ${lease.id} is not released${more}`)
   if (options.keep && !lease.keep)
-    warn('--keep', `, but it is not marked keep and still expires; add time with "leasehold extend ${named(flags, lease)} --by DURATION"`)
+    warn('--keep', `, but it is not marked keep and still expires; add time with "leasehold extend ${lease.slug} --by DURATION"`)
   if (options.keepOnFailure) warn('--keep-on-failure')
   if (options.wait === false) warn('--no-wait')
 }

@@ -83,8 +83,8 @@ const briefText = ({ code, lease }: ReleaseOutcome, flags: StopFlags): string | 
 
 /** @throws CliError, unless the user did not want to wait and the deletion may still succeed */
 const reportUnfinished = (cli: Cli, { collector }: LeaseHandle, { code, lease }: ReleaseOutcome, flags: StopFlags): void => {
-  if (code === 'closed') throw new CliError(closedText(lease), exitCodes.failure)
   const needsCleanup = collector === 'cleanup'
+  if (code === 'closed') throw new CliError(closedText(lease, needsCleanup), exitCodes.failure)
   const hasFailed = code === 'failed' || code === 'needs_review'
   if (flags.wait === false && !(needsCleanup && hasFailed)) return
   const { retryAt, state, needsPerson, error } = lease.cleanup
@@ -103,15 +103,15 @@ const reportUnfinished = (cli: Cli, { collector }: LeaseHandle, { code, lease }:
 }
 
 /** A closed removal is never retried. Says who closed it, and what is left to delete manually. */
-const closedText = ({ id, cleanup }: LeaseView): string => {
+const closedText = ({ id, cleanup }: LeaseView, needsCleanup: boolean): string => {
   const { closedBy, mayBeLeft, removalID, leftTo } = cleanup
   if (isAbandonedByFork(cleanup)) return `${id} was not released: ${abandonedByForkText}`
   if (leftTo !== null)
     return `${id} has belonged to installation ${leftTo} since this database was forked: release it through that installation's coordinator`
   const by = `the removal of ${id} was closed by ${closedBy ?? 'an unknown user'} and will not be retried`
-  if (mayBeLeft === null)
-    return `${by}; the provider reported no remaining resources. See "leasehold admin removals show ${removalID ?? ''}"`
+  const see = `See "leasehold admin removals show ${removalID ?? ''}"`
+  if (mayBeLeft === null) return `${by}; the provider reported no remaining resources. ${see}`
   const left =
     mayBeLeft.length === 0 ? 'remaining resources are unknown' : `manually delete any of these that still exist: ${mayBeLeft.join(', ')}`
-  return `${by}; ${left}. Check them with "leasehold admin lease-audit"; "leasehold admin removals show ${removalID ?? ''}" gives the reason for closing`
+  return `${by}; ${left}. ${see}${needsCleanup ? '' : ', and check them with "leasehold admin lease-audit"'}`
 }

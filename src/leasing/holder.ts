@@ -10,7 +10,7 @@ export interface Holder extends BoxContext, Session {
   notify: (notice: Notice) => void
 }
 
-export type HolderOptions = Pick<Holder, 'environment' | 'folder' | 'reporter' | 'transport' | 'notify' | 'commandFlags'> & {
+export type HolderOptions = Pick<Holder, 'environment' | 'folder' | 'reporter' | 'transport' | 'notify'> & {
   now: () => number
 }
 

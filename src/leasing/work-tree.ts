@@ -97,6 +97,6 @@ export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: Lease
   // Under the same name, the create has already said why.
   if (!nearest?.differences.length) return
   const { lease, differences } = nearest
-  const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}${holder.commandFlags ?? ''}"` : 'expires as usual'
+  const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}"` : 'expires as usual'
   holder.reporter.notice(`this work tree has a new box, because its ${differences.join(' and ')} changed; ${lease.slug} ${end}`)
 }

@@ -23,13 +23,17 @@ const skipTime = `cd /.leasehold-guard; { read -r word boot offset; echo $word $
   cat later; mv later labels`
 
 export const cleaningEnds = (data) =>
-  until(async () => !(await promisify(execFile)('ps', ['-eww', '-o', 'args'])).stdout.includes(`${data} --due`), 'automatic cleanup ends')
+  until(
+    async () => !(await promisify(execFile)('ps', ['-eww', '-o', 'args'], { maxBuffer: Infinity })).stdout.includes(`${data} --due`),
+    'automatic cleanup ends',
+  )
 
-export const openComputer = async (mode, { host, image }) => {
+/** Only the provider `docker` needs the Engine's `host` and `image`. `env` is the coordinator's. */
+export const openComputer = async (mode, { host, image, provider = 'docker' }, env = {}) => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-modes-')))
   for (const name of ['a', 'b']) mkdirSync(join(root, name, '.git'), { recursive: true })
   const environment = { PATH: process.env.PATH, HOME: root, LEASEHOLD_DATA: root }
-  const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort() })
+  const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
   const docker = async (...words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
   const sql = (text) => {
     const database = new DatabaseSync(join(root, coordinator ? '' : 'direct', 'leasehold.db'), { timeout: 10_000 })
@@ -45,14 +49,14 @@ export const openComputer = async (mode, { host, image }) => {
     const [words, script] = line.split(' -- ')
     return [...words.split(' '), ...(script ? ['--', 'sh', '-c', script] : [])]
   }
-  const cli = async (line, from = 'a', variables = {}) => {
+  const cli = async (line, from = 'a', variables = {}, ask?) => {
     const said = { out: '', err: '' }
     const [out, err] = ['out', 'err'].map((name) => (text) => {
       said[name] += text
     })
     const stdio = { stdin: Readable.from([]), stdout: new PassThrough().on('data', out), stderr: new PassThrough().on('data', err) }
     const io = { out, err, stdio, environment: { ...environment, ...variables }, folder: join(root, from), home: root, now: Date.now }
-    return { status: await runCli(wordsOf(line), io), ...said }
+    return { status: await runCli(wordsOf(line), { ...io, ask }), ...said }
   }
   const ok = async (line, ...more) => {
     const result = await cli(line, ...more)
@@ -60,16 +64,18 @@ export const openComputer = async (mode, { host, image }) => {
     return result
   }
   const json = async (line, ...more) => JSON.parse((await ok(`${line} --json`, ...more)).out)
-  const addBackend = (flags = '') =>
-    json(`backend add boxes --provider docker --default --host ${host} --image ${image} --set pull=never --set graceSeconds=0${flags}`)
-  await addBackend()
+  const settings = host ? ` --host ${host} --image ${image} --set pull=never --set graceSeconds=0` : ''
+  await json(`backend add boxes --provider ${provider} --default${settings}`)
   const own = ['--filter', `label=leasehold.installation=${String(sql('select installation_id from installation')[0].installation_id)}`]
-  const listed = async (format, ...words) => (await docker(...words, ...own, '--format', format)).split('\n').filter(Boolean)
+  const listed = async (format, ...words) => (host ? await docker(...words, ...own, '--format', format) : '').split('\n').filter(Boolean)
   const running = () => listed('{{.ID}}', 'ps')
-  onTestFinished(async () => {
-    await coordinator?.stop()
+  const wipe = async () => {
     for (const id of await listed('{{.ID}}', 'ps', '--all')) await docker('rm', '--force', id)
     for (const kind of ['network', 'volume']) for (const name of await listed('{{.Name}}', kind, 'ls')) await docker(kind, 'rm', name)
+  }
+  onTestFinished(async () => {
+    await coordinator?.stop()
+    await wipe()
     rmSync(root, { recursive: true, force: true, maxRetries: 5 })
   })
 
@@ -98,12 +104,15 @@ export const openComputer = async (mode, { host, image }) => {
   return {
     root,
     environment,
+    host,
+    coordinator,
+    sql,
+    wipe,
     docker,
     cli,
     ok,
     json,
     settle,
-    addBackend,
     claims: openClaims(root),
     /** By slug: `running`, `stopped`, or `remains` without a container. */
     boxes: async () => {

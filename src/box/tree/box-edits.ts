@@ -58,13 +58,12 @@ const archivePath = (number: number): string => `${stateFolder}/replaced-${numbe
 
 /**
  * The install's changes are archived too, because another command may have made some of them at the same time.
- * @param lease how `leasehold cp` names the box, and its flags
  */
 export const planArchive = async (
   session: SyncSession,
   { edited, deleted, installed, hasCommits }: BoxEdits,
   { replaced }: SyncSteps,
-  lease: { name: string; flags: string },
+  slug: string,
 ): Promise<{ save?: Update['save']; discard: string[]; warnings: string[]; notes: string[] }> => {
   const warnings = deleted.length === 0 ? [] : [`the sync restored files that were deleted in the box: ${someOf(deleted)}`]
   const paths = [...edited, ...installed, ...(hasCommits ? ['.git'] : [])]
@@ -79,8 +78,8 @@ export const planArchive = async (
   const archive = archivePath(number)
   const bytes = paths.reduce((sum, path) => sum + (sizeOf(replaced.get(path) ?? '') || 0), 0)
   const discard = archivesToDelete(existing, bytes).map((one) => archivePath(one.number))
-  const folder = shellWord(join(tmpdir(), `leasehold-${lease.name}-${hex(3)}`))
-  const get = `leasehold cp ${lease.name}:${archive} ${folder}/${lease.flags} && tar -xf ${folder}/replaced-${number}.tar -C ${folder}`
+  const folder = shellWord(join(tmpdir(), `leasehold-${slug}-${hex(3)}`))
+  const get = `leasehold cp ${slug}:${archive} ${folder}/ && tar -xf ${folder}/replaced-${number}.tar -C ${folder}`
   if (edited.length > 0) warnings.push(`the sync replaced edits that were made in the box: ${someOf(edited)}. Get them with "${get}"`)
   if (hasCommits)
     warnings.push(`the sync replaced commits that were made in the box. Get them with "${get} && ${fetchCommand(`${folder}/.git`)}"`)

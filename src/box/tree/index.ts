@@ -74,7 +74,7 @@ export const syncBack = async (
 
 /** Edits that may be another checkout's stay in the box, where the sync archives those that it replaces. */
 const returnEarlierEdits = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<void> => {
-  const { record, lease } = pairingOf(context, connection)
+  const { record, slug } = pairingOf(context, connection)
   if (!existsSync(record)) return
   try {
     const returned = await syncBack(context, connection, options)
@@ -83,7 +83,7 @@ const returnEarlierEdits = async (context: BoxContext, connection: Connection, o
   } catch (error) {
     if (hasCode(error, 'invalid_input', 'box_dead', 'login_failed', 'setup_failed')) throw error
     const why =
-      `the box's earlier edits could not be synced back: ${messageOf(error)}. ${retryAdvice(lease.name + lease.flags)}, ` +
+      `the box's earlier edits could not be synced back: ${messageOf(error)}. ${retryAdvice(slug)}, ` +
       "or send your files over the box's by adding --no-sync-back --sync to your command"
     throw new Error(why, { cause: error })
   }

@@ -27,7 +27,7 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
   return {
     ...recordFiles(context, lease, repositoryRoot(context.folder)),
     places: placesOf(connection),
-    lease: { name: lease.slug, flags: context.commandFlags ?? '' },
+    slug: lease.slug,
     createdMs: Date.parse(lease.createdAt),
     isUnused,
     info: (text) => context.reporter.info(text),

@@ -26,7 +26,7 @@ export interface Pairing {
   /** The two possible folders of the lease's detached command. */
   places: readonly string[]
   /** For suggested commands. */
-  lease: { name: string; flags: string }
+  slug: string
   /** When the lease was created, and whether no command has run in its box. */
   createdMs: number
   isUnused: boolean
@@ -181,7 +181,7 @@ const attempt = async (
     await session.release()
     return 'edits-due'
   }
-  const { save, discard, warnings, notes } = await planArchive(session, edits, steps, pairing.lease)
+  const { save, discard, warnings, notes } = await planArchive(session, edits, steps, pairing.slug)
   if (steps.reinstalls) discard.push('.leasehold-install/done')
   // The edits may be those of an install that is still running, or whose client died. That install must run again.
   if (steps.reinstalls || replacesEdits) discard.push('.leasehold-install/pending')
@@ -222,7 +222,7 @@ const attempt = async (
   if (wasAbandoned && !wishes.returns)
     warnings.push(
       'an earlier --sync-back did not finish, so any files that its command created are only in the box, and will be deleted with it. ' +
-        `Fetch them with "leasehold run --id ${pairing.lease.name}${pairing.lease.flags} --sync-back"`,
+        `Fetch them with "leasehold run --id ${pairing.slug} --sync-back"`,
     )
   if (remove.includes('.git/HEAD')) notes.push("deleted the box's git repository, which only --sync-git sends")
   for (const note of notes) pairing.info(note)

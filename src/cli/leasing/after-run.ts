@@ -12,7 +12,6 @@ import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
 import { copyAdvice } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
-import { named } from '../output/lease-text.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import { CliError, exitCodes, messageOf } from '../support/errors.ts'
 import type { Interrupts } from '../support/interrupts.ts'
@@ -31,11 +30,11 @@ export interface Run {
 export const isUnsaved = ({ downloaded, syncedBack }: RunResult): boolean =>
   [downloaded, syncedBack].some(({ state }) => state !== 'saved' && state !== 'not-wanted')
 
-export const reportSyncBack = ({ cli, handle, flags }: Run, { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>): void => {
+export const reportSyncBack = ({ cli, handle }: Run, { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>): void => {
   if (!('why' in syncedBack)) return
   cli.say(`--sync-back failed: ${syncedBack.why}`)
   if (isGone(lease)) return
-  const copy = `leasehold cp ${lease.slug}:PATH .${flags['direct'] ? ' --direct' : ''}`
+  const copy = `leasehold cp ${lease.slug}:PATH .`
   const byHand = `Copy the files that you need with "${copy}". Edits that a sync replaced are in the box's ${stateFolder}/replaced-*.tar`
   cli.say(syncedBack.state === 'failed' ? fetchAdvice(handle.holder, lease) : byHand)
 }
@@ -49,7 +48,7 @@ export const leaveRunning = async (context: Run, result: RunResult): Promise<num
   })
   const { lease } = handle
   const { reporter } = handle.holder
-  const name = named(flags, lease)
+  const name = lease.slug
   cli.show(flags, lease, () => `${lease.id}\n`)
   if (handle.endsByItself())
     reporter.info(`lease ${lease.id} (${lease.slug}) lives until its TTL at ${lease.expiresAt}, even after the command ends`)
@@ -64,10 +63,10 @@ export const leaveRunning = async (context: Run, result: RunResult): Promise<num
 
 /** Releases a lease of this run's own, but only if nothing can be lost with its box. */
 export const releaseOrKeep = async (context: Run, result: RunResult): Promise<void> => {
-  const { cli, handle, options, flags } = context
+  const { cli, handle, options } = context
   const { lease, isOwn } = handle
   const info = (text: string): void => handle.holder.reporter.info(text)
-  const name = named(flags, lease)
+  const name = lease.slug
   const release = (): Promise<void> =>
     releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
   const hasLeaseEnded = hasCode(result.failure, 'lease_ended')
@@ -101,17 +100,17 @@ const endlessText = ({ lease }: LeaseHandle): string =>
   `Nothing will end its box, which ${isCloud(lease.provider) ? 'is billed' : 'runs'} until "leasehold stop ${lease.id}"`
 
 /** The command that copies paths, relative to where the run started, out of its box. */
-const copyCommand = ({ cli, handle, options, flags }: Run, { lease, subfolder }: RunResult, paths: readonly string[]): string => {
+const copyCommand = ({ cli, handle, options }: Run, { lease, subfolder }: RunResult, paths: readonly string[]): string => {
   const start = lease.provider === 'process' ? relative(cli.io.folder, handle.holder.folder) : subfolder
   const sources = paths.map((path) => `${lease.slug}:${posix.join(start, path)}`)
   const words = [...sources, `${options.downloadTo ?? `leasehold-${lease.slug}`}/`].map(shellWord)
-  return `leasehold cp ${words.join(' ')}${flags['direct'] ? ' --direct' : ''}`
+  return `leasehold cp ${words.join(' ')}`
 }
 
 const notReleasedText = (context: Run, result: RunResult): string => {
-  const { handle, options, flags } = context
+  const { handle, options } = context
   const { lease } = handle
-  const name = named(flags, lease)
+  const name = lease.slug
   const canIdleOut = lease.idleTimeoutSeconds < lease.ttlSeconds
   const idle = canIdleOut ? `after ${formatDuration(lease.idleTimeoutSeconds * 1000)} without use, or ` : ''
   const expiry = isOverdue(handle.holder, lease) ? 'It has expired' : `It expires ${idle}at its TTL`

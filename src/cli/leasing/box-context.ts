@@ -4,8 +4,8 @@ import { workspaceVariable } from '../../box/transfer/git.ts'
 import { createHolder, type Holder } from '../../leasing/holder.ts'
 import { type Notice, noticeText } from '../../leasing/notices.ts'
 import type { Capped } from '../../model/wire/index.ts'
-import { named } from '../output/lease-text.ts'
 import { printable } from '../output/text.ts'
+import { adviseDirect } from '../support/advice.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Session } from '../../leasing/session.ts'
 
@@ -23,7 +23,7 @@ const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
   warn(text, about) {
     // Under the GitHub Action, this becomes an annotation of the job.
     const isAnnotation = about === 'transfer' && cli.io.environment[workspaceVariable] !== undefined
-    if (isAnnotation) cli.io.err(`::warning::${printable(text).replaceAll('%', '%25')}\n`)
+    if (isAnnotation) cli.io.err(`::warning::${printable(cli.needsDirectFlag ? adviseDirect(text) : text).replaceAll('%', '%25')}\n`)
     else cli.warn(text)
   },
   during: (step, work) => cli.waiting(flags, stepNames[step], work),
@@ -35,9 +35,9 @@ const inOneUnit = (seconds: number): string => {
   return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`
 }
 
-const withFlags = (notice: Notice, flags: Flags): string => {
+const withFlags = (notice: Notice): string => {
   if (notice.code === 'timeout_exceeds_ttl')
-    return `${noticeText(notice)}; add time with "leasehold extend ${named(flags, notice.lease)} --by DURATION"`
+    return `${noticeText(notice)}; add time with "leasehold extend ${notice.lease.slug} --by DURATION"`
   return notice.code === 'capped' ? cappedText(notice) : noticeText(notice)
 }
 
@@ -51,8 +51,7 @@ export const holderOf = (cli: Cli, session: Session, flags: Flags, folder = cli.
     environment: cli.io.environment,
     folder,
     now: cli.io.now,
-    commandFlags: flags['direct'] ? ' --direct' : '',
     reporter: reporterOf(cli, flags),
-    notify: (notice) => cli.warn(withFlags(notice, flags)),
+    notify: (notice) => cli.warn(withFlags(notice)),
     ...(cli.io.door && { transport: cli.io.door }),
   })

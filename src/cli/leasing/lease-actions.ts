@@ -17,7 +17,7 @@ import { acquireWithProgress } from './create-lease.ts'
 import { usageError } from '../support/errors.ts'
 import { patiently } from '../support/http.ts'
 import { catchInterrupts, Interrupted, signalStatus } from '../support/interrupts.ts'
-import { describeLease, isHistory, isLeftToOther, leaseColumns, named, reuseColumn } from '../output/lease-text.ts'
+import { describeLease, isHistory, isLeftToOther, leaseColumns, reuseColumn } from '../output/lease-text.ts'
 import { checkAccess, requireLivePoolBox } from '../../box/lease/get.ts'
 import { alsoKnownAs, wholeNumber, wholeSeconds, withConnection, withJson } from '../support/options.ts'
 import { emptyText, reportQuery, sayUnknown, unknownColumn, withReportFilters } from '../support/report-options.ts'
@@ -54,7 +54,7 @@ export const defineCreate = (
         describe(cli, lease, { isEndless: isEndless(session, lease) }),
       )
       // Nothing runs in a simulated machine.
-      const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${named(flags, lease)} -- COMMAND", `
+      const use = lease.provider === 'simulated' ? '' : `use it with "leasehold run --id ${lease.slug} -- COMMAND", `
       if (!flags.json) cli.say(`${use}release it with "leasehold stop ${lease.id}"`)
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error

@@ -58,9 +58,7 @@ const stopReused = async (cli: Cli, flags: Flags, reuse: string, stopOne: StopOn
   // This is only a reminder, so it must not fail the stop.
   for (const other of await myLiveLeases(session.client).catch(() => []))
     if (other.keep && other.reuse === reuse && other.project === lease.project)
-      cli.warn(
-        `${other.id} also had this name, and is kept; delete it with "leasehold stop ${other.id}${flags['direct'] ? ' --direct' : ''}"`,
-      )
+      cli.warn(`${other.id} also had this name, and is kept; delete it with "leasehold stop ${other.id}"`)
 }
 
 /** One failure does not keep the other leases from being stopped. */

@@ -40,7 +40,7 @@ export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): 
     const why = lease === newest ? null : whyVariantStays(await variantFacts(holder, lease))
     if (why !== null && (await hasAbandonedEdits(holder, lease))) cli.warn(unreturnedText(holder, lease))
     if (why === null) ids.push(lease.id)
-    else cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}${holder.commandFlags ?? ''}" deletes it`)
+    else cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}" deletes it`)
   }
   return ids
 }

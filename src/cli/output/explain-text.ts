@@ -20,12 +20,7 @@ const legacyStep = (line: string): Step => {
   return text === undefined ? advice(line) : { command, text }
 }
 
-export const explanationText = (
-  cli: Pick<Cli, 'fields' | 'table'>,
-  view: ExplanationView,
-  verbose: boolean,
-  needsDirectFlag = false,
-): string => {
+export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: ExplanationView, verbose: boolean): string => {
   const { key, subject, verdict, reason, forecast, tree, heldBack, change, at } = view
   const factsFrom = (source: string): string[] => tree.children.filter((node) => node.source === source).map((node) => node.fact)
   // An older coordinator sends its answer only in the tree.
@@ -41,7 +36,7 @@ export const explanationText = (
     ...labelled('Blocked by:', more > 0 ? [...blockers, `and ${more} more`] : blockers),
     ...labelled('Next:', next.map(stepLine)),
     ...labelled('Changes with:', verbose || next.length === 0 ? [change] : []),
-    ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose${needsDirectFlag ? ' --direct' : ''}`]),
+    ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose`]),
   ]
   const answer = `${printable(subject)}\n${cli.fields(fields.map(([label, text]) => [label, readableTimes(text, Date.parse(at))]))}`
   if (!verbose) return answer

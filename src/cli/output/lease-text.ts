@@ -7,7 +7,7 @@ import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { ForecastView, LeaseView } from '../../model/wire/index.ts'
-import type { Cli, Flags } from '../support/cli.ts'
+import type { Cli } from '../support/cli.ts'
 import type { Column } from './table.ts'
 import { labelled, labelsText, readableTimes, relative, stateStyle } from './text.ts'
 
@@ -174,9 +174,6 @@ export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails 
     ),
   ])
 }
-
-/** How the next command names this lease. */
-export const named = (flags: Flags, lease: LeaseView): string => (flags['direct'] ? `${lease.slug} --direct` : lease.slug)
 
 /** The command that says why resources are left. */
 export const whyCommand = (id: string): string => `"leasehold explain ${id}"`

@@ -18,11 +18,16 @@ export const withDirectSteps = (view: ExplanationView): ExplanationView => {
   return { ...view, forecast: { ...forecast, next }, tree: { ...tree, children: [...others, ...nodes] } }
 }
 
-const suggestion =
-  /"leasehold (run|ssh|cp|logs|kill|stop|status|list|heartbeat|extend|hold|freeze|explain|receipt|discard|doctor|cleanup|admin removals)\b([^"\n]*?)( -- [^"\n]*)?"/g
+const names =
+  'run|warmup|ssh|cp|logs|kill|stop|status|list|heartbeat|extend|hold|freeze|explain|receipt|discard|doctor|cleanup|backend|admin removals'
+/** The flag belongs before the box's command, and before a second program. */
+const quoted = String.raw`(?<=")leasehold (?:${names})\b[^"\n]*?(?="| -- | && )`
+/** Without quotes, a command ends with its clause, or with the placeholder of its reason. */
+const unquoted = String.raw`(?<=[ (])leasehold (?:${names}) [^"\n]*?(?:TEXT(?: --direct)?|(?=[;,)]|  |$))`
+const suggestion = new RegExp(`${quoted}|${unquoted}`, 'gm')
 
-/** For the commands that a message quotes. */
+/** For the commands in a message. */
 export const adviseDirect = (text: string): string =>
-  text.replaceAll(suggestion, (whole, command: string, words: string, rest?: string) =>
-    /--(direct|url)\b/.test(words) ? whole : `"leasehold ${command}${words} ${flagOf(command)}${rest ?? ''}"`,
+  text.replaceAll(suggestion, (command) =>
+    /--(direct|url)\b/.test(command) ? command : `${command} ${flagOf(command.split(' ')[1] ?? '')}`,
   )

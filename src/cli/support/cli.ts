@@ -131,7 +131,10 @@ export const createCli = (io: Io): Cli => {
       else io.out(cli.table(columns, rows))
     },
     fields: (fields) => renderFields(fields, io.colours),
-    table: (columns, rows) => renderTable(columns, rows, io.colours, io.columns),
+    table: (columns, rows) => {
+      const advised = columns.map((column): typeof column => ({ ...column, cell: (row) => advise(String(column.cell(row) ?? '')) }))
+      return renderTable(advised, rows, io.colours, io.columns)
+    },
     say,
     warn: (text) => say(`warning: ${text}`),
     warnOnce: (text) => {

@@ -131,7 +131,10 @@ const gather = async (runtime: DirectRuntime, leaseID: string, provider: string 
   if (old && !isDirectClaim(old)) throw refusal(leaseID, `it belongs to the coordinator at ${old.coordinator}`)
   const record = await findRecord(runtime, leaseID)
   if (old && authorityOf(leaseID, read, record && recordedOf(record)).kind === 'claimed')
-    throw refusal(leaseID, `it is already claimed from ${old.repoRoot}; use "leasehold run --id ${leaseID} --reclaim" to move the claim`)
+    throw refusal(
+      leaseID,
+      `it is already claimed from ${old.repoRoot}; use "leasehold run --id ${leaseID} --reclaim -- COMMAND" to move the claim`,
+    )
   const { evidence, unrecorded } = await (record
     ? fromRecord(runtime, record)
     : fromProvider(runtime, leaseID, provider ?? old?.provider, listed))

@@ -144,5 +144,5 @@ export const updateLabels = async (
 /** The warning for a box whose guard cannot end it. */
 export const guardWarning = (leaseID: string, observed: BoxRead): string | null =>
   observed.kind === 'present' && observed.guard?.kind === 'unarmed'
-    ? `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: use "leasehold stop" or "leasehold cleanup"`
+    ? `the guard of ${leaseID} is not armed: ${observed.guard.why}. It will not end itself when it expires: delete it with "leasehold stop ${leaseID}"`
     : null

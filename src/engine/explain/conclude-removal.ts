@@ -45,7 +45,7 @@ const retryNow = ({ owner: { lease, instance } }: Scene, row: RemovalRow, { kind
     ? [stopStep(lease.id, 'then retry at once')]
     : []
 const orClose = ({ id, cause, state, started_at: startedAt, held_by: heldBy }: RemovalRow): string =>
-  canWithdraw({ cause, state, startedAt, heldBy }) ? `; or leasehold admin removals close ${id}` : ''
+  canWithdraw({ cause, state, startedAt, heldBy }) ? `; or leasehold admin removals close ${id} --reason TEXT` : ''
 const errorOf = (row: RemovalRow): string => row.error ?? 'no reason recorded'
 const lastFailure = (row: RemovalRow): Blocker[] => {
   const what = `failed deletion (consecutive failures: ${row.failures}): ${errorOf(row)}`

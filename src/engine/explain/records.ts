@@ -162,7 +162,7 @@ export const explainEvent = (event: EventFacts): Explained => ({
     ),
   ]),
   heldBack: [],
-  change: 'nothing; for the current state, run leasehold explain on a target of the event',
+  change: 'nothing; for the current state, run "leasehold explain" on a target of the event',
 })
 
 /** Why a backend is, or is not, swept. */

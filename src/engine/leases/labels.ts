@@ -17,7 +17,10 @@ export const addLabels = async (context: EngineContext, actor: Actor, key: strin
   requireFull(actor)
   const keep = keepLabel(checkUserLabels(added))
   if (keep !== null)
-    throw new LeaseholdError('bad_request', `labels: "${keep}" reads as a keep label, but would not reach the box; use "leasehold hold"`)
+    throw new LeaseholdError(
+      'bad_request',
+      `labels: "${keep}" reads as a keep label, but would not reach the box; use "leasehold hold add ${key} --reason TEXT"`,
+    )
   const id = await context.store.write(async (tx) => {
     const [lease] = await lockLeases(tx, [(await resolveLease(tx, actor, key, tx.now)).id])
     if (!lease) throw leaseNotFound(key)

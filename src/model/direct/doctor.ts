@@ -51,7 +51,7 @@ const topics: readonly Topic[] = [
     trouble: ({ guard }) => (guard?.kind === 'unarmed' ? `not armed: ${guard.why}` : null),
     fine: 'no unarmed guard found',
     remedy:
-      'these boxes will not stop automatically: unpause any that are paused, try "leasehold heartbeat", or delete them with "leasehold stop"',
+      'these boxes will not stop automatically: unpause any that are paused, try "leasehold heartbeat" if their labels are readable, or delete them with "leasehold stop"',
   },
 ]
 

@@ -67,7 +67,7 @@ export const operatorAdvice = (one: RemovalStatus, mode: SweepMode): string => {
     return mode === 'delete' && !one.unlisted
       ? `wait for a sweep to resume it after the quarantine; or ${manually}, then ${close}`
       : `${manually}, which is detected automatically; or ${close}`
-  if (one.dueAt === null) return `check the reason; leasehold stop retries a lease's removal, and ${close} abandons it`
+  if (one.dueAt === null) return `check the reason; "leasehold stop LEASE" retries a lease's removal, and ${close} abandons it`
   const withdraw = canWithdraw(one) ? `; or ${close}` : ''
   if (one.heldBy !== null) return `lift what blocks it: ${one.heldBy}${withdraw}`
   if (isOrphanCause(one.cause) && mode !== 'delete') return `switch to mode delete: no orphan is deleted in mode ${mode}${withdraw}`

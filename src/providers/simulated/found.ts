@@ -29,7 +29,7 @@ const tagsOf = ({ tags }: Resource): OwnershipTags => ({
   mac: tags?.[tag.mac] ?? null,
 })
 
-const noGuard = { kind: 'none', why: 'a simulated machine runs no watchdog, so only "leasehold cleanup" deletes it' } as const
+const noGuard = { kind: 'none', why: 'a simulated machine runs no watchdog' } as const
 
 export const foundOf = (resource: Resource, scope: ScopeId): FoundResource => ({
   resource: identityOf(resource, scope),

@@ -31,7 +31,7 @@ export const busyBox = (folder, root) => {
 export const pairingAt = (root, name = 'record') => ({
   record: join(root, name),
   places: [join(root, 'job'), join(root, 'job')],
-  lease: { name: 'box', flags: '' },
+  slug: 'box',
   createdMs: Date.now(),
   isUnused: false,
   info() {},

@@ -1,0 +1,28 @@
+/** Matched against `FILE: TEXT`. */
+export const otherSubjects = [
+  // Swarm and runners
+  /^(cli|model)\/(prune|runners)|leasehold swarm /,
+  // Sweeps, with their plans and findings
+  /^\S*(sweep|plan|approve|finding|review|live-read|project-scope)/,
+  // Setting up and administering an installation
+  /^\S*(serve|settings|repo\/|init|login-file|installation|restore|audit|hosts|project|limit-gaps|simulate|session)/,
+  /^cli\/(login|doctor|fleet|freeze)\.ts|^model\/cost|leasehold (serve|backend (add|list)|fleet|admin (installation|hosts|audit))/,
+  /^engine\/explain\/records|a change to its fleet|leasehold plans/,
+  // No suggestions
+  /^(cli\/support\/advice|model\/explain\/next-step)|leasehold guard:|a "leasehold run" on|cleanup" leaves it/,
+  // Help and syntax, which are printed before any lease is known
+  /^cli\/(commands|completion|cp|support\/(completion-scripts|habits|options)|leasing\/run-options)\.ts|--help/,
+]
+
+/** By reason: a part of each message that no situation prints. */
+export const exemptions = {
+  'needs a cloud machine with SSH': ['box/login.ts: ; release the lease', 'box/setup.ts: the setup script'],
+  'needs a wait of 30 seconds or more in real time': [
+    'any remaining resources are being deleted',
+    'Deletion continues in the background; check with',
+    'Its retries are exhausted',
+  ],
+  'needs a race with an operator, or a crash of the cleanup process': ['but its deletion will not be retried', 'automatic cleanup failed'],
+  'is a fallback for records that disagree': ['wait for the deletion:', 'a sweep: leasehold sweep, or', 'look for it now:'],
+  "is about a resource of a sweep's finding": ['keep the machine and postpone its backstop'],
+}
