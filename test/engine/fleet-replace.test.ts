@@ -3,6 +3,9 @@ import { createDeclarations } from '../../src/engine/admin/backends/declared.ts'
 import { updateBackend } from '../../src/engine/admin/backends/update.ts'
 import { addHold, createFleet, listFindings, listFleetBoxes, replaceFleetBox, scaleFleet } from '../../src/engine/admin/index.ts'
 import { explainKey } from '../../src/engine/explain/index.ts'
+import { loadWatched } from '../../src/engine/groups/watched.ts'
+import { recordedDeadline } from '../../src/engine/keeping/deadline.ts'
+import { extendLease } from '../../src/engine/leases/extend.ts'
 import { createLease } from '../../src/engine/leases/index.ts'
 import { drain } from '../support/drain.ts'
 import { ann, root } from '../support/engine.ts'
@@ -130,6 +133,36 @@ eachStore('a fleet that looks after itself', (open) => {
     provider.onCreate = undefined
     await pass(engine, 5, 2 * minute)
     expect(await scaleFleet(engine.context, root, 'ci', { size: 2 })).toMatchObject({ ready: 1, createError: null })
+  })
+
+  it("leaves an earlier attempt's deadline alone when the lease of its box is extended", async () => {
+    const { engine, provider } = await started()
+    const { context } = engine
+    await fleetOf(engine, 0)
+    const outcomes = [{ kind: 'uncertain', message: 'no answer', resource: null }]
+    provider.onCreate = () => outcomes.pop()
+    const { lease } = await createLease(context, ann, { fleet: 'ci', ttlSeconds: 3600, createAttemptID: `cat_${'0'.repeat(32)}` })
+    await pass(engine, 5, 2 * minute)
+    const deadlines = async () => {
+      const attempts = await context.store.read(({ db }) => db.selectFrom('attempts').selectAll().orderBy('number').execute())
+      return (await loadWatched(context, attempts, await context.store.now())).map((one) => recordedDeadline(provider, one))
+    }
+    const [earlier, bound] = await deadlines()
+    await extendLease(context, ann, lease.id, 3600)
+    expect(await deadlines()).toEqual([earlier, bound + 60 * minute])
+  })
+
+  it('shows why the account is unreachable before any create call, until it is reached', async () => {
+    const { engine, provider } = await started()
+    await fleetOf(engine, 1)
+    const scope = provider.scope.bind(provider)
+    provider.scope = async () => ({ kind: 'unknown', error: 'connection refused' })
+    await scaleFleet(engine.context, root, 'ci', { size: 2 })
+    await drain(engine)
+    expect([(await fleetNamed(engine)).createError, provider.count('create')]).toEqual([expect.stringContaining('connection refused'), 1])
+    provider.scope = scope
+    await pass(engine, 5, 2 * minute)
+    expect(await fleetNamed(engine)).toMatchObject({ ready: 2, createError: null })
   })
 
   it.each([

@@ -12,6 +12,13 @@ const backstop = { at: now + 8 * hour, onlyStops: false, moves: true, isPostpone
 describe('a forecast', () => {
   const orphan = { ...undecided({ mode: 'delete', graceMs: minute, now }), backstop }
 
+  it('promises no postponement of a machine that is not identified yet', () => {
+    const blocks = [{ kind: 'freeze', what: 'a freeze', until: null }]
+    const { ends, notes } = forecastOf({ blocks, backstop: { ...backstop, isUnidentified: true }, next: [] })
+    expect(ends).toMatchObject([{ condition: 'still-running', earliest: backstop.at, latest: null }])
+    expect(notes).toEqual([expect.stringContaining('identified the machine')])
+  })
+
   it('leads with a sweep that may come before the backstop', () => {
     expect(endsOf(orphan)).toEqual([
       ['found-orphaned', 1],

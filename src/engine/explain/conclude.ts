@@ -186,6 +186,13 @@ const withObstacles = (scene: Scene, active: Conclusion): Conclusion => {
   return withBackstopOf(scene, concluded, { attempt, isPostponed: isIdle || active.reason === 'held.retained' })
 }
 
+/** Adds what would block the deletion of an unbound attempt's machine, and its backstop. */
+const whileUnbound = (scene: Scene, conclusion: Conclusion, attempt = scene.owner.attempts.at(-1)): Conclusion => {
+  const blocks = blocksOfAttempt(scene, attempt)
+  const outlook = withBlocks(conclusion.outlook ?? { next: [] }, blocks)
+  return withBackstopOf(scene, { ...conclusion, outlook, heldBack: [...blocks, ...conclusion.heldBack] }, { attempt, isPostponed: false })
+}
+
 const newestOpen = (owner: Owner): AttemptRow | undefined => owner.attempts.filter((one) => one.outcome === 'open').at(-1)
 
 const stuckAtOf = (attempt: AttemptRow): number => stuckAt({ openedAt: attempt.opened_at, deadlineAt: attempt.deadline_at })
@@ -250,11 +257,9 @@ export const concludeOwner = (scene: Scene): Conclusion => {
       change: 'a sweep: leasehold sweep, or leasehold sweep --dry-run',
       outlook: undecided(scene),
     }
-  const withTimer = (conclusion: Conclusion): Conclusion =>
-    withBackstopOf(scene, conclusion, { attempt: owner.attempts.at(-1), isPostponed: false })
   switch (instance.state) {
     case 'pending':
-      return withTimer(concludePending(scene))
+      return whileUnbound(scene, concludePending(scene))
     case 'provisioning':
     case 'idle':
     case 'busy': {
@@ -263,7 +268,7 @@ export const concludeOwner = (scene: Scene): Conclusion => {
     }
     case 'terminating':
       if (open) return concludeRemoval(scene, open)
-      return withTimer({
+      return whileUnbound(scene, {
         verdict: 'inFlight',
         reason: 'inFlight.terminating',
         text: 'The box is no longer wanted. Leasehold is checking for resources that its create attempts may have left.',
@@ -315,7 +320,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         change: 'the outcome of the attempt: bound, absent or abandoned',
         outlook: { causes: whileCreating(scene), next: [] },
       }
-      return withBackstopOf(scene, creating, { attempt, isPostponed: false })
+      return whileUnbound(scene, creating, attempt)
     }
     case 'absent':
       return {

@@ -1,6 +1,6 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
 import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
-import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
+import { withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
 import { approvalOutlook, outlooks } from '../../model/explain/sweep-outlook.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
@@ -205,13 +205,18 @@ const withOwnEnds = (explained: Explained, row: FindingRow, scene: Scene | undef
   return { ...explained, outlook: { ...explained.outlook, causes, blocks: own.blocks ?? [], backstop: own.backstop } }
 }
 
+const isRetry = ({ condition }: Cause): boolean => condition === 'retry-succeeds'
+
 /** A finding that a removal opened has that removal's outlook. */
 const withRemoval = (explained: Explained, row: FindingRow, scene: Scene | undefined): Explained => {
   const { removal: id } = JSON.parse(row.evidence) as { removal?: string }
   const removal = scene?.owner.removals.find((one) => one.id === id && !isOverRemoval(one.state))
   if (!scene || !removal) return explained
   const { heldBack, outlook } = concludeRemoval(scene, removal)
-  return { ...explained, heldBack, outlook }
+  if (row.code !== 'contradiction' || !outlook?.causes?.some(isRetry)) return { ...explained, heldBack, outlook }
+  // A later error, such as a failed read, has replaced the conflict in the removal's record.
+  const causes = outlook.causes.map((cause): Cause => (isRetry(cause) ? { ...cause, condition: 'conflict-ends' } : cause))
+  return { ...explained, heldBack, outlook: { ...outlook, causes } }
 }
 
 export const explainFinding = async (session: Session, context: EngineContext, row: FindingRow, now: number): Promise<Explained> => {

@@ -156,8 +156,7 @@ export const backstopOf = (
   if (!provider || !attempt || attempt.backstop === 'off' || attempt.power === 'stopped') return undefined
   const isPooled = instance?.fleet != null && provider.backstop !== 'none'
   const poolLifeMs = idleLifeMs + backstopSeconds(provider) * 1000
-  // A pool's box gets its recorded deadline only when it is ready.
-  const at = recordedDeadline(provider, records) ?? (isPooled ? attempt.opened_at + poolLifeMs : null)
+  const at = recordedDeadline(provider, records)
   if (at === null) return undefined
   const moves = provider.rearm !== undefined && attempt.backstop !== 'fixed'
   const originalAt = recordedDeadline(provider, { ...records, attempt: undefined }) ?? undefined
@@ -166,6 +165,7 @@ export const backstopOf = (
     originalAt,
     latestAt: isPooled ? now + poolLifeMs : undefined,
     moves,
+    isUnidentified: attempt.outcome === 'open' && identityOf(attempt) === null,
     onlyStops: !backstopDestroys(provider, attempt),
   }
   if (!moves || attempt.kept_since === null) return backstop

@@ -32,13 +32,16 @@ export const withSigns = async (context: EngineContext, explained: Explained, ke
   const group = outlook && (await findGroup(context, key.ref, key.attemptId))
   if (!group || !outlook) return explained
   const { attempt, provider, lease } = group
+  const removal = group.removal?.facts.removal
   const box: RecordedBox = {
     isInUse: reason === 'tracked.bound' || reason === 'held.retained',
     isKept: attempt.kept_since !== null,
     machine: group.machine,
     askedId: key.nativeId,
     removedLeaseId: group.removal && lease?.id,
-    installation: group.removal?.facts.removal.attempt.installation,
+    installation: removal?.attempt.installation,
+    snapshots:
+      removal?.kind === 'orphan' && !['exhausted', 'verifying'].includes(removal.phase) ? removal.evidence?.found?.members : undefined,
     visibleAt: attempt.opened_at + provider.visibilitySeconds * 1000,
     canRearm: provider.rearm !== undefined,
     hasFixedLabels: provider.hasFixedLabels === true,

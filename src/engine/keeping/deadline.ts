@@ -1,4 +1,5 @@
 /** When a machine's backstop fires, as far as the database knows. */
+import { idleLifeMs } from '../../model/fleet/index.ts'
 import { hardEnd, retainSeconds } from '../../model/lease/clocks.ts'
 import { isHeldOrFrozen, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
@@ -23,7 +24,12 @@ export const holdBackstopSeconds = (provider: Provider): number => retainSeconds
 /** In ms; null if the machine has no backstop, or the time is unknown. */
 export const recordedDeadline = (provider: Provider, { attempt, instance, lease }: Records): number | null => {
   if (provider.backstop === 'none' || instance?.host_zone != null) return null
-  if (provider.rearm !== undefined && attempt?.backstop_at != null) return attempt.backstop_at
+  const isUnbound = instance != null && instance.attempt_id !== attempt?.id
+  if ((provider.rearm !== undefined || isUnbound) && attempt?.backstop_at != null) return attempt.backstop_at
+  // A pool's renewals and later leases move only the backstop of the bound attempt's machine.
+  const isForPool = attempt && instance?.fleet != null && (!lease || lease.created_at > attempt.opened_at)
+  if (isForPool && (isUnbound || instance.dead_at === null))
+    return (attempt.called_at ?? attempt.opened_at) + idleLifeMs + backstopSeconds(provider) * 1000
   // Without `rearm`, a fleet's box keeps the backstop that it was created with, whichever lease has it.
   const end = (lease && provider.rearm ? null : instance?.dead_at) ?? (lease ? hardEnd(leaseFacts(lease)) : null)
   return end === null ? null : end + backstopSeconds(provider) * 1000

@@ -77,6 +77,8 @@ export const beginCall = async (
     ...(calledAt === null
       ? {
           called_at: tx.now,
+          // From here on, an error means that the call has returned.
+          error: null,
           mac_key: key?.id ?? null,
           location,
           choice: JSON.stringify(choice),

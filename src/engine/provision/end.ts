@@ -1,7 +1,9 @@
 /** Ends or retries a create that produced no usable box. */
+import { redact } from '../../lib/redact.ts'
 import type { EventCode, EventPayload } from '../../model/codes.ts'
 import { isLive } from '../../model/lease/index.ts'
 import { mostAttempts } from '../../model/provision/index.ts'
+import type { Provider } from '../../providers/contract.ts'
 import type { NewEvent } from '../../store/event-rows.ts'
 import { attemptsOf, companionsOf, insertOpenAttempt, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { unlocked } from '../../store/due.ts'
@@ -11,6 +13,7 @@ import { markGaveUp } from '../../store/removals.ts'
 import type { Tx } from '../../store/store.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { outOfReachMs } from '../backends/reachability.ts'
+import { recordedDeadline } from '../keeping/deadline.ts'
 import { reload, type ProvisionWork } from './load.ts'
 import { event, leaseTarget, instanceTarget } from '../record.ts'
 import { openRemovals } from '../remove/open.ts'
@@ -99,6 +102,8 @@ export const applyOutOfReach = async (tx: Tx, lock: RowLock, work: ProvisionWork
     .set(unlocked(tx.now + outOfReachMs))
     .where('id', '=', fresh.instance.id)
     .execute()
+  const uncalled = fresh.attempt?.outcome === 'open' && fresh.attempt.called_at === null ? fresh.attempt : null
+  if (uncalled && fresh.fleet) await updateAttempt(tx, uncalled.id, { error: redact(why) })
   const isUnknown = fresh.attempt?.outcome === 'open' && fresh.attempt.called_at !== null
   if (!isUnknown || fresh.wanted.kind !== 'ended' || fresh.lease === null || !isLive(fresh.lease.state)) return
   const error = `the lease expired before the result of its create could be looked up: ${why}`
@@ -115,9 +120,12 @@ export const failCreate = async (tx: Tx, lock: RowLock, work: ProvisionWork, cod
 }
 
 /** Opens another attempt for the same ref. All earlier ones are absent, so no duplicate can result. */
-export const openNextAttempt = async (tx: Tx, lock: RowLock, work: ProvisionWork): Promise<void> => {
+export const openNextAttempt = async (tx: Tx, lock: RowLock, work: ProvisionWork, provider: Provider): Promise<void> => {
   const fresh = await reload(tx, lock, work)
-  if (fresh?.attempt?.outcome === 'absent') await insertNextAttempt(tx, { ...fresh, attempt: fresh.attempt })
+  if (fresh?.attempt?.outcome !== 'absent') return
+  // A machine that appears late keeps this deadline, even if the lease is extended or the box returns to its pool.
+  await updateAttempt(tx, fresh.attempt.id, { backstop_at: recordedDeadline(provider, fresh) })
+  await insertNextAttempt(tx, { ...fresh, attempt: fresh.attempt })
 }
 
 /** The caller holds the instance's lock, and knows that the previous attempt has no usable box. */

@@ -270,7 +270,7 @@ export const provisionPipeline = (
         await store.write((tx) => closeUncalled(tx, lock, work))
         break
       case 'next-attempt':
-        await store.write((tx) => openNextAttempt(tx, lock, work))
+        await store.write((tx) => openNextAttempt(tx, lock, work, provider))
         break
       case 'give-up':
         await store.write((tx) =>

@@ -109,6 +109,8 @@ export interface Backstop {
   onlyStops: boolean
   /** The coordinator can postpone it. */
   moves: boolean
+  /** Its create has not returned the machine's identity, which a postponement needs. */
+  isUnidentified?: boolean
   /** A pool's box keeps the pool's later deadline until that is moved for its lease. */
   latestAt?: number | undefined
   /** If it was postponed: where the coordinator sets it back to once nothing keeps the machine. */
@@ -195,6 +197,7 @@ const backstopCauses = ({ backstop, blocks = [] }: Outlook, ends: readonly End[]
   const isPostponed = moves && postponedUntil > -Infinity
   const isTooLate = ends.some(({ latest }) => latest !== null && (isPostponed || latest <= timer.dueAt))
   if (!isPostponed) return [isTooLate ? { ...timer, condition: 'coordinator-down' } : { ...timer, condition: 'still-running' }]
+  if (backstop.isUnidentified) return [{ dueAt: at, onlyStops, condition: 'still-running' }]
   const postponed: Cause = { dueAt: postponedTo, onlyStops, condition: 'coordinator-down' }
   if (isTooLate || postponedUntil === Infinity) return [postponed]
   // The end of the last block restores the original deadline, which may be earlier than the postponed one.
@@ -232,5 +235,7 @@ export const forecastOf = (outlook: Outlook): Forecast => {
   const own = causes.map((cause) => endOf(cause, blocks))
   const timers = backstopCauses(outlook, own).map((cause) => endOf(cause, blocks))
   const ends = [...own, ...timers].toSorted((a, b) => rankOf(a) - rankOf(b) || Number(isUnlikely(a)) - Number(isUnlikely(b)))
-  return { ends, standing, goneAt, blockedBy: blocks, remaining, stays, readAt, notes, next: nextOf(outlook, ends) }
+  const awaitsIdentity = timers.some(({ condition, latest }) => condition === 'still-running' && latest === null)
+  const caveats = awaitsIdentity ? ['The block postpones that backstop as soon as Leasehold has identified the machine.'] : []
+  return { ends, standing, goneAt, blockedBy: blocks, remaining, stays, readAt, notes: [...caveats, ...notes], next: nextOf(outlook, ends) }
 }

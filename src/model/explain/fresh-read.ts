@@ -7,6 +7,7 @@ import { ineffectiveText, keepLikeLabels } from '../keeping/ineffective.ts'
 import type { ReadMember } from '../keeping/member.ts'
 import { findSigns, type KeepingFacts } from '../keeping/rule.ts'
 import { idOfSign, remedies, signsWith, signText, type Sign } from '../keeping/signs.ts'
+import { changedSince, type SweepSnapshot } from '../removal/fresh-protection.ts'
 import { enders, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
 import type { Explanation } from './index.ts'
 import { advice, step } from './next-step.ts'
@@ -24,6 +25,8 @@ export interface RecordedBox {
   removedLeaseId: string | undefined
   /** The installation that its removal expects in the ownership tags. */
   installation: string | undefined
+  /** What the sweep that ordered its open removal saw. */
+  snapshots?: readonly SweepSnapshot[] | undefined
   /** From this time on, the provider must show the machine. */
   visibleAt: number
   canRearm: boolean
@@ -33,7 +36,13 @@ export interface RecordedBox {
 }
 
 interface ReadGroup extends KeepingFacts {
-  members: readonly (ReadMember & { backstopAt?: number | undefined; unchecked?: string; tags: { installation: string | null } })[]
+  members: readonly (ReadMember & {
+    backstopAt?: number | undefined
+    unchecked?: string
+    name?: string
+    providerState?: string
+    tags: { installation: string | null }
+  })[]
   isPartial?: boolean
 }
 
@@ -129,23 +138,33 @@ const withSignsInUse = ({ tree, heldBack, outlook }: Answer, facts: Facts, signs
   }
 }
 
-/** Withdraws the promise of a deletion that will meet a sign or a changed tag. Its earliest time stays, because a call may be on its way. */
-const withNewObstacles = (answer: Answer, { keeping, installation }: Facts, signs: readonly Sign[]): Answer => {
+const changesSinceSweep = ({ keeping, snapshots = [] }: Facts): Blocker[] =>
+  snapshots.flatMap((then) => {
+    const found = keeping?.members.find(({ resource }) => resource.kind === then.kind && resource.nativeId === then.nativeId)
+    const change = found?.existence === 'exists' ? changedSince(then, found) : null
+    return change === null ? [] : [{ what: `a change to ${then.kind} ${then.nativeId} after the sweep: ${change}`, until: null }]
+  })
+
+/** Withdraws the promise of a deletion that will meet a sign or a change. Its earliest time stays, because a call may be on its way. */
+const withNewObstacles = (answer: Answer, facts: Facts, signs: readonly Sign[]): Answer => {
+  const { keeping, installation } = facts
   const { causes = [] } = answer.outlook
   const retagged = keeping?.members.filter(({ tags }) => installation && tags.installation && tags.installation !== installation) ?? []
   const obstacles = [
     ...[...signsWith(signs, 'group'), ...signs.filter(({ code }) => code === 'possible-keep-label')].map(blockOf),
     ...retagged.map(({ resource }) => ({ what: `${resource.kind} ${resource.nativeId}: its tags name another installation`, until: null })),
   ]
-  if (obstacles.length === 0 || !causes.some(isPromise)) return answer
+  // Any other change drops an orphan's removal, and sweeps evaluate the orphan again.
+  const changes = obstacles.length === 0 ? changesSinceSweep(facts) : []
+  if (obstacles.length + changes.length === 0 || !causes.some(isPromise)) return answer
   const withdrawn = (cause: Cause): Cause => ({
     ...cause,
-    condition: enders[cause.condition] === 'sweep' ? 'found-orphaned' : 'change-unseen',
+    condition: enders[cause.condition] === 'sweep' || changes.length > 0 ? 'found-orphaned' : 'change-unseen',
     latest: null,
   })
   return {
     ...answer,
-    heldBack: [...obstacles, ...answer.heldBack],
+    heldBack: [...obstacles, ...changes, ...answer.heldBack],
     outlook: { ...answer.outlook, causes: causes.map((cause) => (isPromise(cause) ? withdrawn(cause) : cause)) },
   }
 }

@@ -105,12 +105,17 @@ const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from:
   if (mode !== 'delete') return { causes: [cause], next: reportOnlySteps }
   if (input.awaitsApproval || (plan?.kind === 'wait' && plan.limit === 'restarted'))
     return approvalOutlook(plan?.kind === 'wait' ? plan.id : '', cause.dueAt)
+  const exceedsLimits = plan?.kind === 'wait' && plan.limit !== 'day'
   // A failed listing may succeed next time, so it only withdraws the latest time.
   if (sweeps?.problems.length)
-    return { causes: [cause], notes: ['That needs a complete sweep, after the problem below is fixed.'], next: fixListing(sweeps.problems) }
+    return {
+      causes: [exceedsLimits ? { ...cause, condition: 'within-limits' } : cause],
+      notes: ['That needs a complete sweep, after the problem below is fixed.'],
+      next: fixListing(sweeps.problems),
+    }
   const next = quarantine === null || cause.dueAt <= now ? [step('sweep', 'sweep now'), keep(target)] : [keep(target)]
   const notes = sweeps?.nextAt == null ? [] : [`The next sweep is scheduled for ${iso(sweeps.nextAt)}.`]
-  if (plan?.kind === 'wait' && plan.limit !== 'day')
+  if (exceedsLimits)
     return {
       causes: [{ ...cause, condition: 'within-limits' }],
       notes,

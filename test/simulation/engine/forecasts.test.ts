@@ -13,8 +13,16 @@ beforeAll(async () => {
 })
 afterAll(() => database.close())
 
-it.runIf(tier === 'release')("forecasts a live machine's disk by its lease, not by a resolved finding", async () => {
-  expect((await playWorld(database, 800, { ending: 'forecast' })).violations).toEqual([])
+it.runIf(tier === 'release').each([
+  ["a live machine's disk by its lease, not by a resolved finding", 800],
+  ["the backstop of an earlier attempt's pool machine", 656],
+  ['an orphan that was relabelled while its removal waits for a retry', 513],
+  ["an orphan's disk that was relabelled partway through its removal", 952],
+  ['a create under a freeze', 640],
+  ['a retagged disk whose last retry failed to read it', 775],
+  ['orphans that exceed the deletion limits after a failed sweep', 718],
+])('forecasts %s', async (_, seed) => {
+  expect((await playWorld(database, seed, { ending: 'forecast' })).violations).toEqual([])
 })
 
 it(`every forecast comes true in ${worlds} worlds`, { timeout: 60_000 + worlds * 3_000 }, async () => {
