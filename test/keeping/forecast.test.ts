@@ -68,6 +68,19 @@ it('puts the sweep of a briefly held orphan before its restored backstop', async
   expect(Date.parse(restored.earliest) - Date.parse(box.lease.createdAt)).toBe(14_700_000)
 })
 
+it.each([
+  [1, 'unchanged'],
+  [86_400, 'quarantine-ends'],
+])('counts a new quarantine after a hold of %i s only if a sweep will meet it', async (durationSeconds, condition) => {
+  const e = await simulated()
+  const box = await e.box({ ttlSeconds: 14_400 })
+  await forgetCreate(e, box)
+  await e.sweep(1)
+  const targetID = `simulated/sim-a/${box.machine}`
+  await addHold(e.engine.context, root, { targetType: 'resource', targetID, reason: 'wanted', durationSeconds })
+  expect((await forecast(e, targetID)).ends.find(({ by }) => by === 'sweep').condition).toBe(condition)
+})
+
 it('says that the lease is active, which does not show that its box runs', async () => {
   const e = await simulated()
   expect((await explain(e, (await e.box()).lease.id)).tree.fact).toContain('The box has an active lease.')

@@ -77,7 +77,7 @@ const concludeLive = (lease: LeaseRow, provider: Scene['provider']): Pick<Conclu
 const retained = (lease: LeaseRow): Conclusion => ({
   verdict: 'held',
   reason: 'held.retained',
-  text: `The lease was ${lease.keep === 1 ? 'created with --keep and later ' : ''}released, and its box was retained.`,
+  text: `The lease was released, and its box was retained${lease.keep === 1 ? ' because of --keep or --retain' : ''}.`,
   heldBack: [{ what: `retention by lease ${lease.id}, which has no time limit`, until: null }],
   change: `deleting the box: leasehold stop ${lease.id}`,
   outlook: {
@@ -162,7 +162,7 @@ const withAbsence = ({ owner: { instance, lease, findings }, now }: Scene, activ
 
 /** Until its box is ready, a failed boot deletes it too. */
 const whileCreating = ({ owner: { lease }, now }: Scene): Cause[] => [
-  { condition: 'create-fails', dueAt: now },
+  { condition: lease && !isLive(lease.state) && lease.release_deletes !== 0 ? 'if-found' : 'create-fails', dueAt: now },
   ...(lease && isLive(lease.state) ? [{ ...expiryOf(lease), latest: null }] : []),
 ]
 
@@ -216,9 +216,10 @@ const concludePending = (scene: Scene): Conclusion => {
     change: `${open ? `the end of attempt ${open.number}` : 'its first attempt'}${ends}`,
     outlook: {
       causes: whileCreating(scene),
-      next: owner.lease
-        ? [step(`status ${owner.lease.id} --wait`, 'wait until it is ready'), step(`stop ${owner.lease.id}`, 'cancel and delete it')]
-        : [],
+      next:
+        owner.lease && isLive(owner.lease.state)
+          ? [step(`status ${owner.lease.id} --wait`, 'wait until it is ready'), step(`stop ${owner.lease.id}`, 'cancel and delete it')]
+          : [],
     },
   }
 }

@@ -69,7 +69,7 @@ export const withUnswept = (gone: Conclusion, scene: Scene, stops: readonly Bloc
       outlook: { ...undecided(scene), remaining: ['any resource that was created with it'], next: [step('sweep', 'look for them')] },
     }
   if (tagged.length + untagged.length === 0) return gone
-  const bySweep = mode === 'delete' ? step('sweep', 'start the quarantine now') : enableDeleteMode
+  const bySweep = mode === 'delete' ? step('sweep', 'sweep now') : enableDeleteMode
   return {
     ...base,
     heldBack: stops,

@@ -72,6 +72,8 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
     ...(guard.length > 0 && dueAt > now ? [step(`stop ${id} --retain`, 'keep the box indefinitely')] : []),
     stop,
   ]
-  if (unsavedUntil > now) notes.push('A run has not saved its results, so its files stay for a week.')
+  if (guard.length > 0 && box?.labels?.['state'] === 'running')
+    notes.push('These times include a grace period, because a command is running or its client died. It ends when a command finishes.')
+  if (unsavedUntil > now) notes.push('A run did not finish saving its results, so its files stay for a week.')
   return { causes: [...guard, { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
 }

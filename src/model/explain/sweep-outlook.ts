@@ -128,13 +128,21 @@ const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from:
   return { causes: [{ ...cause, latest: lastSweepAt(input, quarantine) }], next }
 }
 
+/** The next sweep gets a whole interval to finish. */
+const isSweptBefore = ({ sweeps }: ExplainInput, time: number): boolean =>
+  sweeps?.nextAt != null && sweeps.problems.length === 0 && sweeps.nextAt + sweeps.intervalMs <= time
+
 /** A sweep that meets a hold ends the quarantine. */
 const heldOutlook = (input: ExplainInput, blocks: readonly Blocker[]): Outlook => {
   const { verdict, quarantine, now } = input
   const holdsEnd = endOfBlocks(blocks.filter(({ kind }) => kind === 'hold'))
   if (verdict.kind !== 'orphan') return orphanOutlook(input, null, Number.isFinite(holdsEnd) ? holdsEnd : now)
   const outlook = orphanOutlook(input, quarantine, now)
-  return holdsEnd > now ? { ...outlook, causes: (outlook.causes ?? []).map((cause) => ({ ...cause, latest: null })) } : outlook
+  if (holdsEnd <= now) return outlook
+  if (Number.isFinite(holdsEnd) && isSweptBefore(input, holdsEnd)) return orphanOutlook(input, null, holdsEnd)
+  const causes = (outlook.causes ?? []).map((cause) => ({ ...cause, latest: null }))
+  const restart = `If a sweep meets the hold, the quarantine of ${briefDuration(input.graceMs)} starts again after the hold.`
+  return withNotes({ ...outlook, causes }, ...(input.mode === 'delete' ? [restart] : []))
 }
 
 /** The end of an expiry label triggers no sweep, so only the periodic full sweep is certain to notice it. */

@@ -86,6 +86,19 @@ eachStore('explain', (open) => {
     expect(await ask(w, lease.id)).toMatchObject({ verdict: 'tracked' })
   })
 
+  it('a box that is released during its create will be deleted even if the create succeeds', async () => {
+    const w = await world({ live: true })
+    const hung = gate()
+    w.provider.onCreate = () => hung.promise
+    const { lease } = await createLease(w.engine.context, ann, long)
+    await until(() => w.provider.count('create') === 1, 'the create is called')
+    const first = async () => (await ask(w, lease.id)).forecast.ends[0].condition
+    expect(await first()).toBe('create-fails')
+    await releaseLease(w.engine.context, ann, lease.id, {})
+    expect(await first()).toBe('if-found')
+    hung.open()
+  })
+
   it('an ended lease is gone, by its id and by its slug', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, { ...long, slug: 'calm-otter' })
