@@ -1,6 +1,7 @@
 /** `leasehold explain ID`: whether something will be deleted, when and why. */
 import type { Command } from 'commander'
 import { readExplanation } from '../leasing/explanation.ts'
+import { reportEarlierEdits } from '../leasing/unreturned.ts'
 import { resolveThisTree } from '../leasing/work-tree.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -20,7 +21,10 @@ export const define = (command: Command, cli: Cli): void => {
   )
   act(command, async (flags, name = '') => {
     const session = await cli.session(flags)
-    const key = await resolveThisTree(holderOf(cli, session, flags), name)
+    const holder = holderOf(cli, session, flags)
+    // Only this machine knows of unreturned edits, and the answer may suggest deleting their box.
+    await reportEarlierEdits(holder).catch(() => {})
+    const key = await resolveThisTree(holder, name)
     const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key))
     cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true))
   })

@@ -5,7 +5,7 @@ import type { BoxContext } from '../box/context.ts'
 import { replaceDetached } from '../box/detached/index.ts'
 import { type BoxError, hasCode } from '../box/errors.ts'
 import { explainEnd } from '../box/lease/explain-end.ts'
-import { checkAccess, isGone, keepsFiles } from '../box/lease/get.ts'
+import { checkAccess, getLease, isGone, keepsFiles } from '../box/lease/get.ts'
 import { programName, recordRun } from '../box/lease/record-run.ts'
 import { ensureServices, warnOfStoppedServices } from '../box/services.ts'
 import type { Confinement } from '../box/transfer/confine.ts'
@@ -22,6 +22,7 @@ import { usesTerminal } from '../lib/remote/relay.ts'
 import { notesOf } from '../model/direct/auto-cleanup.ts'
 import type { Install } from '../model/repo/defaults.ts'
 import type { LeaseHandle } from './handle.ts'
+import { isOverdue } from './mode.ts'
 import { warnBeforeTtl } from './unreturned.ts'
 import type { UseOptions } from './use.ts'
 
@@ -188,6 +189,14 @@ const markRunning = async (handle: LeaseHandle, preparing: Promise<unknown>): Pr
   await handle.mark('running')
 }
 
+/** Another command may have extended the lease since the last heartbeat. */
+const noticeExtension = async (handle: LeaseHandle): Promise<void> => {
+  const { holder, lease } = handle
+  if (handle.isUnrenewed || !isOverdue(holder, lease)) return
+  const latest = await getLease(holder.client, lease.id, undefined, AbortSignal.timeout(5000)).catch(() => lease)
+  if (latest.expiresAt > lease.expiresAt) handle.lease = latest
+}
+
 /** @throws only before the command starts: a BoxError, or the reason of `signal` */
 export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promise<RunResult> => {
   const { holder } = handle
@@ -222,6 +231,7 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     const exitStatus = end.failure ? null : end.status
     await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
     await leaseEnd.reported()
+    await noticeExtension(handle)
     if (!end.failure) await warnOfStoppedServices(holder, connection)
 
     const saved = await saveResults(handle, connection, options, { end, subfolder, since, tree })

@@ -16,14 +16,18 @@ export const fetchAdvice = (holder: Holder, lease: LeaseView): string =>
 export const unreturnedText = (holder: Holder, lease: LeaseView): string =>
   `${lease.id} may have edits that --sync-back did not bring home. ${fetchAdvice(holder, lease)}`
 
-/** For a checkout that has just got a new box. Dropping the claim of an expired one reports the loss. */
+export const warnOfEdits = async (holder: Holder, id: string): Promise<void> => {
+  if (!(await hasAbandonedEdits(holder, { id }))) return
+  const lease = await getLease(holder.client, id)
+  // Dropping the claim of an expired lease reports the loss.
+  if (isGone(lease)) await holder.keeper.settle(lease)
+  else holder.reporter.warn(`${unreturnedText(holder, lease)}. If you have changed branch, switch back first`)
+}
+
+/** Covers every box that the caller's checkout has used. */
 export const reportEarlierEdits = async (holder: Holder): Promise<void> => {
-  for (const { leaseID, coordinator } of holder.claims.list().claims) {
-    if (coordinator !== holder.client.url || !(await hasAbandonedEdits(holder, { id: leaseID }))) continue
-    const lease = await getLease(holder.client, leaseID)
-    if (isGone(lease)) await holder.keeper.settle(lease)
-    else holder.reporter.warn(unreturnedText(holder, lease))
-  }
+  for (const { leaseID, coordinator } of holder.claims.list().claims)
+    if (coordinator === holder.client.url) await warnOfEdits(holder, leaseID)
 }
 
 interface Timed {

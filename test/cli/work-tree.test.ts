@@ -34,6 +34,7 @@ it('takes a new box on another branch, and stops all but the kept ones of other 
   await box(second)
   expect((await run('list')).out.match(/never/g)).toHaveLength(1)
   for (const line of ['status .', 'explain .', 'hold add . --reason evidence']) expect((await run(line)).out).toContain(kept)
+  expect(await run('stop .')).toMatchObject({ status: 4, err: expect.stringContaining('--reuse') })
   expect((await run('hold remove .')).status).toBe(0)
   sh(main, 'git checkout -qb feature')
   expect((await run('status .')).status).toBe(4)

@@ -1,7 +1,7 @@
 /** Which boxes `stop --reuse` leaves. */
 import { hasAbandonedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
-import { unreturnedText } from '../../leasing/unreturned.ts'
+import { unreturnedText, warnOfEdits } from '../../leasing/unreturned.ts'
 import { treeLeases, withTreeName } from '../../leasing/work-tree.ts'
 import { thisTree, type VariantFacts, whyVariantStays } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -38,7 +38,7 @@ export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): 
   const ids: string[] = []
   for (const lease of leases) {
     const why = lease === newest ? null : whyVariantStays(await variantFacts(holder, lease))
-    if (why !== null && (await hasAbandonedEdits(holder, lease))) cli.warn(unreturnedText(holder, lease))
+    if (why !== null) await warnOfEdits(holder, lease.id)
     if (why === null) ids.push(lease.id)
     else cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}" deletes it`)
   }
