@@ -32,12 +32,8 @@ it('postpones a backstop for a sign on the group, a review and a stopped orphan'
   expect([{ isUnderReview: true }, { members: stopped }, { members: stopped, standing: 'own' }].map((more) => postpones([], more))).toEqual(
     [true, true, false],
   )
-  expect([{ phase: 'review' }, { phase: 'unreadable' }, { refusal: 'blocked' }, { refusal: 'denied' }].map(isUnderReview)).toEqual([
-    true,
-    true,
-    true,
-    false,
-  ])
+  const removals = [{ phase: 'review' }, { phase: 'unreadable' }, { refusal: 'blocked' }, { awaitsProvider: true }, { refusal: 'denied' }]
+  expect(removals.map((one) => isUnderReview({ awaitsProvider: false, ...one }))).toEqual([true, true, true, true, false])
   const steps = [
     { kind: 'review' },
     { kind: 'wait', reason: 'blocked' },

@@ -17,6 +17,7 @@ export const otherSubjects = [
 /** By reason: a part of each message that no situation prints. */
 export const exemptions = {
   'needs a cloud machine with SSH': ['box/login.ts: ; release the lease', 'box/setup.ts: the setup script'],
+  'is run by test/cli/hetzner.test.ts': ['"leasehold cleanup" once it has expired'],
   'needs a wait of 30 seconds or more in real time': [
     'any remaining resources are being deleted',
     'Deletion continues in the background; check with',
