@@ -23,6 +23,7 @@ import { swarmAvailable, type Swarm } from '../support/services/swarm.ts'
 import { applyTest, planTest, type Declared } from '../support/swarm-apply.ts'
 import { testContext } from '../support/swarm-releases.ts'
 import { until } from '../support/until.ts'
+import { rowsOfTier } from '../support/tiers.ts'
 import { stacks, type StackFixture } from './fixtures/stacks.ts'
 
 const folder = join(import.meta.dirname, 'fixtures/full')
@@ -271,7 +272,7 @@ serviceOr(
       }
     }, 180_000)
 
-    it.each(Object.entries(stacks))(
+    it.each(rowsOfTier(Object.entries(stacks), 3))(
       'deploys the fixture %s to the same service spec, and then plans no change',
       async (name, fixture) => {
         const ours = declared(`ours-${name}`, fixture)

@@ -10,7 +10,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { executable, freePort } from '../../support/coordinator.ts'
 import { hasSshd } from '../../support/services/sshd.ts'
-import { rowsOfTier } from '../../support/tiers.ts'
 import { endsCommands, worksInParallel } from './parallel.ts'
 import { startSshLease } from './ssh-lease.ts'
 
@@ -107,22 +106,19 @@ describe.runIf(hasSshd)('on an SSH box', () => {
 
   const checkout = join(import.meta.dirname, '../../..')
   const hasRelease = (release) => spawnSync('git', ['cat-file', '-e', release], { cwd: checkout }).status === 0
-  it.each(rowsOfTier(['19407c6b', 'b7c2b6a4']).filter(hasRelease))(
-    'continues the sync and the detached command of release %s',
-    async (release) => {
-      const old = mkdtempSync(join(root, 'release-'))
-      const unpack = `git archive ${release} bin src package.json | tar -xC "$0"; ln -s "$PWD/node_modules" "$0"`
-      execFileSync('sh', ['-ec', unpack, old], { cwd: checkout })
-      await box.sh('true', ['--sync'])
-      box.write({ stays: 'same', leaves: '' })
-      const words = ['run', '--id', box.id, '--sync', '--detach', '--', 'sh', '-c', 'echo old; exec sleep 600']
-      expect(await box.start([join(old, 'bin/leasehold'), ...words]).ended).toMatchObject({ status: 0 })
-      rmSync(join(box.folder, 'leaves'))
-      expect(await box.sh('cat stays', ['--sync'])).toMatchObject({ out: 'same', err: expect.stringMatching(/synced 0 files.* 1 deleted/) })
-      expect(await box.cli(['logs', box.id])).toMatchObject({ out: 'old\n', err: expect.stringContaining('still running') })
-      expect((await box.cli(['kill', box.id])).out).toBe('Stopped sh (exit status 143).\n')
-    },
-  )
+  it.each(['b7c2b6a4', '19407c6b'].filter(hasRelease))('continues the sync and the detached command of release %s', async (release) => {
+    const old = mkdtempSync(join(root, 'release-'))
+    const unpack = `git archive ${release} bin src package.json | tar -xC "$0"; ln -s "$PWD/node_modules" "$0"`
+    execFileSync('sh', ['-ec', unpack, old], { cwd: checkout })
+    await box.sh('true', ['--sync'])
+    box.write({ stays: 'same', leaves: '' })
+    const words = ['run', '--id', box.id, '--sync', '--detach', '--', 'sh', '-c', 'echo old; exec sleep 600']
+    expect(await box.start([join(old, 'bin/leasehold'), ...words]).ended).toMatchObject({ status: 0 })
+    rmSync(join(box.folder, 'leaves'))
+    expect(await box.sh('cat stays', ['--sync'])).toMatchObject({ out: 'same', err: expect.stringMatching(/synced 0 files.* 1 deleted/) })
+    expect(await box.cli(['logs', box.id])).toMatchObject({ out: 'old\n', err: expect.stringContaining('still running') })
+    expect((await box.cli(['kill', box.id])).out).toBe('Stopped sh (exit status 143).\n')
+  })
 
   it('follows a detached command across a cut connection', async () => {
     await box.sh('echo before; until [ -e go ]; do sleep 0.1; done; rm go; echo after; exit 3', ['--detach'])

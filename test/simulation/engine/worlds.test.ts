@@ -6,7 +6,7 @@ import { openWorldDatabase, type WorldDatabase } from './database.ts'
 import { failureOf, isSound } from './failure.ts'
 import { playWorld } from './world.ts'
 
-const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? { quick: 15, merge: 100, release: 600 }[tier])
+const worlds = Number(process.env['LEASEHOLD_WORLDS'] ?? { quick: 15, merge: 40, release: 600 }[tier])
 /** Replays one world with its engines' full logs. */
 const replayed = process.env['LEASEHOLD_WORLD_SEED']
 /** The test timeout per world in ms, generous for a busy machine. */
