@@ -24,8 +24,9 @@ eachStore('extending the backstop of a retained box', (open) => {
     const { engine, provider } = await started(scriptedProvider(), { live })
     const lease = await leaseOn(engine, { ttlSeconds: 600 })
     let calls = 0
-    provider.rearm = () => {
-      calls++
+    provider.rearm = async () => {
+      // A live loop can claim the machine a second time. That claim's call must hang too, before the provider recovers.
+      if (!live || (await dueIn(engine)) === retryMs) calls++
       return first()
     }
     await releaseLease(engine.context, ann, lease.id, { delete: false })

@@ -10,6 +10,7 @@ const startFirst = [
   /\/test\/prune\//,
   // The other long files, early enough that no worker is left to finish one alone.
   /\/test\/(system|conformance|dashboard|cli\/boxes)\//,
+  /\/test\/(modes\/|leasing\/endings|simulation\/prune)/,
   /./,
 ]
 
