@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { boxAt } from '../cli/boxes/box.ts'
 import { startSshBox } from '../cli/boxes/sshd.ts'
+import { providerNames, providerRegistry } from '../../src/providers/registry.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { makeSshKey } from '../support/services/sshd.ts'
 
@@ -42,7 +43,19 @@ export const onProcess = () => ({ provider: 'process' })
 export const onSshd = (shape?) => async (root) => {
   const { access, cut, stall, close } = await startSshBox(root, '', shape)
   writeFileSync(join(root, 'address.json'), JSON.stringify(access))
-  return { provider: 'sshd', env: { LEASEHOLD_PROVIDER_PACKAGES: join(import.meta.dirname, 'sshd-provider.ts') }, cut, stall, close }
+  const closeAndUnregister = () => {
+    // Later files of this worker expect only the built-in providers.
+    const at = providerNames.indexOf('sshd')
+    if (at !== -1) for (const list of [providerNames, providerRegistry]) list.splice(at, 1)
+    return close()
+  }
+  return {
+    provider: 'sshd',
+    env: { LEASEHOLD_PROVIDER_PACKAGES: join(import.meta.dirname, 'sshd-provider.ts') },
+    cut,
+    stall,
+    close: closeAndUnregister,
+  }
 }
 
 /** Passes connections on, until `cut` drops the open ones or `stall` makes them silent. */
