@@ -10,7 +10,7 @@ const startFirst = [
   /\/test\/prune\//,
   // The other long files, early enough that no worker is left to finish one alone.
   /\/test\/(system|conformance|dashboard|cli\/boxes)\//,
-  /\/test\/(modes\/|leasing\/endings|simulation\/prune)/,
+  /\/test\/(modes\/|library\/boxes|leasing\/endings|simulation\/prune)/,
   /./,
 ]
 

@@ -14,7 +14,6 @@ import { apiKey, refusal, startDaytona } from '../support/daytona/fake.ts'
 import { startGateway, withGateway } from '../support/daytona/gateway.ts'
 import { addBackend, deletionIsVerified, runSynced } from '../support/guest/cloud.ts'
 import { until } from '../support/until.ts'
-import { rowsOfTier } from '../support/tiers.ts'
 
 withGateway('daytona', () => {
   const id = 'lh_0123456789ab'
@@ -45,7 +44,7 @@ withGateway('daytona', () => {
   }
   const warmUp = () => ok('warmup', '--provider', 'daytona', '--id', id)
 
-  it.each(rowsOfTier(['brokered', 'direct']))('runs a command on the synced work tree, %s, and deletes the sandbox', async (mode) => {
+  it.each(['brokered', 'direct'])('runs a command on the synced work tree, %s, and deletes the sandbox', async (mode) => {
     await setUp(mode)
     const token = await runSynced(box, root, 'daytona', { user: 'nobody', folder: gateway.folder })
     expect(token === '').toBe(mode === 'direct')

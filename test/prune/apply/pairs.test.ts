@@ -10,7 +10,6 @@ import { baseService, baseStack, rejectedEdits, stackPairs } from '../../support
 import { applyTest, objectsOf, planTest } from '../../support/swarm-apply.ts'
 import { FakeSwarm } from '../../support/swarm-engine.ts'
 import { testContext } from '../../support/swarm-releases.ts'
-import { tier } from '../../support/tiers.ts'
 import { until } from '../../support/until.ts'
 
 const listed = async (context, kind: string) => (await context.swarm[kind].list({}, context)).objects
@@ -84,7 +83,7 @@ const forcedUpdate = async (context, edit) => {
 
 describe('on the fake Swarm', () => {
   it('random pairs of stack files are applied whole or not at all', async () => {
-    const count = tier === 'release' ? 300 : 60
+    const count = 300
     const outcomes = { applied: 0, refused: 0 }
     for (const pair of stackPairs('app:1', count)) outcomes[await checkPair(await testContext(new FakeSwarm().engine), pair)]++
     expect(Math.min(outcomes.applied, outcomes.refused)).toBeGreaterThan((count * 4) / 15)
@@ -133,12 +132,9 @@ serviceOr(
     }
   })
 
-  it.for(Array.from({ length: tier === 'release' ? 30 : 1 }, (_, index) => index))(
-    'pair %i is applied whole or not at all',
-    async (index) => {
-      await checkPair(context, stackPairs(image, index + 1)[index])
-    },
-  )
+  it.for(Array.from({ length: 30 }, (_, index) => index))('pair %i is applied whole or not at all', async (index) => {
+    await checkPair(context, stackPairs(image, index + 1)[index])
+  })
 
   it('a port moves between services in one commit, whatever their order', async () => {
     const idle = (ports: string[]) => ({ ...baseService(image), ports, deploy: { replicas: 0 } })
