@@ -53,8 +53,8 @@ export interface Creation {
   cancel(): Promise<LeaseView | null>
 }
 
-/** The coordinator responds within 55 s, but may have been busy before. */
-const answerDeadlineMs = 70_000
+/** The coordinator waits up to 55 s. In a burst, the connection first queues where the coordinator cannot count the time. */
+const answerDeadlineMs = 90_000
 /** How long an unanswered request is repeated. */
 export const replayMs = 60_000
 /** Retried only briefly, because the caller wants to stop. */

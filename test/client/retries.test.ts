@@ -132,6 +132,28 @@ describe('retries', () => {
     expect([status, JSON.parse(out)]).toMatchObject([0, { state: 'active', leaseToken: 'lt_again' }])
   })
 
+  it.each([
+    ['do not start for a create that was queued for 30 s before its wait of 55 s', 85_000, 1],
+    ['start for a create that has no response after two minutes', 120_000, 2],
+  ])('%s', async (_name, responseMs, requests) => {
+    const { fake, box } = await start()
+    const deadlines = []
+    const timeout = vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => {
+      const controller = new AbortController()
+      deadlines.push({ ms, controller })
+      return controller.signal
+    })
+    onTestFinished(() => timeout.mockRestore())
+    const creates = () => fake.calls('POST', /leases$/).length
+    fake.override = ({ method }) => {
+      const { ms, controller } = deadlines.at(-1)
+      if (method === 'POST' && creates() === 1 && ms <= responseMs) controller.abort()
+      return null
+    }
+    const { status, err } = await box.run(['warmup'])
+    expect([status, creates(), err.includes('did not respond')]).toEqual([0, requests, requests > 1])
+  })
+
   it('of a heartbeat that hangs start, with a warning, within the idle timeout', async () => {
     const { fake, box } = await start()
     const flag = join(box.root, 'flag')
