@@ -1,5 +1,5 @@
 /** Finds the work of automatic cleanup in the claims and the database, and postpones it. `cleanup.ts` does the work. */
-import { cleanupDueAt, notesOf, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { cleanupDueAt, type DueFacts, notesOf, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
 import { type Claim, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { surelyReached } from '../../model/direct/time.ts'
@@ -15,18 +15,14 @@ import { chooseBackend } from '../provision/choose-backend.ts'
 import { deletionBlock, findRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
 
-export const dueAtOf = (
-  { claims }: DirectRuntime,
-  claim: Claim,
-  lease: LeaseRow,
-  instanceState: string,
-  graceMs: number,
-): number | null => {
+const recordedFacts = (claim: Claim, lease: LeaseRow, instanceState: string): Omit<DueFacts, 'unsavedUntil'> => {
   const facts = leaseFacts(lease)
   const isBeingDeleted = facts.releaseDeletes !== false && (instanceState === 'terminating' || !isLive(lease.state))
-  const unsavedUntil = claims.unsavedUntil(claim)
-  return cleanupDueAt({ claim, expiresAt: facts.expiresAt, unsavedUntil, isKept: isKeptOnRecord(facts), isBeingDeleted }, graceMs)
+  return { claim, expiresAt: facts.expiresAt, isKept: isKeptOnRecord(facts), isBeingDeleted }
 }
+
+export const dueAtOf = ({ claims }: DirectRuntime, claim: Claim, lease: LeaseRow, instanceState: string, graceMs: number): number | null =>
+  cleanupDueAt({ ...recordedFacts(claim, lease, instanceState), unsavedUntil: claims.unsavedUntil(claim) }, graceMs)
 
 interface Overdue {
   lease: LeaseRow
@@ -56,7 +52,8 @@ const overdueLeases = async (runtime: DirectRuntime, graceMs: number | null): Pr
       return dueAt !== null && dueAt <= now ? [{ lease, claim: read.claim, isAutomatic }] : []
     } catch {
       // Its sync records are unreadable, so it is left to the user's cleanup, which reports the cause.
-      return lease.keep === 0 && lease.expires_at <= now ? [{ lease, claim: read.claim, isAutomatic: false }] : []
+      const earliest = cleanupDueAt({ ...recordedFacts(read.claim, lease, lease.instanceState), unsavedUntil: -Infinity }, 0)
+      return earliest !== null && earliest <= now ? [{ lease, claim: read.claim, isAutomatic: false }] : []
     }
   })
 }

@@ -14,7 +14,7 @@ import {
   type ReuseRequest,
   unappliedOptions,
 } from '../../model/lease/reuse.ts'
-import { copyAdvice, restartText, type Stopped } from '../../model/lease/stopped.ts'
+import { copyAdvice, keepsFiles, restartText, type Stopped } from '../../model/lease/stopped.ts'
 import { isTreeName } from '../../model/lease/tree-name.ts'
 import type { Config } from '../../providers/contract.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
@@ -168,13 +168,13 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
 }
 
 /** Says what becomes of the box that has lost the name. */
-export const leaveNamed = async ({ providers }: EngineContext, { name, boxes }: Reuse, left: Left): Promise<string> => {
-  const { id, provider } = left.lease
+export const leaveNamed = async ({ name, boxes }: Reuse, left: Left): Promise<string> => {
+  const { id } = left.lease
   const opening = `${isTreeName(name) ? 'this work tree has' : `"${name}" is`} a new box. The earlier one, ${id},`
   if (left.why === undefined) return `${opening} has expired, which deletes a box unless it is held`
   // The new lease is committed, so this must not fail its request.
   const until = await boxes.leave(left).catch(() => null)
-  const files = providers.get(provider)?.stopped ? ` ${copyAdvice(id)}.` : ''
+  const files = keepsFiles(left.lease) ? ` ${copyAdvice(id)}.` : ''
   const end =
     until === null ? `It stays until you delete it, as with "leasehold stop ${id}"` : `Unless it is held, it is deleted after ${iso(until)}`
   return `${opening} was not reused: ${left.why}.${files} ${end}`
