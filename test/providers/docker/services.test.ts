@@ -18,6 +18,12 @@ import { tier } from '../../support/tiers.ts'
 withEachEngine('services beside a box', () => {
   let host
   const docker = async (...words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
+  const untilStopped = (container) => expect.poll(() => docker('ps', '--quiet', '--filter', `id=${container}`)).toBe('')
+  /** The Engine can answer before it has updated its list of containers. */
+  const stop = async (container) => {
+    await docker('stop', container)
+    await untilStopped(container)
+  }
   const partsOf = async (id, kind = 'container', ...labels) => {
     const filters = [`lease=${id}`, ...labels].flatMap((label) => ['--filter', `label=${label}`])
     return (await docker(kind, 'ls', '-q', ...(kind === 'container' ? ['--all', '--no-trunc'] : []), ...filters))
@@ -77,14 +83,11 @@ withEachEngine('services beside a box', () => {
       for (const folder of [world.folder, other]) configure({ reuse: true, services: { cache } }, folder)
       const [first, second] = await Promise.all([run('redis-cli incr n; redis-cli save'), run('redis-cli incr n', [], other)])
       expect([first.out, second.out]).toEqual(['1\nOK\n', '1\n'])
-      await docker('stop', await serviceOf(first.id))
+      await stop(await serviceOf(first.id))
       expect(await run('redis-cli get n')).toMatchObject({ id: first.id, out: '1\n', err: expect.stringContaining('starting it again') })
       const service = await serviceOf(first.id)
-      await docker(
-        'stop',
-        (await partsOf(first.id)).find((one) => one !== service),
-      )
-      await expect.poll(() => docker('inspect', '--format', '{{.State.Running}}', service)).toBe('false')
+      await stop((await partsOf(first.id)).find((one) => one !== service))
+      await untilStopped(service)
       expect((await world.cli(['logs', first.id, '--service', 'cache'])).out).toContain('Ready to accept')
       expect(await run('redis-cli get n')).toMatchObject({ id: first.id, out: '1\n' })
       expect(await world.cli(['stop', '--reuse', '.'])).toMatchObject({ status: 0 })
@@ -133,7 +136,7 @@ withEachEngine('services beside a box', () => {
           { kind: 'failed', why: expect.stringContaining('Its log ends') },
         ])
         client.close()
-        await docker('stop', service)
+        await stop(service)
         expect([(await box.exec(['true'])).exitCode, warnings]).toEqual([0, [expect.stringContaining('service cache exited')]])
         expect(await box.release()).toEqual({ deleted: true })
       },
