@@ -55,7 +55,7 @@ const releaseOnly = [
 /** Files that run other or more tests in the release tier. */
 const partlyRelease = [
   'test/system/{install,kubernetes,runners-real}.test.ts',
-  'test/system/coordinator.test.ts',
+  'test/system/{coordinator,kill}.test.ts',
   'test/cli/own-code-model.test.ts',
   'test/prune/oracle.test.ts',
   'test/compat/requests.test.ts',

@@ -6,6 +6,7 @@ import { killCoordinators } from '../support/coordinator.ts'
 import { playKills, type Ground } from '../support/kill-play.ts'
 import { serviceOr } from '../support/services/skip.ts'
 import { postgresDatabase, sqliteDatabase, type TestDatabase } from '../support/stores.ts'
+import { tier } from '../support/tiers.ts'
 import { patience } from '../support/until.ts'
 
 const rounds = Number(process.env['LEASEHOLD_KILL_ROUNDS'] ?? 10)
@@ -28,7 +29,7 @@ describe(`kill -9 of the coordinator, ${rounds} times under load`, () => {
   afterEach(killCoordinators)
   const timeout = (120_000 + rounds * 8_000) * patience
   const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)
-  it(`loses and leaves nothing on SQLite (seed ${seed})`, { timeout }, () => play(sqliteDatabase(), false, seed))
+  it.runIf(tier !== 'release')(`loses and leaves nothing on SQLite (seed ${seed})`, { timeout }, () => play(sqliteDatabase(), false, seed))
 })
 const { url } = inject('postgres')
 serviceOr(
@@ -39,7 +40,7 @@ serviceOr(
   afterEach(killCoordinators)
   const timeout = (120_000 + rounds * 8_000) * patience
   const seed = Number(process.env['LEASEHOLD_SEED'] ?? 20261130)
-  it(`loses and leaves nothing on PostgreSQL (seed ${seed})`, { timeout }, async () => {
+  it.runIf(tier === 'release')(`loses and leaves nothing on PostgreSQL (seed ${seed})`, { timeout }, async () => {
     const database = await postgresDatabase(url as string)
     await play(database, true, seed)
     await database.drop()
