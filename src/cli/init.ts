@@ -103,6 +103,8 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
   for (const gap of docker?.gaps ?? []) cli.warn(`not translated: ${gap}`)
   if (isRepo && config !== null && !docker && !flags.json)
     cli.say('for a Docker box with your services, delete the file and run "leasehold init --repo --provider docker"')
+  if (!isRepo && config !== null && name === undefined && !flags.json)
+    cli.say('this file configures Leasehold itself; for the jobs and services of a repository, run "leasehold init --repo"')
   cli.show(flags, { config, schema, ...(docker && { sources, notTranslated: docker.gaps }) }, () =>
     config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. ${docker ? 'Review' : 'Edit'} it, then run "${next}".\n`,
   )

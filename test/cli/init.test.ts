@@ -39,6 +39,11 @@ it.each(['{ provider: simulatd }', '{ provider: simulated, config: { pagesize: 5
   expect(await box.run(['admin', 'config'])).toMatchObject({ status: 2, err: expect.stringContaining('invalid entry "sim"') })
 })
 
+it('points to --repo unless a file is named', async () => {
+  expect((await box.run(['init'])).err).toContain('"leasehold init --repo"')
+  expect(await box.run(['init', 'server.yml'])).toMatchObject({ status: 0, err: '' })
+})
+
 it('never overwrites a configuration', async () => {
   writeFileSync(file, 'port: 1\n')
   expect(await box.run(['init'])).toMatchObject({ status: 2, err: expect.stringContaining('--schema-only') })
