@@ -87,3 +87,20 @@ it('leaves and reports a box whose sync records cannot be read, and deletes the 
   expect((await cleanup()).decisions).toContainEqual(expect.objectContaining({ leaseID: unreadable.id, reason: 'unreadable' }))
   expect(await run(`stop ${unreadable.id}`)).toMatchObject({ status: 0, err: expect.stringContaining('ELOOP') })
 })
+
+it('shows that the hold or freeze on a released box has ended', slow, async () => {
+  const { json, run, sql } = directWorld()
+  const { id } = await json('warmup')
+  const heldBy = async () => (await json(`status ${id}`)).cleanup.heldBy
+  await run(`hold add ${id} --reason evidence --for 5m`)
+  await run(`stop ${id}`)
+  expect(await heldBy()).toMatch(/^hold hd_\w+$/)
+  sql(`update clock set offset_ms = ${6 * 60_000}`)
+  expect((await run('list')).out).toMatch(/hold hd_\w+, which has ended/)
+
+  await run('freeze --reason incident')
+  await run(`stop ${id}`)
+  expect(await heldBy()).toBe('freeze')
+  await run('unfreeze')
+  expect(await heldBy()).toBe('freeze, which has ended')
+})

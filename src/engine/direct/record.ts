@@ -4,7 +4,7 @@ import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRef } from '../../model/ids.ts'
 import type { NameUse } from '../../model/lease/name.ts'
-import { blockedBy } from '../../model/removal/blocks.ts'
+import { blockedBy, hasBlockEnded } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -144,16 +144,28 @@ export const unfinishedLeases = ({ context }: DirectRuntime): Promise<Pick<Lease
   )
 
 /** Shows an active lease as provisioning until its claim is ready. */
-export const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
+const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
   if (lease.state !== 'active') return lease
   const read = runtime.claims.read(lease.id)
   return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
 }
 
+/** Also marks a hold or freeze that has ended, because nothing updates a blocked removal until the next cleanup. */
+export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
+  const lease = asClaimed(runtime, recorded)
+  const { state, heldBy, needsPerson } = lease.cleanup
+  if (state !== 'held' || heldBy === null || needsPerson) return lease
+  const { store } = runtime.context
+  const now = await store.now()
+  const { holds, frozenScopes } = await store.read((session) => readObstacles(session, now))
+  if (!hasBlockEnded(heldBy, holds, frozenScopes)) return lease
+  return { ...lease, cleanup: { ...lease.cleanup, heldBy: `${heldBy}, which has ended` } }
+}
+
 /** @throws LeaseholdError not_found */
 export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseView> => {
   await loadRecord(runtime, leaseID)
-  return asClaimed(runtime, await getLease(runtime.context, runtime.actor, leaseID))
+  return currentView(runtime, await getLease(runtime.context, runtime.actor, leaseID))
 }
 
 /**

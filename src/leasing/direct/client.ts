@@ -6,7 +6,7 @@ import { restartDirect } from '../../engine/direct/restart.ts'
 import type { DirectRuntime } from '../../engine/direct/runtime.ts'
 import { postponeForRetention } from '../../engine/backstop/warnings.ts'
 import { continueDirect, releaseDirect } from '../../engine/direct/end.ts'
-import { asClaimed, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
+import { currentView, resolveDirect, viewDirect } from '../../engine/direct/record.ts'
 import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
 import { accessTo, listLeases } from '../../engine/leases/find.ts'
 import { recordRun } from '../../engine/leases/runs.ts'
@@ -54,7 +54,8 @@ const list = async (runtime: DirectRuntime, options: CallOptions): Promise<Lease
   // A lease that is active in the database is still provisioning until its claim is ready.
   const states = state === undefined ? [] : state === 'provisioning' ? [state, 'active'] : [String(state)]
   const leases = await listLeases(runtime.context, runtime.actor, { limit: defaultLimit, ...filter, state: states })
-  return leases.map((lease) => asClaimed(runtime, lease)).filter((lease) => state === undefined || lease.state === state)
+  const views = await Promise.all(leases.map((lease) => currentView(runtime, lease)))
+  return views.filter((lease) => state === undefined || lease.state === state)
 }
 
 /** @param finishInBackground starts a process that runs a lease's recorded removal */

@@ -69,6 +69,7 @@ export const blockingHold = (
 export const isHeldOrFrozen = (target: RemovalTarget, holds: readonly HoldFacts[], frozenScopes: readonly (string | Stop)[]): boolean =>
   frozenScopes.includes('*') || frozenScopes.includes(target.scope) || holdAmong(holds, target) !== undefined
 
+const holdText = ({ id }: HoldFacts): string => `hold ${id}`
 const freezeText = (scope: string): string => (scope === '*' ? 'freeze' : `freeze of ${scope}`)
 
 /**
@@ -81,5 +82,9 @@ export const blockedBy = (target: RemovalTarget, holds: readonly HoldFacts[], fr
   const frozen = frozenScopes.find((scope): scope is string => scope === '*' || scope === target.scope)
   if (frozen !== undefined) return freezeText(frozen)
   const hold = holdAmong(holds, target)
-  return hold ? `hold ${hold.id}` : null
+  return hold ? holdText(hold) : null
 }
+
+/** Whether the block that `blockedBy` once named has ended. It is false under any stop, because a stop has no fixed name. */
+export const hasBlockEnded = (name: string, holds: readonly HoldFacts[], frozenScopes: readonly (string | Stop)[]): boolean =>
+  holds.every((hold) => holdText(hold) !== name) && frozenScopes.every((scope) => typeof scope === 'string' && freezeText(scope) !== name)
