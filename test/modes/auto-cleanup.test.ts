@@ -99,8 +99,10 @@ it('shows that the hold or freeze on a released box has ended', slow, async () =
   expect((await run('list')).out).toMatch(/hold hd_\w+, which has ended/)
 
   await run('freeze --reason incident')
+  expect(await heldBy()).toBe('freeze')
   await run(`stop ${id}`)
   expect(await heldBy()).toBe('freeze')
+  expect((await run(`explain ${id}`)).out).toContain('After that, it will be deleted by automatic cleanup')
   await run('unfreeze')
   expect(await heldBy()).toBe('freeze, which has ended')
 })

@@ -150,7 +150,7 @@ const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
   return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
 }
 
-/** Also marks a hold or freeze that has ended, because nothing updates a blocked removal until the next cleanup. */
+/** Also checks whether its hold or freeze still applies, because nothing updates a blocked removal until the next cleanup. */
 export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
   const lease = asClaimed(runtime, recorded)
   const { state, heldBy, needsPerson } = lease.cleanup
@@ -159,7 +159,8 @@ export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): 
   const now = await store.now()
   const { holds, frozenScopes } = await store.read((session) => readObstacles(session, now))
   if (!hasBlockEnded(heldBy, holds, frozenScopes)) return lease
-  return { ...lease, cleanup: { ...lease.cleanup, heldBy: `${heldBy}, which has ended` } }
+  const remaining = await deletionBlock(runtime, await loadRecord(runtime, lease.id))
+  return { ...lease, cleanup: { ...lease.cleanup, heldBy: remaining ?? `${heldBy}, which has ended` } }
 }
 
 /** @throws LeaseholdError not_found */

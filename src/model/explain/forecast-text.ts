@@ -129,7 +129,7 @@ const endTexts = (end: WordedEnd, now: number): string[] => {
   }
   const [first, second] = new Set(blockedBy.filter(({ until }) => until === null).map((one) => blockText(one, end)))
   const isFinal = second === undefined && blockedBy.some(({ kind }) => kind === 'mode' || kind === 'approval')
-  const resumes = dueAt <= now && end.by !== 'sweep' && end.by !== 'cleanup' && end.by !== 'fleet'
+  const resumes = dueAt <= now && end.by !== 'sweep' && end.by !== 'cleanup' && end.by !== 'auto-cleanup' && end.by !== 'fleet'
   const after = second ? `it ${second}` : resumes ? 'deletion resumes' : `it ${own}`
   return isFinal ? [first ?? own] : [first ?? own, `After that, ${after}.`]
 }
