@@ -1,8 +1,9 @@
 /** Runs each command that a message about a lease suggests, where and when it was printed. */
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { makeBusybox } from '../library/world.ts'
 import { startGateway } from '../support/gateway.ts'
-import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
+import { startDocker } from '../support/services/docker.ts'
+import { withDocker } from '../support/services/docker-suite.ts'
 import { exemptions, otherSubjects } from './advice/exemptions.ts'
 import { commandsIn, follow, isFinal } from './advice/follow.ts'
 import { findMessages, patternOf } from './advice/messages.ts'
@@ -12,9 +13,10 @@ import { openComputer, slow } from './world.ts'
 
 const printed = []
 let hasBusybox = false
+let ownEngine
 
 const open = async (mode, provider, env) => {
-  const engine = provider === 'docker' ? await dockerEngine() : { provider }
+  const engine = provider === 'docker' ? ownEngine : { provider }
   const computer = await openComputer(mode, engine, env)
   if (engine.host && !hasBusybox) {
     makeBusybox(computer.root, engine.host, busybox)
@@ -69,6 +71,12 @@ const ways = [
 ]
 
 withDocker('advice', () => {
+  // On a shared Engine, cleanup would also give advice about the boxes of other suites.
+  beforeAll(async () => {
+    ownEngine = await startDocker('own')
+  })
+  afterAll(() => ownEngine?.stop())
+
   for (const [provider, all] of Object.entries(situations))
     describe.each(ways.slice(provider === 'simulated' ? 0 : 1))(`on ${provider} %s`, slow, (_, mode, isFlagged) => {
       for (const situation of all.filter(([, , suggested]) => typeof suggested === 'string' || mode in suggested))
