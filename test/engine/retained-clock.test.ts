@@ -1,9 +1,10 @@
 /** Until its backstop is extended, a retained box stops at its lease's TTL. */
 import { expect, it } from 'vitest'
+import { createBackstopLoop } from '../../src/engine/backstop/watch.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { retainSeconds } from '../../src/model/lease/clocks.ts'
-import { eventually } from '../support/drain.ts'
+import { drain } from '../support/drain.ts'
 import { ann, leaseOn } from '../support/engine.ts'
 import { fleetOf } from '../support/fleets.ts'
 import { startedEngines } from '../support/lease-suite.ts'
@@ -18,25 +19,29 @@ eachStore('extending the backstop of a retained box', (open) => {
   const started = startedEngines(open)
 
   it.each([
-    ['failed', () => Promise.reject(new Error('not now')), false, 28_125],
-    ['was never answered', () => gate().promise, true, 60_000],
-  ])('is retried soon if the call %s, and waits an hour after a success', async (_how, first, live, retryMs) => {
-    const { engine, provider } = await started(scriptedProvider(), { live })
+    ['failed', false, 28_125],
+    ['was never answered', true, 60_000],
+  ])('is retried soon if the call %s, and waits an hour after a success', async (_how, hangs, retryMs) => {
+    const { engine, provider } = await started(scriptedProvider())
     const lease = await leaseOn(engine, { ttlSeconds: 600 })
-    let calls = 0
+    const [called, answering] = [gate(), gate()]
     provider.rearm = async () => {
-      // A live loop can claim the machine a second time. That claim's call must hang too, before the provider recovers.
-      if (!live || (await dueIn(engine)) === retryMs) calls++
-      return first()
+      called.open()
+      if (hangs) await answering.promise
+      throw new Error('not now')
     }
     await releaseLease(engine.context, ann, lease.id, { delete: false })
-    await eventually(engine, 'it is tried', () => calls > 0)
-    await eventually(engine, 'it is put off', async () => (await dueIn(engine)) === retryMs)
+    // A single run, because the overlapping claims of a live loop look alike while the clock stands still.
+    const firstRun = createBackstopLoop(engine.context).run()
+    await (hangs ? called.promise : firstRun)
+    expect(await dueIn(engine)).toBe(retryMs)
     let moved = 0
     provider.rearm = async (_box, seconds) => void (moved = seconds)
     await advance(engine.context.store, retryMs)
-    engine.context.signals.wake('backstop')
-    await eventually(engine, 'it rests', async () => (await dueIn(engine)) === 3_600_000)
+    await drain(engine)
+    answering.open()
+    await firstRun
+    expect(await dueIn(engine)).toBe(3_600_000)
     expect(moved).toBe(retainSeconds)
   })
 
