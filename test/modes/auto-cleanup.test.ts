@@ -106,3 +106,16 @@ it('shows that the hold or freeze on a released box has ended', slow, async () =
   await run('unfreeze')
   expect(await heldBy()).toBe('freeze, which has ended')
 })
+
+it('shows the hold on a disk that remains after a freeze has ended', slow, async () => {
+  const { cloud, json, run, warmup } = directWorld()
+  const { id, location } = await warmup()
+  const disk = cloud.all().find(({ kind }) => kind === 'disk')
+  const { out } = await run(`hold add simulated/${location}/${disk.id} --reason evidence --json`)
+  const hold = `hold ${JSON.parse(out).id}`
+  const heldBy = async () => (await json(`status ${id}`)).cleanup.heldBy
+  await run(`stop ${id}`)
+  expect(await heldBy()).toBe(hold)
+  for (const line of ['freeze --reason incident', `stop ${id}`, 'unfreeze']) await run(line)
+  expect(await heldBy()).toBe(hold)
+})

@@ -4,7 +4,7 @@ import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRef } from '../../model/ids.ts'
 import type { NameUse } from '../../model/lease/name.ts'
-import { blockedBy, hasBlockEnded } from '../../model/removal/blocks.ts'
+import { blockedBy } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -18,6 +18,7 @@ import { readObstacles } from '../../store/obstacles.ts'
 import type { RemovalRow } from '../../store/removals.ts'
 import { getLease } from '../leases/find.ts'
 import { endedText, resolveSlug } from '../leases/name.ts'
+import { loadRemovals } from '../remove/load.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 export interface LeaseRecord {
@@ -153,13 +154,11 @@ const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
 /** Also checks whether its hold or freeze still applies, because nothing updates a blocked removal until the next cleanup. */
 export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
   const lease = asClaimed(runtime, recorded)
-  const { state, heldBy, needsPerson } = lease.cleanup
-  if (state !== 'held' || heldBy === null || needsPerson) return lease
-  const { store } = runtime.context
-  const now = await store.now()
-  const { holds, frozenScopes } = await store.read((session) => readObstacles(session, now))
-  if (!hasBlockEnded(heldBy, holds, frozenScopes)) return lease
-  const remaining = await deletionBlock(runtime, await loadRecord(runtime, lease.id))
+  const { state, removalID, heldBy, needsPerson } = lease.cleanup
+  if (state !== 'held' || removalID === null || needsPerson) return lease
+  const [work] = await loadRemovals(runtime.context.store, [removalID])
+  if (work === undefined) return lease
+  const remaining = blockedBy(work.target, work.holds, work.frozenScopes)
   return { ...lease, cleanup: { ...lease.cleanup, heldBy: remaining ?? `${heldBy}, which has ended` } }
 }
 

@@ -69,9 +69,6 @@ export const blockingHold = (
 export const isHeldOrFrozen = (target: RemovalTarget, holds: readonly HoldFacts[], frozenScopes: readonly (string | Stop)[]): boolean =>
   frozenScopes.includes('*') || frozenScopes.includes(target.scope) || holdAmong(holds, target) !== undefined
 
-const holdText = ({ id }: HoldFacts): string => `hold ${id}`
-const freezeText = (scope: string): string => (scope === '*' ? 'freeze' : `freeze of ${scope}`)
-
 /**
  * Names what blocks a deletion: a stop because this database may be a copy, a freeze, or a hold on the target or on anything it belongs to.
  * @param frozenScopes the stops, and the scope of each freeze
@@ -80,11 +77,7 @@ export const blockedBy = (target: RemovalTarget, holds: readonly HoldFacts[], fr
   const stop = frozenScopes.find((one): one is Stop => typeof one !== 'string' && covers(one, target))
   if (stop !== undefined) return stop.by
   const frozen = frozenScopes.find((scope): scope is string => scope === '*' || scope === target.scope)
-  if (frozen !== undefined) return freezeText(frozen)
+  if (frozen !== undefined) return frozen === '*' ? 'freeze' : `freeze of ${frozen}`
   const hold = holdAmong(holds, target)
-  return hold ? holdText(hold) : null
+  return hold ? `hold ${hold.id}` : null
 }
-
-/** Whether the block that `blockedBy` once named has ended. It is false under any stop, because a stop has no fixed name. */
-export const hasBlockEnded = (name: string, holds: readonly HoldFacts[], frozenScopes: readonly (string | Stop)[]): boolean =>
-  holds.every((hold) => holdText(hold) !== name) && frozenScopes.every((scope) => typeof scope === 'string' && freezeText(scope) !== name)
