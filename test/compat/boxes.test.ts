@@ -8,7 +8,7 @@ import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
 
 withDocker('a box of an earlier version', () => {
-  const cases = ['1adfa845', '19407c6b'].flatMap((commit) => [
+  const cases = ['1adfa845', '19407c6b', 'b56a9557'].flatMap((commit) => [
     [commit, 'process'],
     [commit, 'docker'],
   ])
