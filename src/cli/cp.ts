@@ -2,11 +2,13 @@
 import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
+import type { BoxContext } from '../box/context.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
+import { noteFetched } from '../box/unsaved.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
-import type { Access } from '../model/wire/index.ts'
+import type { Access, LeaseView } from '../model/wire/index.ts'
 import { useBox, type UsedBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -56,12 +58,17 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   if (missing) throw usageError(`${missing.path}: no such file or folder on this machine`)
   const intoFolder = sources.length > 1 || destination.path.endsWith('/')
   const target = resolve(cli.io.folder, destination.path)
-  const copyEach = async (copyOne: (path: string) => Promise<Copied>): Promise<void> => {
+  const copyEach = async (
+    context: BoxContext,
+    box: { lease: LeaseView; access: Access },
+    copyOne: (path: string) => Promise<Copied>,
+  ): Promise<void> => {
     let files = 0
     for (const { path } of sources) {
       const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {
         throw new CliError(`failed to copy ${path || '.'}: ${messageOf(error)}`)
       })
+      if (from && copied.isWhole !== false) await noteFetched(context, box, [path])
       files += copied.files
       if (!flags['quiet'] && !flags.json) cli.say(copied.summary)
       for (const warning of copied.warnings) cli.warn(warning)
@@ -75,9 +82,11 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
       protection: protectionOf(context, connection.lease),
       intoFolder,
     }
-    return copyEach((path) => (from ? copyOut(how, path, target) : copyIn(how, local(path), destination.path)))
+    return copyEach(context, connection, (path) => (from ? copyOut(how, path, target) : copyIn(how, local(path), destination.path)))
   }
   const fromStopped = ({ holder, lease: found }: LeaseHandle, access: Access, signal: AbortSignal): Promise<void> =>
-    copyEach((path) => copyOutOfStopped({ ...holder, access, protection: protectionOf(holder, found), intoFolder, signal }, path, target))
+    copyEach(holder, { lease: found, access }, (path) =>
+      copyOutOfStopped({ ...holder, access, protection: protectionOf(holder, found), intoFolder, signal }, path, target),
+    )
   await useBox(cli, flags, lease, 'renew', inRunning, from ? fromStopped : undefined)
 }

@@ -1,9 +1,8 @@
 /** `leasehold stop ID`, also `release`: ends a lease, deletes its box even if it is kept, and waits until that is verified. */
 import { Option, type Command } from 'commander'
-import { hasAbandonedEdits } from '../box/tree/pairing.ts'
 import { attachToStop, type LeaseHandle } from '../leasing/handle.ts'
 import { proofMs, type ReleaseOutcome } from '../leasing/release.ts'
-import { uncheckedText } from '../leasing/unreturned.ts'
+import { unsavedWarning } from '../leasing/unreturned.ts'
 import { abandonedByForkText, isAbandonedByFork } from '../model/installation/stop.ts'
 import { thisTree } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
@@ -57,9 +56,8 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
   if (identifier === thisTree) throw new CliError('"." is a reuse name, so it needs --reuse before it', exitCodes.notFound)
   const handle = await attachToStop(holderOf(cli, await cli.session(flags), flags), identifier)
   if (handle === null) return
-  const hadEdits = await hasAbandonedEdits(handle.holder, handle.lease).catch((error: unknown) =>
-    cli.warn(uncheckedText(handle.lease.id, error)),
-  )
+  // With --mine, the warning came before the question.
+  const unsaved = flags.retain || flags['mine'] ? null : unsavedWarning(handle.holder, handle.lease)
   const releasing = handle.release({
     box: flags.retain ? 'retain' : 'delete',
     ifInUse: flags.reuse === undefined ? 'release' : 'leave',
@@ -70,7 +68,7 @@ const stop = async (cli: Cli, flags: StopFlags, identifier: string): Promise<voi
   })
   const outcome = await (flags.retain ? releasing : cli.waiting(flags, `Deleting the box of ${handle.lease.id}`, releasing))
   if (outcome.code === 'in_use') throw usageError(outcome.why)
-  if (hadEdits && !flags.retain) cli.warn(`a --sync-back of ${handle.lease.id} had not finished; any edits are deleted with its box`)
+  if (unsaved !== null) cli.warn(unsaved)
   cli.show(flags, outcome.lease, (lease) => briefText(outcome, flags) ?? describeLease(cli, lease))
   if (!flags.retain && outcome.code !== 'deleted') reportUnfinished(cli, handle, outcome, flags)
 }

@@ -6,7 +6,6 @@ import { repositoryRoot } from '../lib/git-root.ts'
 import { claimRefusal, claimTime, claimUse, directAddress, isDirectClaim, type Claim } from '../model/direct/claim-file.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import { ClaimChanged, openClaims, type ClaimStore, type LockedClaim } from '../store/claims.ts'
-import { lastUnreturnedAt } from '../store/run-copies.ts'
 import type { Reporter } from '../box/context.ts'
 import { BoxError } from '../box/errors.ts'
 import { removalIsFinal } from '../box/lease/get.ts'
@@ -100,7 +99,7 @@ export const openClaimKeeper = ({ client, data, folder, reporter, now: clock = D
     const found = store.read(lease.id)
     // Another coordinator may have a lease with the same id.
     if (found.kind !== 'claim' || found.claim.coordinator !== client.url) return
-    if (lease.state === 'expired' && lastUnreturnedAt(store.privateFiles(lease.id).folder) !== null)
+    if (lease.state === 'expired' && store.unsavedResults(lease.id).some(({ kind }) => kind === 'edits'))
       reporter.warn(
         `lease ${lease.id} (${lease.slug}) of ${found.claim.repoRoot} expired before its --sync-back finished, so any edits were deleted with its box`,
       )

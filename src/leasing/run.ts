@@ -1,4 +1,5 @@
 /** One command in a lease's box: connect, sync, run, sync back, download. The lease is renewed throughout, and never released here. */
+import { posix } from 'node:path'
 import { type Command, type CommandOptions, type CommandResult, gitVariables, startCommand } from '../box/command.ts'
 import type { Connection } from '../box/connection.ts'
 import type { BoxContext } from '../box/context.ts'
@@ -16,15 +17,18 @@ import type { SyncOptions } from '../box/transfer/sync-options.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { syncBack, takeTree, type Tree } from '../box/tree/index.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
+import { noteFetched, unsavedOf } from '../box/unsaved.ts'
 import { messageOf } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
 import { usesTerminal } from '../lib/remote/relay.ts'
 import { notesOf } from '../model/direct/auto-cleanup.ts'
 import { keepsFiles } from '../model/lease/stopped.ts'
 import type { Install } from '../model/repo/defaults.ts'
+import type { Unsaved } from '../model/repo/unsaved.ts'
+import type { OpenEntry } from '../store/unsaved.ts'
 import type { LeaseHandle } from './handle.ts'
 import { isOverdue } from './mode.ts'
-import { warnBeforeTtl } from './unreturned.ts'
+import { warnBeforeTtl } from './ttl-warning.ts'
 import type { UseOptions } from './use.ts'
 
 export interface PrepareOptions extends Omit<UseOptions, 'as'> {
@@ -61,8 +65,8 @@ export type Downloaded =
 
 export type SyncedBack =
   | { state: 'saved' | 'not-wanted' }
-  /** The edits are still in the box. After `refused`, a retry would not help. */
-  | { state: 'failed' | 'refused'; why: string }
+  /** The edits are still in the box. After `refused`, a retry would not help. After a conflict, `savedTo` has a copy of them. */
+  | { state: 'failed' | 'refused'; why: string; savedTo?: string | null }
 
 export interface RunResult extends CommandResult {
   /** Where the command started, below the box's working folder. */
@@ -87,7 +91,15 @@ const syncOrCheck = async (handle: LeaseHandle, connection: Connection, options:
         handle.holder.reporter.warn(messageOf(error))
       })
     const tree = sync
-      ? await takeTree(handle.holder, connection, { ...sharingOf(handle), sync, install, variables, isRun: true, signal })
+      ? await takeTree(handle.holder, connection, {
+          ...sharingOf(handle),
+          sync,
+          install,
+          variables,
+          isRun: true,
+          program: programName(options.words),
+          signal,
+        })
       : undefined
     return { subfolder: tree?.subfolder ?? '', variables, tree }
   } finally {
@@ -109,11 +121,34 @@ const returnEdits = async (
   try {
     const returned = await syncBack(holder, connection, options)
     if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
-    if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary }
+    if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary, savedTo: returned.savedTo }
     if (returned.written.length + returned.deleted.length === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
     return { state: 'saved' }
   } catch (error) {
     return { state: 'failed', why: options.signal.aborted ? 'it was interrupted' : messageOf(error) }
+  }
+}
+
+const below = (subfolder: string, paths: readonly string[]): string[] => paths.map((path) => posix.join(subfolder, path))
+
+const editsLeft = (back: SyncedBack): 'saved' | 'unfinished' | 'conflict' => {
+  if (!('why' in back)) return 'saved'
+  return back.savedTo ? 'conflict' : 'unfinished'
+}
+
+const downloadLeft = (downloaded: Downloaded, subfolder: string, wanted: readonly string[]): Unsaved | null => {
+  if (downloaded.state === 'saved' || downloaded.state === 'not-wanted') return null
+  const paths = downloaded.state === 'failed' && downloaded.missing.length > 0 ? downloaded.missing : wanted
+  return { kind: 'download', paths: below(subfolder, paths) }
+}
+
+/** After a lost connection, the box may have results even if the run named none. Never throws, so that the command's status is kept. */
+const noteLostCommand = ({ holder, lease }: LeaseHandle, end: CommandResult): void => {
+  if (end.state !== 'unknown' || end.endedBy === 'interrupt' || isGone(end.lease) || hasCode(end.failure, 'lease_ended')) return
+  try {
+    if (holder.claims.read(lease.id).kind === 'claim') unsavedOf(holder, lease).add({ kind: 'unknown' })
+  } catch (error) {
+    holder.reporter.warn(`could not record the unsaved results of ${lease.id}: ${messageOf(error)}`)
   }
 }
 
@@ -133,6 +168,8 @@ const downloadResults = async (
     const result = await reporter.during('download', downloading)
     if (since !== null) result.warnings.push(...(await staleWarning(connection.shell(signal, subfolder), result.paths, since)))
     if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
+    const fetched = paths.filter((path) => ifMissing === 'skip' || !result.unsaved.includes(path))
+    if (result.isWhole) await noteFetched(context, connection, below(subfolder, fetched))
     if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }
     return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved }
   } catch (error) {
@@ -210,7 +247,10 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
   const { connection, ended } = use
   const { lease } = handle
   const leaseEnd = endReporter(handle)
+  const wanted = options.download?.paths ?? []
   let tree: Tree | undefined
+  let downloadEntry: OpenEntry | undefined
+  let left: { edits: ReturnType<typeof editsLeft>; download: Unsaved | null } = { edits: 'saved', download: null }
   try {
     const { subfolder, since, command } = await use.call(options.signal, async (signal) => {
       const preparing = syncOrCheck(handle, connection, { ...options, signal })
@@ -221,15 +261,19 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
       await marking
       const began = handle.reused && options.download ? await fileTimeNow(connection.shell(signal)) : null
       handle.checkTimeout(options.timeoutMs)
+      const toDownload: Unsaved = { kind: 'download', paths: below(prepared.subfolder, wanted) }
+      if (options.download) downloadEntry = await unsavedOf(holder, lease).open(toDownload)
       signal.throwIfAborted()
-      return { ...prepared, since: began, command: startCommand(connection, { ...options, ...prepared }) }
+      const started = startCommand(connection, { ...options, ...prepared })
+      left = { edits: 'unfinished', download: toDownload }
+      return { ...prepared, since: began, command: started }
     })
     // The command is not terminated from here, because a hold may keep its box.
     ended.addEventListener('abort', () => {
       void leaseEnd.report('running', `lease ${lease.id} ended while the command was running: ${(ended.reason as BoxError).why}`)
     })
     const startedAt = performance.now()
-    const endWatch = options.sync?.back && tree?.record ? warnBeforeTtl(handle) : null
+    const endWatch = warnBeforeTtl(handle)
     const end = await (options.supervise?.(command) ?? command.result).finally(endWatch)
     const durationMs = Math.round(performance.now() - startedAt)
     if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
@@ -241,7 +285,9 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     if (!end.failure) await warnOfStoppedServices(holder, connection)
 
     const saved = await saveResults(handle, connection, options, { end, subfolder, since, tree })
-    const releasing = tree?.release(saved.syncedBack.state === 'saved' ? 'returned' : 'unreturned')
+    left = { edits: editsLeft(saved.syncedBack), download: downloadLeft(saved.downloaded, subfolder, wanted) }
+    if (left.edits === 'saved' && left.download === null) noteLostCommand(handle, end)
+    const releasing = tree?.release(left.edits)
     // A box that lost the command would not answer either.
     const wereReplaced = end.state === 'ended' && !end.failure && (await releasing)
     if (wereReplaced) holder.reporter.warn(replacedWarning, 'transfer')
@@ -252,6 +298,8 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     if (hasFailed && isGone(latest)) await leaseEnd.report('ended', null)
     return { ...end, ...saved, subfolder, lease: latest }
   } finally {
+    downloadEntry?.close(left.download)
+    void tree?.release(left.edits)
     tree?.abandon()
     await use.end()
   }

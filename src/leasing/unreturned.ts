@@ -1,12 +1,12 @@
-/** What a caller is told about edits that `--sync-back` has not brought home. */
+/** What a caller is told about results that are still only in a box. */
 import { getLease, isGone } from '../box/lease/get.ts'
 import { retryAdvice } from '../box/tree/index.ts'
 import { hasAbandonedEdits } from '../box/tree/pairing.ts'
 import { messageOf } from '../client/errors.ts'
-import { formatDuration } from '../lib/duration.ts'
 import { isInGrace } from '../model/direct/auto-cleanup.ts'
-import { hardEnd, isNearTtl } from '../model/lease/clocks.ts'
+import { hardEnd } from '../model/lease/clocks.ts'
 import { keepsFiles } from '../model/lease/stopped.ts'
+import { unsavedText } from '../model/repo/unsaved.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 import { isOverdue } from './mode.ts'
@@ -26,8 +26,7 @@ export const fetchAdvice = (holder: Holder, lease: LeaseView): string =>
 export const unreturnedText = (holder: Holder, lease: LeaseView): string =>
   `${lease.id} may have edits that --sync-back did not bring home. ${fetchAdvice(holder, lease)}`
 
-export const uncheckedText = (subject: string, error: unknown): string =>
-  `could not check ${subject} for edits that --sync-back did not bring home: ${messageOf(error)}`
+const uncheckedText = (subject: string, error: unknown): string => `could not check ${subject} for unsaved results: ${messageOf(error)}`
 
 export const warnOfEdits = async (holder: Holder, id: string): Promise<void> => {
   if (!(await hasAbandonedEdits(holder, { id }))) return
@@ -48,25 +47,12 @@ export const reportEarlierEdits = async (holder: Holder): Promise<void> => {
   }
 }
 
-interface Timed {
-  holder: Holder
-  lease: LeaseView
-  endsAt(): number
-  endsByItself(): boolean
-}
-
-/** Warns while an extension can still let the command finish. @returns a function that ends the watch */
-export const warnBeforeTtl = (handle: Timed): (() => void) => {
-  let warnedOf: number | null = null
-  const timer = setInterval(() => {
-    const [endsAt, { id, ttlSeconds }] = [handle.endsAt(), handle.lease]
-    const leftMs = Math.round((endsAt - Date.now()) / 1000) * 1000
-    if (!isNearTtl(leftMs, ttlSeconds) || warnedOf === endsAt || !handle.endsByItself()) return
-    warnedOf = endsAt
-    handle.holder.reporter.warn(
-      `lease ${id} reaches its TTL in ${formatDuration(leftMs)}, and its edits are synced back only if the command ends before then; ` +
-        `add time with "leasehold extend ${id} --by DURATION"`,
-    )
-  }, 1000).unref()
-  return () => clearInterval(timer)
+/** For a warning before a deletion. Never throws. @returns null if the box has no unsaved results */
+export const unsavedWarning = ({ claims }: Holder, { id, slug }: LeaseView): string | null => {
+  try {
+    const results = claims.unsavedResults(id)
+    return results.length === 0 ? null : `${id} (${slug}) has unsaved results, which are deleted with its box: ${unsavedText(results)}`
+  } catch (error) {
+    return uncheckedText(id, error)
+  }
 }

@@ -1,6 +1,6 @@
 /** Single files, copies and the sync. */
 import { existsSync, statSync } from 'node:fs'
-import { isAbsolute, resolve } from 'node:path'
+import { isAbsolute, posix, resolve } from 'node:path'
 import { gitVariables } from '../box/command.ts'
 import { BoxError, invalidInput } from '../box/errors.ts'
 import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts'
@@ -9,6 +9,7 @@ import { writeBoxFile } from '../box/transfer/write-file.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { syncBack, takeTree } from '../box/tree/index.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
+import { noteFetched } from '../box/unsaved.ts'
 import { sharingOf } from '../leasing/run.ts'
 import { findYamlFile } from '../leasing/settings/config-file.ts'
 import { readRepoFile } from '../leasing/repo/file.ts'
@@ -19,10 +20,10 @@ import type { Abortable, Box, SyncOptions } from './api.ts'
 import { checkBytes, checkFlags, checkKeys, checkNumber, checkPath, checkSyncOptions, checkVariables } from './checks.ts'
 import type { Use } from './use.ts'
 
-const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<Copied>): Promise<void> => {
+const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<Copied>): Promise<Copied> => {
   checkKeys(options, ['signal'])
   const { connection } = use
-  const { warnings } = await use.call(options.signal, 'transfer_failed', (signal) =>
+  const copied = await use.call(options.signal, 'transfer_failed', (signal) =>
     work({
       box: connection.shell(signal, use.subfolder),
       sharesFiles: isProcessBox(connection.access),
@@ -30,7 +31,8 @@ const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<C
       protection: protectionOf(use.context, connection.lease),
     }),
   )
-  for (const warning of warnings) use.context.reporter.warn(warning)
+  for (const warning of copied.warnings) use.context.reporter.warn(warning)
+  return copied
 }
 
 const readDefaults = async ({ context }: Use, folder: string): Promise<{ file: string | null; defaults: RepoOptions }> => {
@@ -121,6 +123,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
     const local = resolve(checkPath('the folder', folder))
     if (existsSync(local) && !statSync(local).isDirectory())
       throw invalidInput(`${local} is not a folder on this machine; name the folder to download into`)
-    await copy(use, options, (how) => copyOut(how, checkPath('the source', source), local))
+    const { isWhole } = await copy(use, options, (how) => copyOut(how, checkPath('the source', source), local))
+    if (isWhole !== false) await noteFetched(use.context, use.connection, [isAbsolute(source) ? source : posix.join(use.subfolder, source)])
   },
 })

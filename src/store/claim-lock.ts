@@ -48,6 +48,14 @@ export const tryFileLock = async (file: string): Promise<(() => void) | null> =>
   return () => database.close()
 }
 
+/** Takes the lock for a moment, so a parallel call may also find it locked. */
+export const isFileLocked = async (file: string): Promise<boolean> => {
+  if (inodeOf(file) === null) return false
+  const unlock = await tryFileLock(file)
+  unlock?.()
+  return unlock === null
+}
+
 /**
  * Runs `work` under the lock, which also excludes other callers in this process. Throws `ClaimLockTimeout` after waiting for `timeoutMs`.
  * The work has no time limit, and may include provider calls.

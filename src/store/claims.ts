@@ -3,32 +3,20 @@
  * folder. It runs under the claim's lock, and replaces only the revision that the writer read.
  */
 import { randomBytes } from 'node:crypto'
-import {
-  closeSync,
-  constants,
-  existsSync,
-  fstatSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { closeSync, constants, existsSync, fstatSync, openSync, readdirSync, readFileSync, readSync, rmSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { closeShared } from '../lib/remote/shared-ssh.ts'
 import { hex } from '../lib/ids.ts'
 import { sshKeyPair } from '../lib/ssh-key.ts'
 import { syncPath } from '../lib/sync-path.ts'
-import { unsavedUntil } from '../model/direct/auto-cleanup.ts'
+import { notesOf } from '../model/direct/auto-cleanup.ts'
 import { checkClaim, sameClaim, type Claim, type ClaimRead } from '../model/direct/claim-file.ts'
 import { isLeaseId } from '../model/ids.ts'
+import { type UnsavedResult, unsavedUntil } from '../model/repo/unsaved.ts'
 import { withClaimLock } from './claim-lock.ts'
-import { lastUnreturnedAt } from './run-copies.ts'
+import { replaceFile, temporaryPattern } from './replace-file.ts'
 import { hasLiveRun, lockRun, type RunKind } from './run-locks.ts'
+import { unsavedRecord } from './unsaved.ts'
 
 const maximumClaimBytes = 1024 * 1024
 const maximumProblems = 100
@@ -69,6 +57,8 @@ export interface ClaimStore {
   folder: string
   /** The holder's own files for a lease. They are deleted with its claim. */
   privateFiles(leaseID: string): { folder: string; sshKey: string; synced: string }
+  /** Of every checkout, including those of runs that are under way. Takes no lock. Throws if they cannot be read. */
+  unsavedResults(leaseID: string): UnsavedResult[]
   /** Until when the box is spared for results or edits that were not saved, in ms. */
   unsavedUntil(claim: Claim): number
   /** Reads without a lock. */
@@ -153,10 +143,18 @@ export const openClaims = (data: string): ClaimStore => {
       timeoutMs,
     )
   }
+  const unsavedResults = (leaseID: string, found: ClaimRead): UnsavedResult[] => {
+    const entries = unsavedRecord(privateFiles(leaseID).folder).list()
+    const results: UnsavedResult[] = entries.map(({ result }) => result)
+    // Version 0.4 recorded only a time, in a label of the claim.
+    const label = found.kind === 'claim' ? notesOf(found.claim).unsavedAt : undefined
+    return label === undefined ? results : [{ kind: 'unknown', at: Number(label) }, ...results]
+  }
   return {
     folder,
     privateFiles,
-    unsavedUntil: (claim) => unsavedUntil(claim, lastUnreturnedAt(privateFiles(claim.leaseID).folder)),
+    unsavedResults: (leaseID) => unsavedResults(leaseID, read(leaseID)),
+    unsavedUntil: (claim) => unsavedUntil(claim, unsavedResults(claim.leaseID, { kind: 'claim', claim })),
     read,
     list: () => listFolder(folder),
     ids: () =>
@@ -218,9 +216,6 @@ const namesIn = (folder: string): string[] => {
   }
 }
 
-/** The temporary file of a write in progress, or of a writer that died. */
-const temporaryPattern = /^\.lh_[0-9a-f]{12}\.json\.[0-9a-f]{16}\.tmp$/
-
 const listFolder = (folder: string): ClaimList => {
   const list: ClaimList = { claims: [], problems: [], problemsOmitted: 0 }
   const report = (file: string, problem: string): void => {
@@ -247,25 +242,4 @@ const listFolder = (folder: string): ClaimList => {
     else if (read.kind === 'bad') report(file, read.problem)
   }
   return list
-}
-
-export const replaceFile = (file: string, text: string): void => {
-  const folder = dirname(file)
-  // A folder made just now is only durable once its parent is synced.
-  const made = mkdirSync(folder, { recursive: true, mode: 0o700 })
-  if (made !== undefined) for (let at = folder; at.startsWith(dirname(made)) && at !== dirname(at); at = dirname(at)) syncPath(at)
-  const base = file.slice(folder.length + 1)
-  // The claim's lock excludes other writers, so any temporary file was left by one that died.
-  for (const name of namesIn(folder))
-    if (temporaryPattern.test(name) && name.startsWith(`.${base}.`)) rmSync(join(folder, name), { force: true })
-  const temporary = join(folder, `.${base}.${hex(8)}.tmp`)
-  const descriptor = openSync(temporary, 'wx', 0o600)
-  try {
-    writeFileSync(descriptor, text)
-    fsyncSync(descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
-  renameSync(temporary, file)
-  syncPath(folder)
 }

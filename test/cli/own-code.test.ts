@@ -2,7 +2,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { storeRunCopy } from '../../src/box/tree/record.ts'
+import { newEdits } from '../../src/box/tree/unsaved-edits.ts'
 import { archivesToDelete } from '../../src/model/repo/archives.ts'
 import { runToWaitFor, wereReplacedSince } from '../../src/model/repo/sharing.ts'
 import { scratchFolder } from '../support/git.ts'
@@ -206,34 +206,34 @@ describe('--sync-back', () => {
     expect(filesIn(savedTo)).toMatchObject({ 'changed/src/b': 'also\n', 'deleted.txt': remote === 'rm a' ? 'a\n' : '' })
   })
 
-  it('takes output from before a parallel sync for a conflict, also in a retry', async () => {
+  it("takes output from before a parallel sync for a conflict, also in a retry of version 0.4's run", async () => {
     const { record } = await home.sync()
-    const end = await storeRunCopy(home.pairing.record, record)
+    sh(root, 'cp home.record copy')
     home.sh('echo newer > a')
     await home.sync()
     expect(await home.back({ base: record })).toMatchObject({ written: [], conflicts: [] })
     inBox('echo stale > a')
-    end('keep')
+    sh(root, 'runs=checkouts/home.record/synced.json.runs; mkdir -p $runs; mv copy $runs/1-a')
     expect([await home.back({ base: record }), await home.back()]).toMatchObject([{ conflicts: ['a'] }, { conflicts: ['a'] }])
   })
 
   it('makes a parallel sync wait that would replace its edits', async () => {
-    const { record } = await home.sync()
-    const end = await storeRunCopy(home.pairing.record, record)
+    const { record, session, unlockReturn } = await home.sync({ run: { kind: 'returning', label: 'home' } })
     inBox('echo edited > a; rm src/b')
     const waiting = Promise.withResolvers()
     home.pairing.info = waiting.resolve
     const syncing = home.sync()
     expect(await Promise.race([waiting.promise, syncing])).toContain('waiting for the running --sync-back')
     expect(await home.back({ base: record })).toMatchObject({ written: ['a'], deleted: ['src/b'] })
-    end('delete')
+    await session.release()
+    unlockReturn()
     expect((await syncing).warnings).toEqual([])
   })
 
   it('is named once by the next sync if it did not finish, and its new files still return', async () => {
-    const end = await storeRunCopy(home.pairing.record, (await home.sync()).record)
+    await home.sync()
     inBox('echo made > new')
-    end('keep')
+    home.pairing.unsaved.add(newEdits(home.pairing, home.folder))
     expect((await home.sync()).warnings).toEqual([expect.stringContaining('did not finish')])
     expect((await home.sync()).warnings).toEqual([])
     expect(await home.back()).toMatchObject({ written: ['new'] })

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { fetchAdvice, warnBeforeTtl } from '../../src/leasing/unreturned.ts'
+import { warnBeforeTtl } from '../../src/leasing/ttl-warning.ts'
+import { fetchAdvice } from '../../src/leasing/unreturned.ts'
 
 const minute = 60_000
 beforeEach(() => void vi.useFakeTimers({ now: 0 }))

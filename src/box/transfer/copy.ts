@@ -17,7 +17,8 @@ import { mergeFunctions, staged } from './merge.ts'
 import { someOf, type Transferred } from './report.ts'
 import { fileMode, withStage } from './stage.ts'
 
-export type Copied = Transferred & { files: number }
+/** `isWhole` is false if a file changed while it was read. */
+export type Copied = Transferred & { files: number; isWhole?: boolean }
 
 export interface Copy {
   box: Shell
@@ -163,12 +164,12 @@ export const copyOut = async ({ box, sharesFiles, intoFolder, protection }: Copy
   const target = goesInside ? join(destination, isPattern ? '.' : name) : destination
   if (sharesFiles && isSame(join(parent.path, isPattern ? '.' : name), target)) return alreadyThere(source)
   const fetchInto = async (folder: string): Promise<Copied> => {
-    const { files, missing, warnings, hasMatch } = await download({ ...box, folder: parent.path }, [name], folder, {
+    const { files, missing, warnings, hasMatch, isWhole } = await download({ ...box, folder: parent.path }, [name], folder, {
       caller: 'cp',
       protection,
     })
     if (missing.length > 0) throw new BoxError(hasMatch ? 'transfer_failed' : 'file_not_found', [...missing, ...warnings].join('; '))
-    return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings }
+    return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings, isWhole }
   }
   const real = isPattern || name === '.' ? target : throughLink(target)
   if (goesInside && real === target) return fetchInto(destination)

@@ -101,7 +101,8 @@ const extractInto = async (
  * A requested path is followed if it is a link. Below it, a link to a file is saved as that file. A link to a folder is followed only within
  * the working folder, and only if that folder is not saved anyway, which also ends every cycle.
  * @param requests results of `relativePath`
- * @returns also the requests of which nothing was saved: `missing` with the reason, and `unsaved` as they were given
+ * @returns also the requests of which nothing was saved: `missing` with the reason, and `unsaved` as they were given.
+ * `isWhole`: no file changed while it was read
  */
 export const download = async (
   box: Shell,
@@ -118,7 +119,7 @@ export const download = async (
     confinement?: Confinement | undefined
     protection?: Protection | undefined
   } = {},
-): Promise<Transferred & { files: number; paths: string[]; missing: string[]; unsaved: string[]; hasMatch: boolean }> => {
+): Promise<Transferred & { files: number; paths: string[]; missing: string[]; unsaved: string[]; hasMatch: boolean; isWhole: boolean }> => {
   const { found, home, compression } = await findOnBox(box, [...new Set(requests)])
   const requested = checked(found, requests)
   const warnings = new Set<string>()
@@ -129,6 +130,7 @@ export const download = async (
   }
   const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map(), checkName: nameChecker(folder), protect }
   const packed: string[] = []
+  let wasChanging = false
   if (confinement) checkDestination(folder, confinement)
   const isOutside = (path: string): boolean =>
     sharesFiles && confinement?.reads === 'work-tree' && !isInWorkTree(join(home, path), confinement)
@@ -164,6 +166,7 @@ export const download = async (
         })
       for (const [name, why] of paths.length === 0 ? [] : await withStage(folder, fetch)) {
         const path = relativePath(name) ?? name
+        wasChanging ||= saved.files.has(path)
         if (!saved.folders.has(path) && !isStaged(path)) saved.skipped.set(path, why)
       }
     }
@@ -183,6 +186,7 @@ export const download = async (
     summary: `downloaded ${counted(saved.files.size, 'file')} to ${folder}${inPlace.size === 0 ? '' : `; ${counted(inPlace.size, 'path is', 'paths are')} already there`}`,
     warnings: [...warnings],
     missing: [...new Set(requests)].flatMap((request) => whyMissing(request, requested, saved)),
+    isWhole: !wasChanging,
     hasMatch: requested.length > 0,
     unsaved: requests.filter((request) => whyMissing(request, requested, saved).length > 0),
   }

@@ -19,10 +19,11 @@ import { readWorkTree, type WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
 import { recordInstall } from './installed.ts'
 import { checkoutFolder, pairingOf, protectionOf } from './pairing.ts'
-import { storeRunCopy, type SyncRecord, withLock } from './record.ts'
+import { type SyncRecord, withLock } from './record.ts'
 import type { Returned } from './return-files.ts'
 import { syncBackTree, type SyncBackOptions } from './sync-back.ts'
 import { type Synced, syncTree } from './sync.ts'
+import { newEdits } from './unsaved-edits.ts'
 
 export interface TreeOptions {
   sync: SyncOptions
@@ -35,6 +36,8 @@ export interface TreeOptions {
   waits: boolean
   /** Other checkouts see the caller as a run, until `release`. */
   isRun: boolean
+  /** The run's program, which waiting syncs name. */
+  program?: string
   signal: AbortSignal
 }
 
@@ -44,10 +47,10 @@ export interface Tree {
   /** What this sync sent. A process box has none. */
   record?: SyncRecord
   /**
-   * Never rejects, and can be called again. `unreturned` keeps the record for a retry of `--sync-back`.
+   * Never rejects, and can be called again. `edits` says what became of those of `--sync-back`.
    * @returns whether another checkout has replaced files; null if the box did not answer or has lost its history
    */
-  release(edits?: 'returned' | 'unreturned'): Promise<boolean | null>
+  release(edits?: 'saved' | 'unfinished' | 'conflict'): Promise<boolean | null>
   /** Releases without waiting for the box. */
   abandon(): void
 }
@@ -107,7 +110,7 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
   const gitFolder = join(checkoutFolder(context, connection.lease, root), 'git')
   const label = `${hostname()}:${root}`.replaceAll(/\p{C}/gu, '?')
   const run: TreeUser | undefined = options.isRun ? { kind: sync.back ? 'returning' : 'attached', label } : undefined
-  const pairing = { ...pairingOf(context, connection, options.isUnused), waits: options.waits }
+  const pairing = { ...pairingOf(context, connection, options.isUnused), waits: options.waits, program: options.program }
   try {
     if (sync.back) await returnEarlierEdits(context, connection, options)
     const readTree = async (): Promise<WorkTree> => takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, gitFolder))
@@ -126,10 +129,11 @@ const renewMs = 10_000
 const releaseMs = 15_000
 
 /** @returns a function that ends the run */
-const keepRunAlive = ({ session, record }: Synced): (() => Promise<boolean | null>) => {
+const keepRunAlive = ({ session, record, unlockReturn }: Synced): (() => Promise<boolean | null>) => {
   const renewing = setInterval(() => session.renew(), renewMs).unref()
   return async () => {
     clearInterval(renewing)
+    unlockReturn?.()
     const use = await unlessAborted(session.release(), AbortSignal.timeout(releaseMs)).catch(() => null)
     session.cancel()
     return use && wereReplacedSince(record, use.history)
@@ -151,10 +155,11 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
     const onRun = (): Promise<void> => recordInstall(connection.shell(signal), pairing, record)
     const outcome = install && (await installIfChanged(context, connection, install, { ...options, isPatched, onRun }))
     if (outcome !== 'sync-first') {
-      const endCopy = sync.back ? await storeRunCopy(pairing.record, record) : null
+      const edits = newEdits(pairing, repositoryRoot(context.folder))
+      const entry = sync.back ? await pairing.unsaved.open(edits) : null
       let releasing: Promise<boolean | null> | undefined
-      const release: Tree['release'] = (edits) => {
-        if (!releasing) endCopy?.(edits === 'returned' ? 'delete' : 'keep')
+      const release: Tree['release'] = (state = 'unfinished') => {
+        entry?.close(state === 'saved' ? null : { ...edits, state })
         releasing ??= endRun()
         return releasing
       }

@@ -5,17 +5,21 @@ import { repositoryRoot } from '../../lib/git-root.ts'
 import { hex } from '../../lib/ids.ts'
 import { sha256 } from '../../lib/sha256.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
-import { checkoutsIn, recordIn } from '../../store/run-copies.ts'
+import { checkoutsIn, recordIn, unsavedRecord } from '../../store/unsaved.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { placesOf } from '../detached/index.ts'
+import { unsavedOf } from '../unsaved.ts'
 import type { Protection } from './protect.ts'
-import { readRecord, readRunCopies } from './record.ts'
+import { readRecord } from './record.ts'
 import type { Pairing } from './sync.ts'
+import { abandonedEdits } from './unsaved-edits.ts'
+
+const checkoutName = (root: string): string => sha256(root).slice(0, 16)
 
 /** A folder of the checkout's own, below the lease's private one. */
 export const checkoutFolder = ({ claims }: BoxContext, { id }: Pick<LeaseView, 'id'>, root: string): string =>
-  join(checkoutsIn(claims.privateFiles(id).folder), sha256(root).slice(0, 16))
+  join(checkoutsIn(claims.privateFiles(id).folder), checkoutName(root))
 
 const recordFiles = (context: BoxContext, lease: Pick<LeaseView, 'id'>, root: string): { record: string; earlierRecord: string } => ({
   record: recordIn(checkoutFolder(context, lease, root)),
@@ -24,8 +28,11 @@ const recordFiles = (context: BoxContext, lease: Pick<LeaseView, 'id'>, root: st
 
 export const pairingOf = (context: BoxContext, connection: Connection, isUnused = false): Pairing => {
   const { lease } = connection
+  const root = repositoryRoot(context.folder)
   return {
-    ...recordFiles(context, lease, repositoryRoot(context.folder)),
+    ...recordFiles(context, lease, root),
+    unsaved: unsavedOf(context, lease),
+    checkout: checkoutName(root),
     places: placesOf(connection),
     slug: lease.slug,
     createdMs: Date.parse(lease.createdAt),
@@ -35,8 +42,10 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
 }
 
 /** Whether a `--sync-back` of the caller's checkout has ended without its edits. */
-export const hasAbandonedEdits = async (context: BoxContext, lease: Pick<LeaseView, 'id'>): Promise<boolean> =>
-  (await readRunCopies(recordFiles(context, lease, repositoryRoot(context.folder)).record)).ended.length > 0
+export const hasAbandonedEdits = async (context: BoxContext, lease: Pick<LeaseView, 'id'>): Promise<boolean> => {
+  const unsaved = unsavedRecord(context.claims.privateFiles(lease.id).folder)
+  return (await abandonedEdits({ unsaved, checkout: checkoutName(repositoryRoot(context.folder)) })).length > 0
+}
 
 export const newDownloadFolder = (parent: string, { slug }: LeaseView): string => join(parent, `leasehold-${slug}-${hex(3)}`)
 

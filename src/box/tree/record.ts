@@ -1,13 +1,12 @@
 /** What one checkout has sent to one box. Every hash in it was computed on this machine, so it can justify a change to the checkout. */
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
-import { replaceFile } from '../../store/claims.ts'
-import { runCopies } from '../../store/run-copies.ts'
+import { replaceFile } from '../../store/replace-file.ts'
 
 export interface SyncRecord {
   checkout: string
@@ -38,7 +37,11 @@ type Row = [
 /** @param earlier the one record that versions up to 0.3 kept for all checkouts, which has only the rows. A sync deletes it, so it is the newer one if it exists */
 export const readRecord = (file: string, earlier = file): SyncRecord => {
   const found = [earlier, file].find((one) => existsSync(one))
-  const stored = (found === undefined ? [] : JSON.parse(readFileSync(found, 'utf8'))) as Row[] | { rows: Row[] }
+  return parseRecord(found === undefined ? [] : JSON.parse(readFileSync(found, 'utf8')))
+}
+
+export const parseRecord = (json: unknown): SyncRecord => {
+  const stored = json as Row[] | { rows: Row[] }
   const { rows, ...rest } = Array.isArray(stored) ? { rows: stored } : stored
   const sent = new Map<string, Sent>()
   for (const [path, version, hash = '', signature = '', modifiedMs, installed] of rows)
@@ -67,40 +70,4 @@ export const withLock = async <T>(file: string, signal: AbortSignal, onWait: () 
   } finally {
     unlock()
   }
-}
-
-const deleteCopy = (copy: string): void => [copy, `${copy}.lock`].forEach((one) => rmSync(one, { force: true }))
-
-/**
- * Stores a run's own copy of the record, for a retry of `--sync-back`. A parallel sync advances the main record, and output that the run
- * made from an older file would then pass for an edit of the newer one.
- * @returns a function for the end of the run
- */
-export const storeRunCopy = async (file: string, record: SyncRecord): Promise<(then: 'keep' | 'delete') => void> => {
-  const copy = join(`${file}.runs`, `${Date.now()}-${hex(4)}`)
-  mkdirSync(dirname(copy), { recursive: true, mode: 0o700 })
-  const unlock = await tryFileLock(`${copy}.lock`)
-  writeRecord(copy, record)
-  return (then) => {
-    if (then === 'delete') deleteCopy(copy)
-    unlock?.()
-  }
-}
-
-/** Sorts the copies by whether their run's client is alive. */
-export const readRunCopies = async (file: string): Promise<{ live: string[]; ended: string[] }> => {
-  const copies: { live: string[]; ended: string[] } = { live: [], ended: [] }
-  for (const copy of runCopies(file)) {
-    const unlock = await tryFileLock(`${copy}.lock`)
-    unlock?.()
-    if (existsSync(copy)) copies[unlock === null ? 'live' : 'ended'].push(copy)
-  }
-  return copies
-}
-
-/** Deletes the copies of runs that have ended, once their edits have been returned or archived. @returns whether there were any */
-export const deleteEndedCopies = async (file: string): Promise<boolean> => {
-  const { ended } = await readRunCopies(file)
-  for (const copy of ended) deleteCopy(copy)
-  return ended.length > 0
 }

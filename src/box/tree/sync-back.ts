@@ -8,10 +8,10 @@ import type { WorkTree } from '../transfer/work-tree.ts'
 import type { Keeping } from './backup.ts'
 import { commitsInBox, saveRepository } from './commits.ts'
 import { listTree } from './read-box.ts'
-import { runCopies } from '../../store/run-copies.ts'
-import { deleteEndedCopies, readRecord, storeRunCopy, type SyncRecord, writeRecord } from './record.ts'
+import { parseRecord, type SyncRecord, writeRecord } from './record.ts'
 import { type Returned, returnFiles } from './return-files.ts'
 import { inTurn, type Pairing } from './sync.ts'
+import { abandonedEdits, newEdits } from './unsaved-edits.ts'
 import { applyChanges, readList, recordChanges } from './update.ts'
 
 export interface SyncBackOptions extends Keeping {
@@ -33,19 +33,16 @@ const refusals = {
 /** @returns `refusal` if the box's edits cannot be attributed to this checkout; a retry does not change that */
 export const syncBackTree = (shell: Shell, pairing: Pairing, options: SyncBackOptions): Promise<Returned | { refusal: string }> =>
   inTurn(shell, pairing, undefined, async (session, record) => {
-    const [copy] = runCopies(pairing.record)
-    const base = options.base ?? (copy === undefined ? record : readRecord(copy))
+    const copy = (await abandonedEdits(pairing)).find(({ result }) => result.base !== undefined)?.result.base
+    const base = options.base ?? (copy === undefined ? record : parseRecord(copy))
     const [tree, facts] = await Promise.all([options.readTree(base.excludes), session.facts])
     const owner = editsBelongTo(base, facts.history, options.wasAlone === true)
     if (owner !== 'caller') {
       await session.endTurn('end')
       return { refusal: refusals[owner] }
     }
-    // Without a run's copy, nothing would protect the edits after a conflict or a crash.
-    if (!options.base && copy === undefined) {
-      const endCopy = await storeRunCopy(pairing.record, record)
-      endCopy('keep')
-    }
+    // Without an entry, nothing would protect the edits after a conflict or a crash.
+    if (!options.base) pairing.unsaved.add(newEdits(pairing, tree.root))
     const listed = await readList(session, record)
     const box = await listTree(session, tree, base.sent)
     const warnings: string[] = []
@@ -64,6 +61,7 @@ export const syncBackTree = (shell: Shell, pairing: Pairing, options: SyncBackOp
     await recordChanges(session, record, listed, rows)
     applyChanges(base.sent, rows)
     if (rows.size + warnings.length > 0) writeRecord(pairing.record, record)
-    if (returned.conflicts.length === 0 && !options.base) await deleteEndedCopies(pairing.record)
+    for (const entry of options.base ? [] : await abandonedEdits(pairing))
+      pairing.unsaved.update(entry, returned.conflicts.length === 0 ? null : { ...entry.result, state: 'conflict' })
     return { ...returned, warnings: [...warnings, ...returned.warnings] }
   })

@@ -13,13 +13,15 @@ import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { findBoxEdits, planArchive } from './box-edits.ts'
 import { imageCopyWarning } from './image-copy.ts'
 import { listTree } from './read-box.ts'
-import { deleteEndedCopies, readRecord, readRunCopies, type SyncRecord, withLock, writeRecord } from './record.ts'
+import { readRecord, type SyncRecord, withLock, writeRecord } from './record.ts'
+import { isReturning, lockReturn, waitForReturn } from './return-lock.ts'
 import { startSession, type SyncSession } from './session.ts'
 import { incompleteWarning, type Survey, survey } from './survey.ts'
+import { abandonedEdits, type CheckoutEdits, settleAfterSync } from './unsaved-edits.ts'
 import { isCurrent, readList, updateBox } from './update.ts'
 
 /** A checkout and the box to which it syncs. */
-export interface Pairing {
+export interface Pairing extends CheckoutEdits {
   /** The file of the `SyncRecord`, and that of versions up to 0.3. */
   record: string
   earlierRecord?: string
@@ -32,6 +34,8 @@ export interface Pairing {
   isUnused: boolean
   /** Whether a sync waits for the runs of other checkouts. */
   waits?: boolean
+  /** The run's program, which waiting syncs name. */
+  program?: string | undefined
   info: (text: string) => void
 }
 
@@ -40,6 +44,8 @@ export interface Synced extends Transferred {
   record: SyncRecord
   /** Still open if the sync registered a run. */
   session: SyncSession
+  /** Set for a run with `--sync-back`. */
+  unlockReturn?: () => void
 }
 
 /** Runs `work` in the checkout's turn and the box's. `work` must end the box's turn, unless it throws. */
@@ -154,8 +160,6 @@ function* entriesOf(
 
 type Attempt = Synced | { session: SyncSession; waitsFor: (others: TreeUser[]) => TreeUser | undefined } | 'outdated' | 'edits-due'
 
-const isReturning = async ({ record }: Pairing): Promise<boolean> => (await readRunCopies(record)).live.length > 0
-
 const attempt = async (
   session: SyncSession,
   record: SyncRecord,
@@ -175,8 +179,7 @@ const attempt = async (
 
   const edits = await findBoxEdits(session, tree, record, steps)
   const replacesEdits = edits.edited.length + edits.deleted.length > 0
-  // A run of this checkout that is still going would report success without the replaced edits.
-  if ((replacesEdits || edits.hasCommits) && (await isReturning(pairing))) {
+  if ((wishes.changesFiles || wishes.returns) && (await isReturning(pairing.record))) {
     await session.endTurn('leave')
     await session.release()
     return 'edits-due'
@@ -218,12 +221,7 @@ const attempt = async (
   const isRecordOld = found.isRecordOld || foreign !== record.foreign || excludes.join('\n') !== tree.excludes.join('\n')
   if (!isUpToDate || isRecordOld) writeRecord(pairing.record, record)
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
-  const wasAbandoned = await deleteEndedCopies(pairing.record)
-  if (wasAbandoned && !wishes.returns)
-    warnings.push(
-      'an earlier --sync-back did not finish, so any files that its command created are only in the box, and will be deleted with it. ' +
-        `Fetch them with "leasehold run --id ${pairing.slug} --sync-back"`,
-    )
+  warnings.push(...settleAfterSync(pairing, await abandonedEdits(pairing), pairing.slug))
   if (remove.includes('.git/HEAD')) notes.push("deleted the box's git repository, which only --sync-git sends")
   for (const note of notes) pairing.info(note)
   const bytes = send.reduce((sum, path) => sum + (files.get(path)?.size ?? 0), 0)
@@ -231,6 +229,7 @@ const attempt = async (
     prefix,
     record,
     session,
+    ...(wishes.returns && { unlockReturn: await lockReturn(pairing.record, pairing.program ?? 'a command') }),
     summary: `synced ${counted(send.length, 'file')} (${byteSize(bytes)}), ${files.size - send.length} unchanged, ${remove.length} deleted`,
     warnings: [...incompleteWarning(tree, record.sent), ...(tree.warnings ?? []), ...warnings],
   }
@@ -248,8 +247,7 @@ export const syncTree = async (shell: Shell, readTree: () => Promise<WorkTree>, 
       continue
     }
     if (result === 'edits-due') {
-      pairing.info('waiting for the running --sync-back of this checkout, whose edits this sync would replace; --no-sync does not wait')
-      while (await isReturning(pairing)) await sleep(pollMs, undefined, { signal: shell.signal })
+      await waitForReturn(pairing, shell.signal)
       continue
     }
     if ('record' in result) return result

@@ -72,7 +72,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   const hasLeaseEnded = hasCode(result.failure, 'lease_ended')
   const wasInterrupted = result.endedBy === 'interrupt'
   const unfinished = isUnsaved(result) || (result.state === 'unknown' && !wasInterrupted)
-  if (unfinished && !isGone(result.lease)) await spareResults(context)
+  if (unfinished && !isGone(result.lease)) reportSpared(context)
   if (isGone(result.lease) || (hasLeaseEnded && !isOwn)) return isOwn ? release() : undefined
   if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
   const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
@@ -87,9 +87,14 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
 }
 
 /** Never throws, so that the command's status is kept. */
-const spareResults = async ({ cli, handle }: Run): Promise<void> => {
-  const until = await handle.spareResults().catch((error: unknown) => cli.warn(messageOf(error)))
-  if (typeof until === 'number') cli.say(`automatic cleanup spares the files of ${handle.lease.id} until ${iso(until)}`)
+const reportSpared = ({ cli, handle: { holder, lease } }: Run): void => {
+  const read = holder.claims.read(lease.id)
+  try {
+    const until = read.kind === 'claim' && !lease.keep ? holder.claims.unsavedUntil(read.claim) : 0
+    if (until > Date.now()) cli.say(`cleanup spares the files of ${lease.id} until ${iso(until)}, unless you fetch its results first`)
+  } catch (error) {
+    cli.warn(messageOf(error))
+  }
 }
 
 const keptText = (handle: LeaseHandle, name: string): string =>

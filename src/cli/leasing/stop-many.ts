@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { isEndless } from '../../leasing/mode.ts'
 import type { Session } from '../../leasing/session.ts'
+import { unsavedWarning } from '../../leasing/unreturned.ts'
 import { myLiveLeases } from '../../leasing/work-tree.ts'
 import { counted } from '../../lib/counted.ts'
 import { isTreeName, thisTree } from '../../model/lease/tree-name.ts'
@@ -34,6 +35,9 @@ const confirmedLeases = async (cli: Cli, flags: Flags, session: Session): Promis
       leases,
     ),
   )
+  const holder = holderOf(cli, session, flags)
+  const warnings = flags['retain'] ? [] : leases.flatMap((lease) => unsavedWarning(holder, lease) ?? [])
+  for (const text of warnings) cli.warn(text)
   const boxes = flags['retain'] ? 'retains' : 'deletes'
   await confirm(cli, flags, `--mine releases ${counted(leases.length, 'lease')} and ${boxes} each box`, 'released')
   return leases.map(({ id }) => id)

@@ -12,9 +12,7 @@ import { leaseRequest } from './request.ts'
 
 const variantFacts = async (holder: Holder, lease: LeaseView): Promise<VariantFacts> => {
   const isInUse = (await holder.keeper.locked(lease.id, async (file) => file?.isInUse())) === true
-  const read = holder.claims.read(lease.id)
-  const isUnsaved = read.kind === 'claim' && Date.now() < holder.claims.unsavedUntil(read.claim)
-  return { isKept: lease.keep, isInUse, isUnsaved: isUnsaved || (await hasAbandonedEdits(holder, lease)) }
+  return { isKept: lease.keep, isInUse, isUnsaved: holder.claims.unsavedResults(lease.id).length > 0 }
 }
 
 /** A `--sync-back` that still runs is left to the release, which refuses a box that is in use. */

@@ -3,6 +3,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { unsavedRecord } from '../../../src/store/unsaved.ts'
 
 export const localBox = (folder, env = process.env, shell = '/bin/sh') => ({
   folder,
@@ -30,6 +31,8 @@ export const busyBox = (folder, root) => {
 /** A checkout's side of a sync to such a box, with its files below `root`. */
 export const pairingAt = (root, name = 'record') => ({
   record: join(root, name),
+  unsaved: unsavedRecord(root),
+  checkout: name,
   places: [join(root, 'job'), join(root, 'job')],
   slug: 'box',
   createdMs: Date.now(),

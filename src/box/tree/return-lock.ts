@@ -1,0 +1,29 @@
+/** A run with `--sync-back` has its checkout's return lock from its sync until its edits are home. A suspended client keeps it. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isFileLocked, tryFileLock } from '../../store/claim-lock.ts'
+
+const pollMs = 100
+
+/** @param record the file of the checkout's sync record */
+export const isReturning = (record: string): Promise<boolean> => isFileLocked(`${record}.returning.lock`)
+
+/** Call it in the checkout's turn, after `isReturning`. @returns a function that unlocks it, once */
+export const lockReturn = async (record: string, program: string): Promise<() => void> => {
+  writeFileSync(`${record}.returning`, `${program}, process ${process.pid}`)
+  for (;;) {
+    const unlock = await tryFileLock(`${record}.returning.lock`)
+    if (unlock !== null) return unlock
+    // A waiting client is testing the lock.
+    await sleep(5)
+  }
+}
+
+export const waitForReturn = async (
+  { record, info }: { record: string; info: (text: string) => void },
+  signal: AbortSignal,
+): Promise<void> => {
+  const name = readFileSync(`${record}.returning`, 'utf8')
+  info(`waiting for the running --sync-back of this checkout (${name}); a run with --no-sync does not wait`)
+  while (await isReturning(record)) await sleep(pollMs, undefined, { signal })
+}

@@ -1,0 +1,50 @@
+/** The record of a box's unsaved results, with a coordinator and without. */
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { sh } from '../cli/boxes/checkout.ts'
+import { withDocker } from '../support/services/docker-suite.ts'
+import { openWorkTree } from './work-tree-world.ts'
+import { modes, slow } from './world.ts'
+
+withDocker('unsaved results', () =>
+  describe.each(modes)('%s', slow, (mode) => {
+    it('stay on record until they are fetched, and every stop knows of them', async () => {
+      const { cli, ok, begin, home, unsaved, boxes, claims } = await openWorkTree(mode)
+      await (await begin('--sync-back')).kill()
+      const [id] = claims.ids()
+      await ok('run -- echo made > new')
+      expect((await cli('stop --reuse .')).status).toBe(2)
+      expect((await cli('stop --mine', 'b')).err).toMatch(/unsaved results.*--sync-back in \S+\/a /)
+      await ok('run --sync-back')
+      expect([home('cat new'), unsaved()]).toEqual(['made\n', []])
+
+      home('mkdir to; touch to/out')
+      expect((await cli('run --download out/x --download log --download-to to -- mkdir out; touch out/x log')).status).toBe(125)
+      await ok(`cp ${id}:out ${id}:code .`, 'b')
+      expect(unsaved()).toMatchObject([{ paths: ['log'] }])
+      home('git checkout -qb other')
+      expect((await cli('stop --reuse .')).err).toContain('not saved')
+      expect((await ok(`stop ${id}`)).err).toContain('the download of log')
+      expect(await boxes()).toEqual({})
+    })
+
+    it.runIf(mode === 'direct')('include both records of version 0.4, which a copy from the stopped box ends', async () => {
+      const { ok, claims, unsaved, reboot } = await openWorkTree(mode)
+      await ok('run -- true')
+      const [claim] = claims.list().claims
+      const until = () => claims.unsavedUntil(claims.read(claim.leaseID).claim) - 7 * 86_400_000
+      await claims.write(claim, { ...claim, labels: { ...claim.labels, unsavedAt: '1000' } })
+      expect(until()).toBe(1000)
+      sh(
+        join(claims.privateFiles(claim.leaseID).folder, 'checkouts'),
+        'cd *; mkdir synced.json.runs; cp synced.json synced.json.runs/2000-ab',
+      )
+      expect(until()).toBe(2000)
+      await reboot()
+      await ok(`cp ${claim.slug}:code .`, 'b')
+      expect(unsaved()).toMatchObject([{ kind: 'unknown' }, { kind: 'edits' }])
+      await ok(`cp ${claim.slug}:. all`, 'b')
+      expect([unsaved(), until()]).toEqual([[], -Infinity])
+    })
+  }),
+)
