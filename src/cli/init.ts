@@ -1,6 +1,7 @@
 /** `leasehold init`. */
 import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { Option, type Command } from 'commander'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { keysFromFile } from '../model/settings/trust.ts'
@@ -21,7 +22,7 @@ export const define = (command: Command, cli: Cli): void => {
     .addOption(
       new Option(
         '--provider <provider>',
-        "with --repo, also take the image, services and tests from the repository's files and GitHub workflow",
+        "with --repo, draft the image, services and test job from the repository's files and GitHub workflow, and write no schema",
       )
         .choices(['docker'])
         .conflicts(['skill', 'schemaOnly']),
@@ -71,6 +72,23 @@ const warnIfHiding = async (cli: Cli, config: string): Promise<void> => {
   )
 }
 
+/** Writes no schema, because that file can fail a project's own checks. */
+const writeDockerStarter = async (cli: Cli, flags: Flags, config: string): Promise<void> => {
+  const { dockerStarter } = await import('./repo/docker-starter.ts')
+  const { text, choices, command, gaps } = await dockerStarter(dirname(config))
+  install(text, config)
+  const sources = Object.fromEntries(choices.filter(({ source }) => source !== '').map(({ key, source }) => [key, source]))
+  for (const [key, source] of Object.entries(sources)) cli.say(`${key}: from ${source}`)
+  if (command !== null) cli.say(`test command: ${command.replaceAll('\n', '; ')}`)
+  for (const gap of gaps) cli.warn(`not translated: ${gap}`)
+  const schema = fileURLToPath(packageFile('docs/reference/leasehold-repo.schema.json'))
+  cli.show(
+    flags,
+    { config, schema, command, sources, notTranslated: gaps },
+    () => `Wrote ${config}. Review it, then run "leasehold run --job test".\n`,
+  )
+}
+
 const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Promise<void> => {
   const isRepo = flags['repo'] === true
   if (isRepo && name !== undefined) throw usageError("--repo takes no file: it writes .leasehold.yml at the repository's root")
@@ -83,12 +101,12 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
     throw usageError(
       `${existing} already exists and was not changed: ${isRepo ? 'edit it' : 'name another file'}, or refresh its schema with --schema-only`,
     )
-  const docker = flags['provider'] ? await (await import('./repo/docker-starter.ts')).dockerStarter(dirname(file)) : null
+  if (flags['provider']) return writeDockerStarter(cli, flags, file)
   const template = isRepo ? 'leasehold-repo' : 'leasehold'
   install(packaged(`docs/reference/${template}.schema.json`), schema)
   if (isRepo && hideFromPrettier(dirname(file), basename(schema))) cli.say(`added ${basename(schema)} to .prettierignore`)
   const example = packaged(`docs/examples/${template}.yml`)
-  const starter = docker?.text ?? (isRepo ? withStarter(example, dirname(file)) : null)
+  const starter = isRepo ? withStarter(example, dirname(file)) : null
   if (config !== null) install(starter ?? example, config)
   if (config !== null && /^leasehold\.ya?ml$/.test(basename(config))) {
     const { approveNewFile } = await import('../leasing/settings/load.ts')
@@ -98,15 +116,12 @@ const writeConfig = async (cli: Cli, flags: Flags, name: string | undefined): Pr
   const next = isRepo
     ? `leasehold run ${starter === null ? '-- COMMAND' : '--job test'}`
     : `leasehold serve${name === undefined ? '' : ` --config ${name}`}`
-  const sources = Object.fromEntries(docker?.choices.map(({ key, source }) => [key, source]) ?? [])
-  for (const [key, source] of Object.entries(sources)) cli.say(`${key}: from ${source}`)
-  for (const gap of docker?.gaps ?? []) cli.warn(`not translated: ${gap}`)
-  if (isRepo && config !== null && !docker && !flags.json)
+  if (isRepo && config !== null && !flags.json)
     cli.say('for a Docker box with your services, delete the file and run "leasehold init --repo --provider docker"')
   if (!isRepo && config !== null && name === undefined && !flags.json)
     cli.say('this file configures Leasehold itself; for the jobs and services of a repository, run "leasehold init --repo"')
-  cli.show(flags, { config, schema, ...(docker && { sources, notTranslated: docker.gaps }) }, () =>
-    config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. ${docker ? 'Review' : 'Edit'} it, then run "${next}".\n`,
+  cli.show(flags, { config, schema }, () =>
+    config === null ? `Wrote ${schema}.\n` : `Wrote ${config} and its schema. Edit it, then run "${next}".\n`,
   )
 }
 

@@ -3,12 +3,12 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { applyRepoFile } from '../../src/cli/repo/defaults.ts'
 import { missingInstallHint } from '../../src/cli/repo/starter.ts'
 import { readEnvFile } from '../../src/cli/transfer/env-file.ts'
 import { readRepoFile } from '../../src/leasing/repo/file.ts'
 import { requireServicesAllowed } from '../../src/model/provision/services.ts'
 import { mayRunAs } from '../../src/model/provision/user.ts'
-import { planStarter } from '../../src/model/repo/starter/index.ts'
 import { executable } from '../support/coordinator.ts'
 import { sandbox } from './run-cli.ts'
 
@@ -64,37 +64,13 @@ it('init translates the workflow that runs the tests, and reads nothing through 
     services: { db: { image: 'postgres:16.10', port: 5432, env: { POSTGRES_DB: 'shop' } }, redis: { image: 'redis:7', port: 6379 } },
     env: { DB: 'shop', DATABASE_URL: 'postgres://localhost:5432/shop' },
   })
-  expect([jobs.get('test'), sources.image]).toEqual([{ run: 'npm run db:migrate\nnpm run test:ci' }, '.github/workflows/ci.yml, job test'])
+  expect([jobs.get('test'), sources.image]).toEqual([
+    { env: { CI: 'true' }, run: 'npm run db:migrate\nnpm run test:ci' },
+    '.github/workflows/ci.yml, job test',
+  ])
   expect(readFileSync(config, 'utf8')).toMatch(
-    /# - .*bad.yml.*\n# - the variable LICENSE.*\n# - the workflow also runs: .\/seed; keep: true\n$/,
+    /# - .*bad.yml.*\n# - the variable LICENSE.*\n# - .*not 54320.*\n# - the workflow also runs: .\/seed\n# - .*keep: true\n$/,
   )
-})
-
-it.each([
-  [
-    { 'package.json': '{"packageManager": "pnpm@9.1.0+sha"}', 'pnpm-lock.yaml': '', '.nvmrc': 'v22.1.0\r\n' },
-    'node:22.1.0',
-    'pnpm@9.1.0 &&',
-  ],
-  [{ 'pyproject.toml': 'requires-python = ">=3.12"', 'uv.lock': '' }, 'python:3.12', 'uv sync --locked'],
-  [{ Gemfile: '', 'package.json': '{}', '.tool-versions': 'nodejs 20\nruby 3.3.1' }, 'ruby:3.3.1', 'bundle install'],
-  [{ 'package.json': '{}', Dockerfile: 'FROM node:26-slim AS base' }, 'node:26', 'npm install'],
-  [{ 'go.mod': 'module m\ngo 1.24.2' }, 'golang:1.24', 'go mod download'],
-])('init takes the image and the install from %j', (files, image, install) => {
-  const { choices } = planStarter((path) => files[path] ?? null, new Map())
-  expect(choices.slice(0, 2)).toMatchObject([{ value: image }, { value: { run: expect.stringContaining(install) } }])
-})
-
-it("init installs a workflow's tools and assets, and moves a service whose port is taken", () => {
-  const files = { 'go.mod': 'go 1.24', 'package.json': '{}', 'yarn.lock': '' }
-  const services = { maria: { image: 'mariadb', ports: ['3307:3306'] }, mysql: { image: 'mysql', ports: ['3306:3306'] } }
-  const steps = [{ run: 'go install example.com/tool@v1\nyarn install' }, { run: './ci', env: { PORT: "${{ inputs.port || '3307' }}" } }]
-  const { choices } = planStarter((path) => files[path] ?? null, new Map([['ci.yml', { jobs: { test: { services, steps } } }]]))
-  expect(Object.fromEntries(choices.map(({ key, value }) => [key, value]))).toMatchObject({
-    install: { run: expect.stringMatching(/--yes npm\n.*\ngo install example.*\n.*yarn install/), files: ['go.mod', 'yarn.lock'] },
-    services: { maria: { port: 3307, env: { MYSQL_TCP_PORT: '3307' } }, mysql: { port: 3306 } },
-    env: { PORT: '3307' },
-  })
 })
 
 it.each(['utf8', 'utf16le'])('reads a .env file in %s', (encoding) => {
@@ -110,7 +86,7 @@ it.each(['utf8', 'utf16le'])('reads a .env file in %s', (encoding) => {
     '',
   ]
   const { root } = repository({ '.env': Buffer.from(lines.join('\r\n'), encoding) })
-  expect(readEnvFile('.env', root)).toEqual(['A=1', 'C=p#s $x', 'D=a\n"b" 1', 'E=${A}\ntwo', 'F=', 'G=x/1'])
+  expect(readEnvFile('.env', root, (text) => expect.fail(text))).toEqual(['A=1', 'C=p#s $x', 'D=a\n"b" 1', 'E=${A}\ntwo', 'F=', 'G=x/1'])
 })
 
 it.each(['LEASEHOLD_TOKEN=canary', 'canary', 'B="canary', 'B=canary${HOME}'])(
@@ -137,10 +113,31 @@ it("lets a coordinator's users neither leave an image's own user nor choose any 
   for (const allowed of [ask(['a'], false), ask([], true)]) expect(allowed).not.toThrow()
 })
 
-it("takes the workflow's image, services and tests without a known language", () => {
-  const job = { container: 'gcc:15', services: { db: { image: 'postgres:17' } }, steps: [{ run: './test.sh' }] }
-  const { choices, gaps } = planStarter(() => null, new Map([['ci.yml', { jobs: { test: job } }]]))
-  const file = Object.fromEntries(choices.map(({ key, value }) => [key, value]))
-  expect(file).toEqual({ image: 'gcc:15', services: { db: expect.objectContaining({ port: 5432 }) }, jobs: { test: { run: './test.sh' } } })
-  expect(gaps).toContainEqual(expect.stringContaining('no manifest'))
+it.each([
+  ['$A', '$A', 1],
+  ['"${A:?missing}"', '${A:?missing}', 1],
+  ['${C:-${A}}', '${A}', 1],
+  ['$AB', '$AB', 0],
+  ["'$A'", '$A', 0],
+  ['"\\$A"', '$A', 0],
+  ['${A}', 'canary', 0],
+])('reads %s in a .env file as %s, with %i warnings', (given, value, count) => {
+  const { root } = repository({ '.env': `A=canary\nB=${given}\n` })
+  const warnings = []
+  expect(readEnvFile('.env', root, (text) => warnings.push(text))).toEqual(['A=canary', `B=${value}`])
+  expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^(?!.*canary).*\.env:2: a reference to A /)))
+})
+
+it.each([
+  ['pkg', './t.sh', ['./pkg/t.sh']],
+  ['pkg', '--file=t.sh:3', ['./pkg/t.sh:3']],
+  ['pkg', 'pkg/t.sh', []],
+  ['pkg', '--bail', []],
+  ['.', './t.sh', []],
+])("in %s, a job's argument %s gets the suggestions %j", async (folder, word, expected) => {
+  const { root } = repository({ '.leasehold.yml': 'jobs: { test: sh }', 't.sh': '', 'pkg/t.sh': '' })
+  const warnings = []
+  const cli = { io: { folder: join(root, folder), environment: {} }, warn: (text) => warnings.push(text) }
+  const { words } = await applyRepoFile(cli, 'run', { job: 'test' }, [word])
+  expect([words.at(-1), warnings.map((text) => text.split(' pass ')[1])]).toEqual([word, expected])
 })

@@ -1,4 +1,6 @@
 /** Fills in the flags of `run` and `warmup` from `.leasehold.yml`. */
+import { existsSync, realpathSync } from 'node:fs'
+import { isAbsolute, join, relative } from 'node:path'
 import type { Command } from 'commander'
 import type { Confinement } from '../../box/transfer/confine.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
@@ -66,6 +68,19 @@ const commandOf = (run: string | string[], name: string, more: string[]): string
   )
 }
 
+/** A job starts at the root, where a path from the caller's subfolder names another file, or none. */
+const warnOfLocalPaths = (cli: Cli, root: string, words: string[]): void => {
+  const subfolder = relative(root, realpathSync(cli.io.folder))
+  if (subfolder === '') return
+  for (const word of words) {
+    const path = word.replace(/^--?[\w-]+=/, '')
+    // Test runners accept a line number, a test's name or a pattern after a path.
+    const file = path.replace(/:.*|[^/]*\*.*|\.{3}$/, '')
+    if (file !== '' && !isAbsolute(file) && existsSync(join(root, subfolder, file)))
+      cli.warn(`the job starts at the repository's root, not in ${subfolder}; for ${path} in this folder, pass ./${join(subfolder, path)}`)
+  }
+}
+
 const unusedKeys = (flags: Flags, command: 'run' | 'warmup', syncs: boolean): string[] => {
   if (command === 'warmup') return Object.keys(without(defaultKeys, leaseKeys))
   return [
@@ -88,6 +103,7 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   if (file === null) return plain
   const content = await readRepoFile(file)
   const job = name === undefined ? {} : jobOf(file, content, name)
+  if (name !== undefined) warnOfLocalPaths(cli, root, words)
   const [wanted, given] = [layered(content.defaults, job), givenIn(flags)]
   const syncs = Boolean(given.sync ?? (wanted.sync || wanted.syncBack || given.syncBack))
   const onlySyncsBack = given.syncBack && name === undefined && words.length === 0

@@ -7,23 +7,41 @@ import { planStarter, type Starter } from '../../model/repo/starter/index.ts'
 import { printable } from '../output/text.ts'
 import { messageOf } from '../support/errors.ts'
 
-const header = `# yaml-language-server: $schema=.leasehold.schema.json
-# Run the tests with "leasehold run --job test".
+const header = `# A draft: review it, then run the tests with "leasehold run --job test".
 
 provider: docker
-sync: true
-reuse: true # One box for each work tree.
 `
 
 const workflowFolder = '.github/workflows'
+
+const skippedFolder = /^(\.(?!devcontainer$|docker$).*|node_modules|vendor|venv|site-packages|target|deps|_build|dist|tmp|__pycache__)$/
+
+/** Lists the repository's own files, those nearest the root first. */
+const listFiles = (root: string): { paths: string[]; unread: string[] } => {
+  const paths: string[] = []
+  const unread: string[] = []
+  const folders = ['']
+  for (const folder of folders) {
+    try {
+      for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
+        if (entry.isFile()) paths.push(folder + entry.name)
+        else if (entry.isDirectory() && !skippedFolder.test(entry.name)) folders.push(`${folder}${entry.name}/`)
+      }
+    } catch (error) {
+      unread.push(messageOf(error).replaceAll(`${root}/`, ''))
+    }
+  }
+  return { paths, unread }
+}
 
 /** @param root without links */
 export const dockerStarter = async (root: string): Promise<Starter & { text: string }> => {
   const statOf = (path: string) =>
     existsSync(join(root, path)) && realpathSync(join(root, path)) === join(root, path) ? statSync(join(root, path)) : null
-  const read = (path: string): string | null => (statOf(path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart() : null)
+  const read = (path: string): string | null =>
+    statOf(path)?.isFile() ? readFileSync(join(root, path), 'utf8').trimStart().replaceAll('\r\n', '\n') : null
   const workflows = new Map<string, unknown>()
-  const unread: string[] = []
+  const { paths, unread } = listFiles(root)
   const names = statOf(workflowFolder)?.isDirectory() ? readdirSync(join(root, workflowFolder)).toSorted() : []
   for (const path of names.map((name) => `${workflowFolder}/${name}`)) {
     if (!/\.ya?ml$/.test(path) || !statOf(path)?.isFile()) continue
@@ -33,12 +51,12 @@ export const dockerStarter = async (root: string): Promise<Starter & { text: str
       unread.push(messageOf(error).replaceAll(`${root}/`, ''))
     }
   }
-  const starter = planStarter(read, workflows)
+  const starter = planStarter({ read, paths }, workflows)
   const gaps = [...unread, ...starter.gaps]
   const comment = (text: string): string => `# ${printable(text).replaceAll(/\s+/g, ' ')}\n`
   const sections = starter.choices.map(
-    ({ key, value, source }) => comment(`From ${source}.`) + stringify({ [key]: value }, { lineWidth: 0 }),
+    ({ key, value, source }) => (source && `\n${comment(`From ${source}.`)}`) + stringify({ [key]: value }, { lineWidth: 0 }),
   )
-  if (gaps.length > 0) sections.push(['Not translated:', ...gaps.map((gap) => `- ${gap}`)].map(comment).join(''))
-  return { choices: starter.choices, gaps, text: [header, ...sections].join('\n') }
+  if (gaps.length > 0) sections.push('\n', ['Not translated:', ...gaps.map((gap) => `- ${gap}`)].map(comment).join(''))
+  return { ...starter, gaps, text: header + sections.join('') }
 }

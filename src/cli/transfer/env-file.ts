@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { decodeText } from '../../lib/text.ts'
+import type { Cli } from '../support/cli.ts'
 import { messageOf, usageError } from '../support/errors.ts'
 
 const blank = /(?:\s|#[^\n]*)*/y
@@ -24,7 +25,7 @@ const readText = (path: string, folder: string): string => {
 }
 
 /** `${NAME}` is filled in from earlier lines, never from this machine's environment. @returns entries as for `--env` */
-export const readEnvFile = (path: string, folder: string): string[] => {
+export const readEnvFile = (path: string, folder: string, warn: (text: string) => void): string[] => {
   const text = readText(path, folder)
   const variables = new Map<string, string>()
   let at = 0
@@ -34,12 +35,25 @@ export const readEnvFile = (path: string, folder: string): string[] => {
     at += match?.[0].length ?? 0
     return match
   }
+  const place = (): string => `--env-from ${path}:${text.slice(0, at).split('\n').length}`
   const refuse = (problem: string): never => {
-    throw usageError(`--env-from ${path}:${text.slice(0, at).split('\n').length}: ${problem}`)
+    throw usageError(`${place()}: ${problem}`)
+  }
+  const warnOfReferences = (kept: string): void => {
+    for (const [, name = ''] of kept.matchAll(/\\[^]|\$\{?(\w+)/g))
+      if (variables.has(name))
+        warn(
+          `${place()}: a reference to ${name} was passed on as text. To expand it, write \${${name}} outside any other reference; to keep it, use single quotes`,
+        )
   }
   const expand = (value: string, known: Record<string, string>): string =>
-    value.replaceAll(/\\([^])|\$\{(\w+)(?::?-([^}]*))?\}/g, (whole, escaped?: string, name: string = '', otherwise?: string) => {
+    value.replaceAll(/\\([^])|\$\{(\w+)(?::?-([^}]*))?\}|\$\{?\w+/g, (whole, escaped?: string, name: string = '', otherwise?: string) => {
       if (escaped !== undefined) return known[escaped] ?? whole
+      if (name === '') {
+        warnOfReferences(whole)
+        return whole
+      }
+      warnOfReferences(otherwise ?? '')
       const found = variables.get(name) || (otherwise ?? variables.get(name))
       return found ?? refuse('the value refers to a variable that no earlier line sets; set that one, or use single quotes')
     })
@@ -55,7 +69,7 @@ export const readEnvFile = (path: string, folder: string): string[] => {
 }
 
 /** Moves the files' variables into `env`, before those of `--env`, which win. */
-export const withEnvFiles = <T extends Readonly<Record<string, unknown>>>(flags: T, io: { folder: string }): T => {
+export const withEnvFiles = <T extends Readonly<Record<string, unknown>>>(flags: T, { io, warn }: Cli): T => {
   const { envFrom = [], env = [] } = flags as { envFrom?: string[]; env?: string[] }
-  return envFrom.length === 0 ? flags : { ...flags, env: [...envFrom.flatMap((path) => readEnvFile(path, io.folder)), ...env] }
+  return envFrom.length === 0 ? flags : { ...flags, env: [...envFrom.flatMap((path) => readEnvFile(path, io.folder, warn)), ...env] }
 }

@@ -6,10 +6,13 @@ const tokens = /<<-?[ \t]*['"\\]?(\w+)[^]*?\n\t*\1$|'[^']*'|"(?:\\[^]|[^"\\])*"|
 /** After these, an argument would be a syntax error or a command of its own. */
 const closed = /(?:[;&|]|(?:^|[;\n])\s*(?:done|fi|esac|\}|\)))$/
 
+const mask = (token: string): string => (token.startsWith('#') ? ' ' : token.startsWith('<<') ? ';' : '_').repeat(token.length)
+
+/** Hides all text that is not shell syntax, and keeps every position. */
+export const maskText = (script: string): string => script.replaceAll(tokens, mask)
+
 /** @returns the script with `"$@"` after its last command; null if that command cannot take arguments */
 export const withArguments = (script: string): string | null => {
-  // Masks of the same length keep every position.
-  const mask = (token: string): string => (token.startsWith('#') ? ' ' : token.startsWith('<<') ? ';' : '_').repeat(token.length)
-  const code = script.replaceAll(tokens, mask).trimEnd()
+  const code = maskText(script).trimEnd()
   return code === '' || closed.test(code) ? null : `${script.slice(0, code.length)} "$@"`
 }

@@ -1,104 +1,100 @@
-/** Decides what `init --repo --provider docker` writes, from the repository's own files. */
-import { type Language, languages, nodeTooling, otherLanguage, type ReadFile } from './languages.ts'
+/**
+ * Decides what `init --repo --provider docker` writes. The job is the project's own test command. One job of a GitHub workflow supplies
+ * the services, variables and preparing steps, and everything else in that job is irrelevant to the tests, or listed.
+ */
+import { runnerNeed } from './commands.ts'
+import { languages } from './languages/index.ts'
+import type { Files, Language } from './languages/language.ts'
+import { node } from './languages/node.ts'
+import { callsGit, chooseProject, entryOf, fileNeedingGit, imageOf, otherProjects } from './project.ts'
 import { translateServices } from './services.ts'
-import { findTestJob, type TestJob } from './workflow.ts'
+import { translateSteps } from './steps.ts'
+import { chooseJob, type Job, noJob, readTestJobs, testsOf } from './workflow.ts'
 
 export interface Starter {
-  /** The keys of `.leasehold.yml`, each with where its value came from. */
+  /** The keys of `.leasehold.yml`, each with where its value came from. The source of a fixed value is empty. */
   choices: { key: string; value: unknown; source: string }[]
-  /** What could not be translated. */
+  /** The command that runs the tests; null if none is known. */
+  command: string | null
+  /** What was not translated, starting with tests that the job may leave out. */
   gaps: string[]
 }
 
-const imageOf = (language: Language, read: ReadFile, job: TestJob | null): { value: string; source: string } => {
-  const { pins, tool, input, minimums } = language
-  const inFile = ([source, pattern]: [string, RegExp]) => ({ source, version: pattern.exec(read(source) ?? '')?.[1] })
-  const inTools = new RegExp(`^(?:${tool})[ ="']+(?:[a-z]+-)?(\\d+(?:\\.\\d+)*)`, 'm')
-  const stated = [
-    ...pins.map(inFile),
-    ...['.tool-versions', 'mise.toml', '.mise.toml'].map((file) => inFile([file, inTools])),
-    { source: job?.source ?? '', version: /^[v^~]?(\d+(?:\.\d+)*)/.exec(job?.literal(job.inputs[input]) ?? '')?.[1] },
-    inFile(['Dockerfile', new RegExp(`^FROM +(?:--\\S+ +)?(?:\\S+/)?(?:${tool}):(\\d+(?:\\.\\d+)*)`, 'im')]),
-    ...minimums.map(inFile),
-  ].find(({ version }) => version !== undefined)
-  if (job?.container && !(input in job.inputs)) return { value: job.container, source: job.source }
-  return { value: language.image(stated?.version, read), source: stated?.source ?? 'a default, because the repository states no version' }
+const failsWhenRepeated = /\b(createdb |mkdir (?!-p)|create (database|user|role|table|schema|extension) (?!if not)|(psql|mysql) .*(-f |<))/i
+
+const testsOnlyOthers = (job: Job, language: Language): boolean => {
+  const isForeign = (script: string): boolean => !language.commands.test(script) && languages.some(({ commands }) => commands.test(script))
+  return testsOf(job).length > 0 && testsOf(job).every(({ script }) => isForeign(script))
 }
 
-/** What only GitHub's runner has, and what needs bash, because a job runs in sh. */
-const needsRunner = /\b(sudo|docker|psql|createdb|mysql -|nextest|source |pipefail|GITHUB_|RUNNER_)|\[\[/
-const preparesTests = /\bdb:|\bmigrate\b|\bprisma\b|ecto\.|collectstatic|^(cp|touch) |^(npm run|pnpm( run)?|yarn) build$/m
-const installsDependencies = /^(npm (ci|i|install)|(pnpm|yarn|bun|bundle|poetry|composer) (i|install)|uv sync|go mod download)\b.*$/
-const installsAssets = /^(npm (ci|i|install)|(pnpm|yarn) (i|install)|yarn)( +--?[\w-]+)*$/
-
-const coveredActions = /^actions\/|cache|toolchain|setup-(ruby|beam|php|uv|bun)|^pnpm\//
-const aptLine = /^(sudo )?apt(-get)? /
-
-/** The official images are based on Debian, which has most of the runner's packages under the same names. */
-const packagesIn = (lines: string[]): string[] =>
-  lines
-    .flatMap((line) => /\bapt(?:-get)? [^&;|]*?install ([^&;|>]*)/.exec(line)?.[1]?.split(/\s+/) ?? [])
-    .filter((word) => /^[a-z][\w.+-]*$/.test(word))
-    .map((name) => name.replace(/^(postgresql-client)-\d+$/, '$1'))
-
-export const planStarter = (read: ReadFile, workflows: ReadonlyMap<string, unknown>): Starter => {
-  const job = findTestJob(workflows)
-  const present = languages.filter(({ manifests }) => manifests.some((file) => read(file) !== null))
-  const language = present.find(({ commands }) => commands.test(job?.test ?? '')) ?? present[0] ?? otherLanguage
-  const usable = (script: string): string | null => (needsRunner.test(script) ? null : (job?.literal(script) ?? null))
-  const linesOf = (script: string): string[] => script.replaceAll(/\s*\\\n\s*/g, ' ').split(/\s*\n\s*/)
-  const before = job?.before ?? []
-  const tooling = language.tooling(
-    read,
-    before.flatMap(linesOf).flatMap((line) => usable(line) ?? []),
+const otherJobs = (jobs: Job[]): string[] =>
+  Array.from(
+    Map.groupBy(
+      jobs.map(({ source }) => source.split(', job ')),
+      ([file]) => file,
+    ),
+    ([file, names]) => `other test jobs in ${file}: ${names.map(([, name]) => name).join(', ')}`,
   )
-  const lines = before.flatMap(linesOf)
+
+const serviceHints = ({ paths }: Files, job: Job, services: string[]): string[] => {
+  const composeFiles = paths.filter((path) => /^([^/]+\/){0,2}(docker-)?compose[\w.-]*\.ya?ml$/.test(path))
+  const hints: string[] = []
+  if (job.source === noJob.source) hints.push('no main test job was found in a GitHub workflow, so add any services yourself')
+  if (job.steps.some(({ script }) => /docker|systemctl|\bservice /.test(script)))
+    hints.push('the workflow may start services in its own steps; add those under services')
+  if (services.length === 0 && composeFiles.length > 0)
+    hints.push(`the services of ${composeFiles.slice(0, 3).join(', ')}; add those that the tests need under services`)
+  return hints
+}
+
+export const planStarter = (files: Files, workflows: ReadonlyMap<string, unknown>): Starter => {
+  const jobs = readTestJobs(workflows)
+  const project = chooseProject(files, jobs)
+  const { language } = project
+  const chosen = chooseJob(jobs.filter((one) => !testsOnlyOthers(one, language)))
+  const { services, job, gaps: serviceGaps } = translateServices(chosen)
+  const names = Object.keys(services)
+  const image = imageOf(files, project, job)
+  const hasApt = !/^composer:|alpine/.test(image.value)
+  const workflow = { scripts: job.steps.filter(({ condition }) => condition !== 'unmet').map(({ script }) => script), inputs: job.inputs }
+  const tooling = language.tooling(project.files, workflow)
   // An application in another language may need Node.js for its assets.
-  const needsNode = !tooling.gap && !language.manifests.includes('package.json') && read('package.json') !== null
-  const assets = needsNode && lines.some((line) => installsAssets.test(line)) ? nodeTooling(read) : null
-  const packages = tooling.gap ? [] : [...new Set([...packagesIn(lines), ...(assets ? ['npm'] : [])])]
-  const tools = lines.filter((line) => language.installsTool?.test(line)).flatMap((line) => usable(line) ?? [])
-  const install = [
-    ...(packages.length > 0 ? [`apt-get update\nDEBIAN_FRONTEND=noninteractive apt-get install --yes ${packages.join(' ')}`] : []),
-    tooling.install,
-    ...tools,
-    ...(assets ? [assets.install] : []),
-  ].join('\n')
-  const files = [...tooling.files, ...(assets?.files ?? [])].filter((file) => read(file) !== null)
-  const { services, env, gaps } = job ? translateServices(job) : { services: {}, env: {}, gaps: [] }
-  const test = usable(job?.test ?? '') || null
-  const preparation = before.filter((script) => preparesTests.test(script) && usable(script) !== null)
-  const isInstall = (script: string): boolean =>
-    linesOf(script).every(
-      (line) => installsDependencies.test(line) || install.includes(line) || (packages.length > 0 && aptLine.test(line)),
-    )
-  const skipped = [
-    ...before.filter((script) => !preparation.includes(script) && !isInstall(script)),
-    ...(job?.test && !test ? [job.test] : []),
+  const assets = hasApt && language !== node && project.files.read('package.json') !== null ? [node.tooling(project.files, workflow)] : []
+  const toolings = [tooling, ...assets.filter(({ replacedBy }) => workflow.scripts.some((script) => replacedBy?.test(script)))]
+  const entry = entryOf(project, tooling, job)
+  const steps = translateSteps({ project, toolings, entry, job, services: names, hasApt })
+  const { run, command } = steps
+
+  const need = runnerNeed(entry.script)
+  const gaps = [
+    ...(command === null ? ['no test command was found, so the job fails until you set jobs.test.run'] : []),
+    ...otherJobs(jobs.filter((one) => one !== chosen)),
+    ...otherProjects(files, project, tooling),
+    ...steps.omitted,
+    ...entry.omitted,
+    ...(job.variant.length > 0 ? [`the combinations of the workflow's matrix other than ${job.variant.join(', ')}`] : []),
+    ...(need ? [`the test script needs ${need}, which the box lacks`] : []),
+    ...serviceGaps,
+    ...steps.gaps,
+    ...job.gaps,
+    ...(tooling.gap ? [tooling.gap] : []),
+    ...serviceHints(files, job, names),
   ]
-  for (const script of skipped)
-    gaps.push(
-      `the workflow also runs: ${linesOf(script)
-        .join('; ')
-        .replace(/(?<=^.{200}).+/, '...')}`,
-    )
-  for (const action of job?.actions ?? []) if (!coveredActions.test(action)) gaps.push(`the workflow also uses the action ${action}`)
-  if (tooling.gap) gaps.push(tooling.gap)
-  for (const other of present.filter((one) => one !== language && !(assets && one.manifests.includes('package.json'))))
-    gaps.push(
-      `nothing installs the dependencies of ${other.manifests.find((file) => read(file) !== null)}; that needs an image with both languages`,
-    )
-  if (job === null) gaps.push('no GitHub workflow that runs the tests was found, so add any services yourself')
-  if (skipped.some((script) => /docker|systemctl|\bservice /.test(script)))
-    gaps.push('the workflow may start services in its own steps; add those under services')
-  const source = job?.source ?? ''
-  const run = [...preparation.map(usable), test ?? tooling.test].join('\n')
+
+  const install = { run: steps.install.run, files: steps.install.files.filter((file) => files.paths.includes(file)) }
+  const env = { ...tooling.env, ...steps.env }
+  const gitSource = callsGit.test(install.run + run) ? job.source : fileNeedingGit(project.files)
+  const source = chosen === noJob ? 'a default' : job.source
+  const isRepeatable = !failsWhenRepeated.test(run)
   const choices = [
-    { key: 'image', ...imageOf(language, read, job) },
-    { key: 'install', value: { run: install, files }, source: [...files, ...(packages.length > 0 ? [source] : [])].join(', ') },
-    ...(Object.keys(services).length > 0 ? [{ key: 'services', value: services, source }] : []),
+    { key: 'reuse', value: isRepeatable, source: isRepeatable ? '' : `${job.source}, whose steps need a new box` },
+    { key: 'sync', value: gitSource ? 'git' : true, source: gitSource ? `${gitSource}, which uses git` : '' },
+    { key: 'image', ...image },
+    ...(install.run ? [{ key: 'install', value: install, source: install.files.join(', ') || source }] : []),
+    ...(names.length > 0 ? [{ key: 'services', value: services, source }] : []),
     ...(Object.keys(env).length > 0 ? [{ key: 'env', value: env, source }] : []),
-    { key: 'jobs', value: { test: { run } }, source: test ? source : `the usual test command for ${files[0] ?? 'such a repository'}` },
+    // Without CI, some test runners wait for changes in a terminal.
+    { key: 'jobs', value: { test: { env: { CI: env['CI'] ?? 'true' }, run } }, source: entry.command === null ? source : entry.source },
   ]
-  return { choices: choices.filter(({ key }) => key !== 'install' || install !== ''), gaps }
+  return { choices, command, gaps: [...new Set(gaps)] }
 }

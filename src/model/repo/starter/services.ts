@@ -1,15 +1,11 @@
-/** Translates a workflow job's services, and the variables that point its tests at them. */
+/** Translates a workflow job's services, and points the job at their names and ports in a box. */
 import { mostServices, type Services } from '../../provision/services.ts'
-import { listOf, type Mapping, mappingOf, type TestJob, textOf } from './workflow.ts'
+import { shellWords } from '../../prune/compose/shell-words.ts'
+import { isLiteral, listOf, type Mapping, mappingOf, textOf } from './expressions.ts'
+import { outsideDatabases } from './variables.ts'
+import { type Job, type Step, type Variables, variablesIn } from './workflow.ts'
 
-export interface Translated {
-  services: Services
-  env: Record<string, string>
-  /** What could not be translated. */
-  gaps: string[]
-}
-
-/** For a service that publishes no port, as in a job that runs in a container. */
+/** For a service that publishes several ports, or none. */
 const usualPorts = [
   [/postg|pgvector|timescale/, 5432],
   [/mysql|mariadb/, 3306],
@@ -26,58 +22,83 @@ const portVariables = [
   [/mysql|mariadb/, 'MYSQL_TCP_PORT'],
 ] as const
 
-const portsOf = (given: unknown, literal: TestJob['literal']): { published: string | undefined; usual: number } => {
-  const service = typeof given === 'string' ? { image: given } : mappingOf(given)
-  const [, published, own] = /(?:(\d+):)?(\d+)(?:\/tcp)?$/.exec(literal(listOf(service['ports'])[0]) ?? '') ?? []
-  return { published, usual: Number(own ?? usualPorts.find(([pattern]) => pattern.test(literal(service['image']) ?? ''))?.[1]) }
+const nameInBox = (name: string): string =>
+  name
+    .toLowerCase()
+    .replaceAll(/[^a-z\d]/g, '-')
+    .replace(/^(?![a-z])|^(?=localhost$)/, 'service-')
+    .slice(0, 31)
+
+const readService = (name: string, service: Mapping) => {
+  const image = textOf(service['image'])
+  const ports = listOf(service['ports']).map((entry) => {
+    const [, published, own] = /(?:(\d+):)?(\d+)(?:\/tcp)?$/.exec(textOf(entry)) ?? []
+    return { published: Number(published ?? own), own: Number(own) }
+  })
+  const usual = Number(usualPorts.find(([pattern]) => pattern.test(image))?.[1])
+  const main = ports.find(({ own }) => own === usual) ?? ports[0] ?? { published: usual, own: usual }
+  const words = shellWords(textOf(service['options']).trim())
+  const options = words?.flatMap((word) => /^(--[\w-]+)=(.*)/s.exec(word)?.slice(1) ?? [word]) ?? []
+  const check = options.find((_, at) => options[at - 1] === '--health-cmd') ?? ''
+  const dropped = [
+    ...Object.keys(service).filter((key) => !['image', 'ports', 'env', 'options'].includes(key)),
+    ...(textOf(service['env']) ? ['env'] : []),
+    ...(words === null || !options.every(isLiteral) ? ['options'] : []),
+    ...options.flatMap((word) => /^(--(?!health)[\w-]+|-\w)/.exec(word)?.[0] ?? []),
+  ]
+  return { name, image, ports, main, ready: isLiteral(check) ? check : '', env: variablesIn(service['env']), dropped }
 }
 
-export const translateServices = ({ services, env, literal }: TestJob): Translated => {
-  const result: Translated = { services: {}, env: {}, gaps: [] }
-  const literalsOf = (variables: Mapping, owner: string): [string, string][] =>
-    Object.entries(variables).flatMap(([name, value]): [string, string][] => {
-      const text = literal(value ?? '')
-      if (text === null) result.gaps.push(`the variable ${name} of ${owner} is not a literal; set it under its env`)
-      return text === null ? [] : [[name, text]]
-    })
-  // The workflow's published ports, each with the port on which the service itself listens.
+const hostPlaces = /(?<=@|@tcp\(|:\/\/|(?:host|hostname|server|addr)[= ]["']?|-h ?)[\w-]+(?![\w.-]|[^\s/]*@)|(?<==)[\w-]+(?=:\d+$)/gi
+const portPlaces = /(?<=(?:localhost|127\.0\.0\.1)[: ]|port\w*[= ]["']?|-p ?)\d+/gi
+
+/** @returns also the job with every changed name and port replaced */
+export const translateServices = (job: Job): { services: Services; job: Job; gaps: string[] } => {
+  const given = Object.entries(job.services)
+    .map(([name, service]) => readService(name, typeof service === 'string' ? { image: service } : mappingOf(service)))
+    .filter(({ image }) => image !== '')
+  const services: Services = {}
+  const gaps: string[] = []
   const moved = new Map<string, string>()
-  for (const [name, given] of Object.entries(services)) {
-    const service = typeof given === 'string' ? { image: given } : mappingOf(given)
-    const image = literal(service['image'])
-    if (image === '') continue
-    const { published, usual } = portsOf(given, literal)
+  const rename = (text: string): string =>
+    text.replaceAll(hostPlaces, (host) => (Object.hasOwn(job.services, host) ? nameInBox(host) : host))
+  const redirect = (text: string): string => rename(text).replaceAll(portPlaces, (port) => moved.get(port) ?? port)
+  const rewrite = (variables: Variables, change: (text: string) => string): Variables =>
+    Object.fromEntries(Object.entries(variables).map(([name, value]) => [name, change(`${name}=${value}`).slice(name.length + 1)]))
+  for (const { name, image, ports, main, ready, env, dropped } of given) {
     // Services share one address, so those with the same port listen on their published ones.
-    const isShared = Object.values(services).filter((one) => portsOf(one, literal).usual === usual).length > 1
-    const portVariable = portVariables.find(([pattern]) => pattern.test(image ?? ''))?.[1]
-    const port = isShared && portVariable && published ? Number(published) : usual
-    const others = Object.values(result.services)
-    const skip = (why: string): void => void result.gaps.push(`the service ${name} was left out, because ${why}`)
-    if (image === null) skip('its image is not a literal')
-    else if (Number.isNaN(port)) skip('its port is unknown')
-    else if (others.some((one) => one.port === port)) skip(`another one listens on port ${port}; give it another port with args`)
-    else if (others.length === mostServices) skip(`a box can have only ${mostServices}`)
+    const isShared = given.filter((one) => one.main.own === main.own).length > 1
+    const portVariable = portVariables.find(([pattern]) => pattern.test(image))?.[1]
+    const port = isShared && portVariable ? main.published : main.own
+    const others = Object.values(services)
+    const note = (text: string): void => void gaps.push(`the service ${name} ${text}`)
+    if (!isLiteral(image)) note('was left out, because its image is not a literal')
+    else if (Number.isNaN(port)) note('was left out, because its port is unknown')
+    else if (others.some((one) => one.port === port))
+      note(`was left out, because another one listens on port ${port}; give it another port with args`)
+    else if (others.length === mostServices) note(`was left out, because a box can have only ${mostServices}`)
     else {
-      const variables = literalsOf(mappingOf(service['env']), `the service ${name}`)
-      if (portVariable && port !== usual) variables.push([portVariable, String(port)])
-      result.services[name.toLowerCase().replaceAll('_', '-')] = {
+      const outside = outsideDatabases(env, Object.keys(job.services))
+      const variables: Variables = portVariable && port !== main.own ? { [portVariable]: String(port) } : {}
+      for (const [key, value] of Object.entries(rewrite(env, rename))) {
+        if (!isLiteral(value)) gaps.push(`the variable ${key} of the service ${name} is not a literal; set it under its env`)
+        else if (outside.includes(key)) gaps.push(`the variable ${key} of the service ${name} may name a database outside the box`)
+        else variables[key] = value
+      }
+      services[nameInBox(name)] = {
         image,
         port,
-        ...(variables.length > 0 && { env: Object.fromEntries(variables) }),
+        ...(Object.keys(variables).length > 0 && { env: variables }),
+        ...(ready && { ready: rename(ready).replaceAll(portPlaces, (one) => (Number(one) === main.own ? String(port) : one)) }),
       }
-      if (published !== undefined) moved.set(published, String(port))
-      const options =
-        textOf(service['options'])
-          .replaceAll(/"[^"]*"|'[^']*'/g, '')
-          .match(/(?<=^|\s)--?(?!health)\w[\w-]*/g) ?? []
-      const dropped = [...['volumes', 'credentials', 'command', 'entrypoint'].filter((key) => key in service), ...options]
-      if (dropped.length > 0) result.gaps.push(`the service ${name} also had: ${dropped.join(', ')}`)
+      for (const { published, own } of ports.filter((one) => one.own && one.published !== one.own && one.published !== port)) {
+        moved.set(String(published), String(own))
+        note(`listens on port ${own}, not ${published}; change any file that has the old port`)
+      }
+      if (nameInBox(name) !== name) note(`is named ${nameInBox(name)} in the box; change any file that has the old host name`)
+      if (dropped.length > 0) note(`also had: ${dropped.join(', ')}`)
     }
   }
-  for (const [name, value] of literalsOf(env, 'the tests')) {
-    const ports = /PORT/i.test(name) ? /^\d+$/g : /(?<=(?:localhost|127\.0\.0\.1):|port=)\d+/g
-    if (/^(?!LEASEHOLD_|_lh_)[A-Za-z_]\w*$/.test(name)) result.env[name] = value.replaceAll(ports, (port) => moved.get(port) ?? port)
-    else result.gaps.push(`the variable ${name} has a name that a box cannot take`)
-  }
-  return result
+  const steps = job.steps.map((step): Step => ({ ...step, script: redirect(step.script), env: rewrite(step.env, redirect) }))
+  return { services, gaps, job: { ...job, steps, env: rewrite(job.env, redirect) } }
 }

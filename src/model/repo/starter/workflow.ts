@@ -1,120 +1,171 @@
-/** Finds the job of a GitHub workflow that runs the tests, with its literal values. */
-import { isMapping } from '../../../lib/mapping.ts'
+/** Reads the jobs of GitHub workflows, and ranks those that run tests. */
+import { independentParts, type Kind, kindOf } from './commands.ts'
+import { chooseFromMatrix, type Condition, conditionOf, fillIn, isLiteral, listOf, type Mapping, mappingOf, textOf } from './expressions.ts'
 
-export type Mapping = Record<string, unknown>
-export const mappingOf = (value: unknown): Mapping => (isMapping(value) ? (value as Mapping) : {})
-export const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : [])
-export const textOf = (value: unknown): string => (typeof value === 'string' ? value : '')
+export type Variables = Record<string, string>
 
-export interface TestJob {
+/** A workflow's step, or one of its commands if those are independent. */
+export interface Step {
+  script: string
+  kind: Kind
+  /** Empty for the root. */
+  folder: string
+  shell: string
+  env: Variables
+  condition: Condition
+  mayFail: boolean
+}
+
+export interface Job {
   /** The file and the job's name. */
   source: string
-  services: Mapping
-  /** Of the workflow, the job and the test step. */
-  env: Mapping
-  /** The scripts of the steps before the tests. */
-  before: string[]
-  /** The other steps before the tests. */
-  actions: string[]
-  test: string
-  /** The inputs of all its actions, such as `node-version`. */
-  inputs: Mapping
+  runsOn: string
   /** The image in which the job runs, or empty. */
   container: string
-  /** Fills in expressions from the matrix and the variables. Null if another one is left, such as a secret. */
-  literal: (value: unknown) => string | null
+  services: Mapping
+  /** Of the workflow, the container and the job. */
+  env: Variables
+  steps: Step[]
+  /** The inputs of all its actions, such as `node-version`. */
+  inputs: Variables
+  /** The matrix values that were chosen, other than versions and systems. */
+  variant: string[]
+  /** Its keys and actions that have no translation. */
+  gaps: string[]
 }
 
-const runners = /\b(pytest|rspec|phpunit|pest|paratest|vitest|jest|mocha|tox|nox|gotestsum|nextest|unittest|coveralls\.\w+)(?=\s|$)/
-const tasks =
-  /\b(npm|pnpm|yarn|bun|node|make|just|go|cargo|mix|rails|rake|composer|artisan|manage\.py|mvnw?|gradlew?)\b.*\s[\w:-]*(test|spec|cover|verify)/
-const scripts = /^\S*\/[\w-]*test|\brake$/
+/** These keys are translated, or matter only to GitHub. */
+const jobKeys =
+  /^(name|runs-on|if|permissions|concurrency|timeout-minutes|continue-on-error|outputs|needs|strategy|defaults|env|container|services|steps|uses)$/
+const stepKeys = /^(name|id|if|run|uses|with|env|shell|working-directory|continue-on-error|timeout-minutes)$/
+const irrelevantActions = /^(?!\.).*(\bcache|upload-artifact|codecov|coveralls|harden-runner)/
+const setupActions =
+  /^[^.].*(\/checkout|toolchain|setup-(node|python|go|java|gradle|ruby|beam|php|uv|bun)|install-poetry|composer-install)$|^pnpm\//
+const setupInputs = /version|cache|token|^(toolchain|distribution|persist-credentials|fetch-depth|check-latest|allow-prereleases|coverage)$/
 
-const runsTests = (script: string): boolean =>
-  script
-    .split(/\n|&&/)
-    .some((line) => !/^\s*#|\b(install|db:|echo)/.test(line) && [runners, tasks, scripts].some((one) => one.test(line.trim())))
+const keysBeyond = (known: RegExp, mapping: unknown): string[] => Object.keys(mappingOf(mapping)).filter((key) => !known.test(key))
 
-/** One combination of the matrix: the latest release of each version, PostgreSQL among databases, and otherwise the first value. */
-const chooseFromMatrix = ({ include, exclude: _exclude, ...axes }: Mapping): Mapping => {
-  const choose = (values: unknown[]): unknown => {
-    const versions = values.map(textOf).filter((value) => /^\d[\d.x]*$/.test(value))
-    const latest = versions.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })).at(-1)
-    return latest ?? values.find((value) => /postgres|pgsql|ubuntu/.test(JSON.stringify(value))) ?? values[0]
-  }
-  const chosen = Object.fromEntries(Object.entries(axes).map(([name, values]) => [name, choose(listOf(values))]))
-  const fitting = listOf(include).filter((one) =>
-    Object.entries(mappingOf(one)).every(([name, value]) => (chosen[name] ?? value) === value),
-  )
-  return { ...mappingOf(choose(fitting)), ...chosen }
-}
+export const variablesIn = (value: unknown): Variables =>
+  Object.fromEntries(Object.entries(mappingOf(value)).map(([name, text]) => [name, textOf(text)]))
 
-const literalIn = (context: Mapping, value: unknown): string | null => {
-  if (typeof value !== 'string') return null
-  const fill = (text: string): string =>
-    text.replaceAll(/\$\{\{\s*([\w.'[\]-]+)\s*(?:\|\|\s*'([^']*)'\s*)?\}\}/g, (whole, path: string, fallback?: string) => {
-      const found = path.split('.').reduce<unknown>((at, name) => mappingOf(at)[name], context)
-      return /^job\.services\..*ports\D+(\d+)/.exec(path)?.[1] ?? (typeof found === 'string' ? found : (fallback ?? whole))
-    })
-  // A variable may itself refer to the matrix.
-  const filled = fill(fill(value))
-  return filled.includes('${{') ? null : filled
+const filled = (context: Mapping, value: unknown): unknown => {
+  if (typeof value === 'string') return fillIn(context, value)
+  if (Array.isArray(value)) return value.map((one) => filled(context, one))
+  return value && Object.fromEntries(Object.entries(mappingOf(value)).map(([key, one]) => [key, filled(context, one)]))
 }
 
 /** Some workflows start these two with an action. Neither needs any variable. */
 const serviceOfAction = (step: Mapping): Mapping | undefined => {
-  const name = /redis|mongodb/.exec(textOf(step['uses']))?.[0]
+  const name = /^[^./]+\/.*(redis|mongodb)/.exec(textOf(step['uses']))?.[1]
   if (name === undefined) return undefined
   const version = textOf(mappingOf(step['with'])[`${name}-version`]).replace(/\.x$/, '') || 'latest'
   return { [name]: `${name === 'redis' ? name : 'mongo'}:${version}` }
 }
 
-const readJob = (source: string, workflow: Mapping, job: Mapping): TestJob | null => {
-  const steps = listOf(job['steps']).map(mappingOf)
-  const at = steps.findIndex((step) => runsTests(textOf(step['run'])))
-  const earlier = at === -1 ? steps : steps.slice(0, at)
-  const services = Object.assign({}, job['services'], ...earlier.map(serviceOfAction)) as Mapping
-  if ((at === -1 && Object.keys(services).length === 0) || /windows|macos/.test(textOf(job['runs-on']))) return null
-  // If no step is recognized as the tests, the last one with a script and variables probably is.
-  const testStep = steps[at] ?? steps.findLast((step) => 'run' in step && 'env' in step)
-  const env = { ...mappingOf(workflow['env']), ...mappingOf(job['env']), ...mappingOf(testStep?.['env']) }
-  const context = { env, matrix: chooseFromMatrix(mappingOf(mappingOf(job['strategy'])['matrix'])) }
-  const scriptOf = (step: Mapping = {}): string => {
-    const folder = textOf(step['working-directory'] ?? mappingOf(mappingOf(job['defaults'])['run'])['working-directory'])
-    const script = textOf(step['run']).trim()
-    return folder === '' || script === '' ? script : `(cd ${folder}\n${script}\n)`
-  }
+const actionGaps = (step: Mapping): string[] => {
+  const action = textOf(step['uses']).replace(/@.*/, '')
+  if (action === '' || irrelevantActions.test(action)) return []
+  if (/postgres|mysql|mariadb|elasticsearch/.test(action)) return [`the database of the action ${action}; add it under services`]
+  if (!setupActions.test(action) && !serviceOfAction(step)) return [`the workflow also uses the action ${action}`]
+  const inputs = [...keysBeyond(setupInputs, step['with']), ...Object.keys(mappingOf(step['env']))]
+  return inputs.length === 0 ? [] : [`the action ${action} also had: ${inputs.join(', ')}`]
+}
+
+const keyGaps = (workflow: Mapping, job: Mapping, steps: Mapping[]): string[] => {
+  const keys = new Set([
+    ...keysBeyond(jobKeys, job),
+    ...keysBeyond(/^(image|env)$/, job['container']).map((key) => `container.${key}`),
+    ...steps.flatMap((step) => keysBeyond(stepKeys, step)).map((key) => `steps.${key}`),
+  ])
+  const owners = [workflow, job, mappingOf(job['container']), mappingOf(job['strategy']), ...steps]
+  const computed = ['services', 'env', 'matrix', 'strategy', 'container', 'image'].filter((key) =>
+    owners.some((one) => !isLiteral(textOf(one[key]))),
+  )
+  return [
+    ...('uses' in job
+      ? [`the services and steps of the workflow ${textOf(job['uses']).replace(/@.*/, '')}; add those that the tests need`]
+      : []),
+    ...(keys.size > 0 ? [`the workflow's job also had: ${[...keys].join(', ')}`] : []),
+    ...computed.map((key) => `the workflow computes its ${key} with an expression`),
+  ]
+}
+
+const readStep = (context: Mapping, step: Mapping): Step[] => {
+  const script = textOf(step['run'])
+    .trim()
+    .replaceAll(/ +--(shard|partition)[= ](\$\{\{.*?\}\}|[^\s;&|)])+/g, '')
+    // Rails can prepare the database and run the tests in one command.
+    .replace(/^(.*\b(?:rails|rake))((?: db:\S+)+) (?=(?:test|spec)\b)/m, '$1$2\n$1 ')
+  const shell = textOf(step['shell'])
+  return (/^(bash|sh|)$/.test(shell) ? independentParts(script) : [script]).filter(Boolean).map((part) => ({
+    script: part,
+    kind: kindOf(part),
+    folder: textOf(step['working-directory']).replaceAll(/^(\.|\$\{\{ *github.workspace *\}\})(\/|$)|\/$/g, ''),
+    shell,
+    env: variablesIn(step['env']),
+    condition: conditionOf(context, textOf(step['if'] ?? 'true') || 'false'),
+    mayFail: step['continue-on-error'] === 'true',
+  }))
+}
+
+const readJob = (source: string, workflow: Mapping, given: Mapping): Job => {
+  const env = { ...variablesIn(workflow['env']), ...variablesIn(mappingOf(given['container'])['env']), ...variablesIn(given['env']) }
+  const allowsPrereleases = listOf(given['steps']).some((step) => mappingOf(mappingOf(step)['with'])['allow-prereleases'] === 'true')
+  const matrix = chooseFromMatrix(mappingOf(mappingOf(given['strategy'])['matrix']), allowsPrereleases ? 'maybe-unreleased' : 'released')
+  const context = { env, matrix, runner: { os: 'Linux' } }
+  const job = mappingOf(filled(context, given))
+  const container = textOf(mappingOf(job['container'])['image'] ?? job['container'])
+  const defaultsOf = (owner: Mapping): Mapping => mappingOf(mappingOf(owner['defaults'])['run'])
+  const defaults = { shell: container ? 'sh' : '', ...defaultsOf(workflow), ...defaultsOf(job) }
+  const all = listOf(job['steps']).map(mappingOf)
+  const active = all.filter((step) => conditionOf(context, textOf(step['if'] ?? 'true') || 'false') !== 'unmet')
+  const steps = all.flatMap((step) => readStep(context, { ...defaults, ...step }))
   return {
     source,
-    services,
-    env,
-    before: earlier.map(scriptOf).filter(Boolean),
-    actions: earlier
-      .filter((step) => !serviceOfAction(step))
-      .map((step) => textOf(step['uses']).replace(/@.*/, ''))
-      .filter(Boolean),
-    test: scriptOf(steps[at]),
-    inputs: Object.assign({}, ...steps.map((step) => mappingOf(step['with']))) as Mapping,
-    container: literalIn(context, mappingOf(job['container'])['image'] ?? job['container']) ?? '',
-    literal: (value) => literalIn(context, value),
+    runsOn: JSON.stringify(job['runs-on'] ?? ''),
+    container: isLiteral(container) ? container : '',
+    services: Object.assign({}, mappingOf(job['services']), ...active.map(serviceOfAction)) as Mapping,
+    env: variablesIn(filled(context, env)),
+    steps,
+    inputs: Object.assign({}, ...active.map((step) => variablesIn(step['with']))) as Variables,
+    variant: Object.entries(matrix)
+      .filter(([, value]) => value && !/^([\d.x]+|stable|false|lts.*|ubuntu.*)$/.test(textOf(value)))
+      .map(([name, value]) => `${name}=${textOf(value) || '...'}`),
+    gaps: [...keyGaps(workflow, job, active), ...active.flatMap(actionGaps)],
   }
 }
 
-const scoreOf = ({ source, services, test }: TestJob): number =>
-  (test === '' ? 0 : 4) +
-  (Object.keys(services).length > 0 ? 5 : 0) +
-  (/test|spec/i.test(source) ? 1 : 0) +
-  (/\/(tests?|ci)\.ya?ml/.test(source) ? 0.25 : 0) +
-  (/\s(test|rspec)$/m.test(test) ? 1.5 : 0) +
-  (/postg/.test(JSON.stringify(services)) ? 0.5 : 0) -
-  (/e2e|playwright|cypress|browser|system|bench|soak|migrat|release|deploy|nightly|lint/i.test(source) ? 6 : 0)
+export const noJob: Job = readJob('', {}, {})
 
-/** Prefers a job with services. @param workflows parsed with every scalar as a string, by file */
-export const findTestJob = (workflows: ReadonlyMap<string, unknown>): TestJob | null => {
-  const jobs = [...workflows].flatMap(([file, workflow]) =>
-    Object.entries(mappingOf(mappingOf(workflow)['jobs'])).flatMap(
-      ([name, job]) => readJob(`${file}, job ${name}`, mappingOf(workflow), mappingOf(job)) ?? [],
-    ),
+export const testsOf = (job: Job): Step[] => job.steps.filter(({ kind, condition }) => kind === 'test' && condition !== 'unmet')
+
+const hasServices = (job: Job): boolean => Object.keys(job.services).length > 0
+
+/** The jobs that may run tests, by their steps, services or name. @param workflows parsed with every scalar as a string, by file */
+export const readTestJobs = (workflows: ReadonlyMap<string, unknown>): Job[] =>
+  [...workflows].flatMap(([file, workflow]) =>
+    Object.entries(mappingOf(mappingOf(workflow)['jobs'])).flatMap(([name, given]) => {
+      const job = readJob(`${file}, job ${name}`, mappingOf(workflow), mappingOf(given))
+      const parts = [given, ...listOf(mappingOf(given)['steps'])].map(mappingOf)
+      const labels = [name, ...parts.flatMap((part) => [part['name'], part['uses']].map(textOf))]
+      const isNamedSo = /(?<![a-z])(test|specs?\b|e2e|integration|\/ci\.ya?ml)/i.test(labels.join(' '))
+      const callsWorkflow = 'uses' in mappingOf(given) && /\/(tests?|ci|build)\./.test(file)
+      return isNamedSo || callsWorkflow || hasServices(job) || job.steps.some(({ kind }) => kind === 'test') ? [job] : []
+    }),
   )
-  return jobs.filter((job) => scoreOf(job) > 0).toSorted((a, b) => scoreOf(b) - scoreOf(a))[0] ?? null
-}
+
+const sideJob =
+  /e2e|playwright|cypress|browser|system|bench|soak|fuzz|migrat|release|publish|deploy|nightly|lint|\bdocs?\b|link|msrv|minim|min.version|lowest|miri|wasm/i
+
+const scoreOf = (job: Job): number =>
+  (testsOf(job).length > 0 ? 4 : 0) +
+  (hasServices(job) ? 5 : 0) +
+  (/, job .*(test|spec)/i.test(job.source) ? 1 : 0) +
+  (/\/(tests?|ci)\.ya?ml/.test(job.source) ? 0.25 : 0) +
+  (testsOf(job).some(({ script }) => /\s(test|rspec)$/.test(script)) ? 0.75 : 0) +
+  (/postg/.test(JSON.stringify(job.services)) ? 0.5 : 0) -
+  (sideJob.test(job.source.replaceAll(/lint\S*test|test\S*lint/g, '')) ? 6 : 0)
+
+/** Prefers a job with services. */
+export const chooseJob = (jobs: Job[]): Job =>
+  jobs.filter((job) => scoreOf(job) >= 1 && !/windows|macos/i.test(job.runsOn)).toSorted((a, b) => scoreOf(b) - scoreOf(a))[0] ?? noJob

@@ -1,0 +1,106 @@
+import { shellWord } from '../../../../lib/shell-variables.ts'
+import { bare, kindOf } from '../commands.ts'
+import { type Files, type Language, type Tooling, wholeFile } from './language.ts'
+
+const manifests = ['pyproject.toml', 'setup.py', 'setup.cfg']
+const testFiles = /(^|\/)(test_[^/]*|[^/]*_test|tests)\.py$/
+const requirements = /^((dev|tests?)[_/-])?requirements([_/-](dev|tests?|testing))?\.txt$/
+const pipInstall = /^(uv )?pip3? install/
+const installsProject = /^(uv )?pip3? install.* (-r|--requirement|["']?\.)/
+
+const section = (text: string | null, name: string): string => text?.split(/^(?=\[)/m).find((one) => one.startsWith(`[${name}]`)) ?? ''
+
+/** The group of dependencies that the tests need. */
+const testGroup = (groups: string): string | undefined =>
+  ['test', 'tests', 'testing', 'dev'].find((name) => new RegExp(`^${name} *=|["']${name}["']:`, 'm').test(groups))
+
+const testOf = ({ read, paths }: Files, scripts: string[]): string | null => {
+  const settings = [...manifests, 'pytest.ini', 'tox.ini', 'Pipfile', ...paths.filter((path) => requirements.test(path))].map(read)
+  if (/pytest|conftest\.py/.test([...settings, ...scripts, ...paths].join())) return 'python -m pytest'
+  if (read('manage.py') !== null) return 'python manage.py test'
+  const hasOwnRunner = scripts.some((script) => kindOf(script) === 'test')
+  return !hasOwnRunner && paths.some((path) => testFiles.test(path)) ? 'python -m pytest' : null
+}
+
+/** Tox passes in an environment without commands, so the default environment must run tests under no condition. */
+const usesTox = ({ read }: Files, scripts: string[]): boolean => {
+  const commands = /^commands *=(.*(?:\n[ \t]+.*)*)/m.exec(section(read('tox.ini'), 'testenv'))?.[1] ?? ''
+  const tests = scripts.filter((script) => kindOf(script) === 'test')
+  return kindOf(commands.replaceAll(/^\s*\S+: .*|\{envpython\}( -m)?/gm, '')) === 'test' && tests.every((script) => /\btox\b/.test(script))
+}
+
+const tooling: Language['tooling'] = (files, { scripts }): Tooling => {
+  const { read, paths } = files
+  if (usesTox(files, scripts))
+    return { install: 'pip install tox', files: ['tox.ini'], test: 'tox -e py', omitted: ['the environments of tox.ini other than py'] }
+  const test = testOf(files, scripts)
+  const project = read('pyproject.toml')
+  const group = testGroup(section(project, 'dependency-groups'))
+  const extra = testGroup(
+    [section(project, 'project.optional-dependencies'), section(read('setup.cfg'), 'options.extras_require'), read('setup.py')].join('\n'),
+  )
+  const managers = [
+    [
+      'uv',
+      'uv.lock',
+      `uv sync${read('uv.lock') === null ? '' : ' --locked'}${group ? ` --group ${group}` : ''}${extra ? ` --extra ${extra}` : ''}`,
+    ],
+    ['poetry', 'poetry.lock', 'poetry install'],
+    ['pdm', 'pdm.lock', 'pdm install'],
+    ['pipenv', 'Pipfile.lock', 'pipenv install --dev'],
+  ] as const
+  const used = managers.find(([name]) => new RegExp(`^${name} (sync|install|run)`, 'm').test(scripts.join('\n')))
+  const usesPip = scripts.some((script) => installsProject.test(bare(script)))
+  const manager = used ?? (usesPip ? undefined : managers.find(([, lockfile]) => read(lockfile) !== null))
+  if (manager) {
+    const [name, lockfile, install] = manager
+    const replacedBy = new RegExp(`^${name} (sync|install)`)
+    return {
+      setup: `pip install ${name}`,
+      install,
+      replacedBy,
+      accepts: pipInstall,
+      files: [lockfile, ...manifests],
+      test: test && `${name} run ${test}`,
+    }
+  }
+  const lists = paths.filter((path) => requirements.test(path))
+  const isPackage = read('setup.py') !== null || /^\[(project|build-system)\]/m.test(project ?? '')
+  const wanted = [
+    ...lists.map((file) => `-r ${file}`),
+    ...(isPackage ? [`-e ${shellWord(extra ? `.[${extra}]` : '.')}`] : []),
+    ...(group ? [`--group ${group}`] : []),
+  ]
+  const usesUv = scripts.some((script) => script.includes('uv pip '))
+  return {
+    ...(group && { setup: 'pip install --upgrade pip' }),
+    ...(usesUv && { setup: 'pip install --upgrade pip uv', env: { UV_SYSTEM_PYTHON: '1' } }),
+    install: wanted.length > 0 ? `pip install ${wanted.join(' ')}` : '',
+    replacedBy: installsProject,
+    accepts: pipInstall,
+    ...(test?.endsWith('pytest') && { runner: 'pip install pytest' }),
+    files: [...lists, ...paths.filter((path) => path.endsWith('.txt') && scripts.join().includes(path)), ...manifests],
+    test,
+  }
+}
+
+export const python: Language = {
+  name: 'Python',
+  manifests: ['pyproject.toml', 'requirements.txt', 'setup.py', 'Pipfile', 'manage.py'],
+  commands: /(?<![\w./-])(python3?|pytest|tox|nox|uv|poetry)( |$)/m,
+  testFiles,
+  tool: 'python',
+  pins: [
+    ['.python-version', wholeFile],
+    ['runtime.txt', wholeFile],
+    ['Pipfile', /^python_version *= *"([\d.]+)/m],
+  ],
+  input: 'python-version',
+  supported: [
+    ...manifests.map((file): [string, RegExp] => [file, /Python :: (3\.\d+)/g]),
+    // The minimum is used only if the range may exclude the current release.
+    ['pyproject.toml', /^(?:requires-)?python *= *["'](?:[=~ ]*|>= *(?=.*<=? *3))(\d+\.\d+)/gm],
+  ],
+  image: (version = '3') => `python:${version}`,
+  tooling,
+}
