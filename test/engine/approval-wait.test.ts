@@ -89,6 +89,15 @@ eachStore('a plan that exceeded a limit', (open) => {
     expect(await w.left()).toBe(left)
   })
 
+  it('still needs approval after its limit was lowered and restored', async () => {
+    const w = await exceeded()
+    await w.hold()
+    for (const perSweep of [1, 2]) {
+      w.context.limits = { ...w.context.limits, perSweep }
+      expect(await w.left()).toBe(3)
+    }
+  })
+
   it('needs no approval once it fits, if that was the daily limit', async () => {
     const w = await exceeded({ perSweep: 10, perDay: 2 })
     await w.hold()

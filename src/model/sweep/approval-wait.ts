@@ -7,7 +7,7 @@ import type { LimitPolicy, PlanDecision } from './limits.ts'
 export interface ApprovalWait {
   /** The refs of orphans, or the keys of prune's units. */
   keys: readonly string[]
-  /** The limits in force when the plan last waited. */
+  /** The highest limits under which the plan has waited. Restoring a lowered limit therefore releases nothing. */
   limits: LimitPolicy
   /** A digest of the targets that the last notification was about. */
   notified?: string
@@ -30,10 +30,17 @@ export const remainingWait = (wait: ApprovalWait, facts: WaitFacts): ApprovalWai
   return keys.size === 0 || isLifted ? { keys: [], limits: facts.limits } : { ...wait, keys: [...keys] }
 }
 
+const highest = (a: LimitPolicy, b: LimitPolicy): LimitPolicy => ({
+  ...b,
+  perSweep: Math.max(a.perSweep, b.perSweep),
+  sharePercent: Math.max(a.sharePercent, b.sharePercent),
+  shareExempt: Math.max(a.shareExempt ?? 1, b.shareExempt ?? 1),
+})
+
 export const joinWait = (wait: ApprovalWait, keys: readonly string[], limits: LimitPolicy): ApprovalWait => ({
   ...wait,
   keys: [...new Set([...wait.keys, ...keys])],
-  limits,
+  limits: wait.keys.length === 0 ? limits : highest(wait.limits, limits),
 })
 
 /** The daily limit frees itself, and a restarted orphan needs approval on its own account. */
