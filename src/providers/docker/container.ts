@@ -1,4 +1,5 @@
 /** The create request for a box's container. */
+import { posix } from 'node:path'
 import { labelLines } from '../../model/direct/guard-files.ts'
 import { labelTime } from '../../model/labels/index.ts'
 import { isRootUser } from '../../model/provision/user.ts'
@@ -9,7 +10,7 @@ import { guardedScript } from './direct-scripts.ts'
 import { guardVolumeOf, labelsOf, partName } from './identity.ts'
 import type { ProxyVariables } from './proxies.ts'
 import { clockScript } from './scripts.ts'
-import type { PlannedService } from './services/plan.ts'
+import { imageVolumeName, type PlannedService } from './services/plan.ts'
 import { guardFolder, privateFolder } from './words.ts'
 
 const bytes = 2 ** 20
@@ -51,15 +52,31 @@ export const limitsOf = (config: DockerConfig): object => ({
 export const readyLabelsOf = ({ request, services = [] }: Pick<ContainerPlan, 'request' | 'services'>): Labels | undefined =>
   services.length > 0 || request.setup ? undefined : request.direct?.readyLabels
 
+const memoryMounts = ({ root }: DockerConfig): Record<string, string> => {
+  const memory = { [privateFolder]: 'rw,nosuid,nodev,noexec,size=1m,mode=1777' }
+  const loose = 'rw,nosuid,nodev,exec,mode=1777'
+  return root === 'readonly' ? { ...memory, '/tmp': loose, '/run': loose, '/var/tmp': loose } : memory
+}
+
+/** The volumes for those `VOLUME` folders of the image where the box mounts nothing else. */
+export const imageVolumes = ({
+  request,
+  config,
+  image,
+}: Pick<ContainerPlan, 'request' | 'config' | 'image'>): { Source: string; Target: string }[] => {
+  const folders = new Set(Object.keys(image.Config?.Volumes ?? {}).map((folder) => posix.resolve('/', folder)))
+  for (const mounted of [config.folder, guardFolder, ...Object.keys(memoryMounts(config))]) folders.delete(posix.resolve('/', mounted))
+  return [...folders].toSorted().map((Target, at) => ({ Source: imageVolumeName(partName(request), at), Target }))
+}
+
 /** What the Engine is asked for. */
 export const containerBody = ({ request, config, user, image, network, proxies, services = [] }: ContainerPlan): unknown => {
   const lifetime = Math.max(1, Math.ceil(request.maximumLifetimeSeconds))
   const grace = String(Math.ceil(config.graceSeconds))
-  const labels = labelsOf(request, { network, folder: config.folder, user, services })
+  const volumes = imageVolumes({ request, config, image })
+  const labels = labelsOf(request, { network, folder: config.folder, user, services, volumes: volumes.length })
   const { direct } = request
   const firstLabels = { ...request.labels, ...readyLabelsOf({ request, services }) }
-  const memory = { [privateFolder]: 'rw,nosuid,nodev,noexec,size=1m,mode=1777' }
-  const loose = 'rw,nosuid,nodev,exec,mode=1777'
   return {
     Image: image.Id,
     Hostname: request.name.replaceAll(/[^A-Za-z0-9-]/g, '-').slice(0, 63),
@@ -95,8 +112,9 @@ export const containerBody = ({ request, config, user, image, network, proxies, 
         },
         // The Engine makes this one with the container, and with these labels.
         { Type: 'volume', Source: guardVolumeOf(partName(request)), Target: guardFolder, VolumeOptions: { NoCopy: true, Labels: labels } },
+        ...volumes.map((volume) => ({ Type: 'volume', ...volume })),
       ],
-      Tmpfs: config.root === 'readonly' ? { ...memory, '/tmp': loose, '/run': loose, '/var/tmp': loose } : memory,
+      Tmpfs: memoryMounts(config),
       ReadonlyRootfs: config.root === 'readonly',
       RestartPolicy: { Name: 'no' },
       AutoRemove: false,

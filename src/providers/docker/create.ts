@@ -15,7 +15,7 @@ import { setupVariable, startSetup } from '../../model/provision/setup.ts'
 import type { CallContext, CreateOutcome, CreateRequest } from '../contract.ts'
 import type { Api, Container, Image, Labels } from './api.ts'
 import type { DockerConfig } from './config.ts'
-import { containerBody, readyLabelsOf } from './container.ts'
+import { containerBody, imageVolumes, readyLabelsOf } from './container.ts'
 import { furnish, startUntilReport } from './furnish.ts'
 import { guardVolumeOf, isEngineId, labelsOf, nativeIdOf, partName } from './identity.ts'
 import { findImage } from './image.ts'
@@ -64,8 +64,8 @@ const goOn = ({ signal }: Making): void => {
   if (signal.aborted) throw new Refusal('aborted', 'the call was aborted before the box was created')
 }
 
-const labels = ({ request, config, user, services }: Making, network: string | null): Record<string, string> =>
-  labelsOf(request, { network, folder: config.folder, user, services })
+const labels = ({ request, config, image, user, services }: Making, network: string | null): Record<string, string> =>
+  labelsOf(request, { network, folder: config.folder, user, services, volumes: imageVolumes({ request, config, image }).length })
 
 const makeNetwork = async (making: Making): Promise<string> => {
   const { api, request, config, made } = making
@@ -121,6 +121,8 @@ const makeContainer = async (making: Making, network: string): Promise<string> =
   // Podman would create this volume with the container too, but without its labels.
   if (await api.client.isPodman(step()))
     await api.post('/volumes/create', { Name: guardVolumeOf(partName(request)), Labels: labels(making, network) }, step())
+  for (const { Source } of imageVolumes(making))
+    await api.post('/volumes/create', { Name: Source, Labels: labels(making, network) }, step())
   const { platform } = making.config
   const query = platform === undefined ? { name } : { name, platform }
   try {
@@ -197,7 +199,8 @@ const startServices = async (making: Making, container: string, network: string,
 }
 
 /** Deletes what this call created, and reports whether nothing of the attempt is left. */
-const takeBack = async ({ api, request, made, services }: Making, scope: ScopeId, why: Refusal | Error): Promise<CreateOutcome> => {
+const takeBack = async (making: Making, scope: ScopeId, why: Refusal | Error): Promise<CreateOutcome> => {
+  const { api, request, made, services } = making
   const message = why.message
   let box: Box | undefined
   try {
@@ -206,8 +209,9 @@ const takeBack = async ({ api, request, made, services }: Making, scope: ScopeId
     if (whole && whole.container?.Id === made.container) await removeBox(api, whole, 0, step())
     if (made.container !== null) await api.delete(`/containers/${made.container}`, step(), { force: true, v: true })
     for (const network of made.networks) await api.delete(`/networks/${network}`, step())
-    if (made.volume !== null) await api.delete(`/volumes/${guardVolumeOf(made.volume)}`, step())
-    if (made.volume !== null) await api.delete(`/volumes/${made.volume}`, step())
+    const volumes =
+      made.volume === null ? [] : [...imageVolumes(making).map(({ Source }) => Source), guardVolumeOf(made.volume), made.volume]
+    for (const volume of volumes) await api.delete(`/volumes/${volume}`, step())
     box = await ownBox({ api, request })
     if (box === undefined) return { kind: 'rejected', code: why instanceof Refusal ? why.code : 'engine_error', message }
   } catch (error) {

@@ -77,7 +77,7 @@ export const identityOf = (scope: ScopeId, nativeId: string, network: string, fa
 /** The labels of every object of one create. Objects created after the network also get its id. */
 export const labelsOf = (
   request: CreateRequest,
-  made: { network: string | null; folder: string; user: string; services?: readonly PlannedService[] },
+  made: { network: string | null; folder: string; user: string; services?: readonly PlannedService[]; volumes?: number },
 ): Record<string, string> => ({
   ...request.labels,
   [tag.ref]: request.ref,
@@ -88,6 +88,7 @@ export const labelsOf = (
   [note.folder]: made.folder,
   [note.user]: made.user,
   ...(made.services?.length ? { [note.services]: planLabel(made.services) } : {}),
+  ...(made.volumes ? { [note.volumes]: String(made.volumes) } : {}),
   ...(request.direct ? { [note.guard]: guardFolder } : {}),
   ...(made.network === null ? {} : { [note.network]: made.network }),
 })

@@ -6,7 +6,7 @@ import type { ScopeId } from '../../model/ids.ts'
 import type { Contradiction, FoundResource, ListedResource, OwnershipTags } from '../contract.ts'
 import type { Api, Labels, ListedContainer, Network, Volume } from './api.ts'
 import { type PartName, agree, firstVolumeOf, guardVolumeOf, identityOf, isEngineId, parsePartName } from './identity.ts'
-import { dataVolumeNames, planIn, serviceContainerName } from './services/plan.ts'
+import { dataVolumesIn, planIn, serviceContainerName } from './services/plan.ts'
 import { type BoxState, engineLocation, isBoxState, note, states, tag, isUnstarted } from './words.ts'
 
 export interface Box {
@@ -92,7 +92,7 @@ export const serviceIds = (box: Box): Record<string, string> | null => {
 
 /** `parts` is for the receipt. */
 const serviceFacts = (box: Box): Record<string, string> => {
-  const volumes = dataVolumeNames(box.volumeName, planIn(labelsIn(box)))
+  const volumes = dataVolumesIn(box.volumeName, labelsIn(box))
   const services = Object.entries(serviceIds(box) ?? {}).map((entry) => entry.join('='))
   const parts = [...box.services.map((one) => `container ${nameOf(one)}`), ...box.dataVolumes.map(({ Name }) => `volume ${Name}`)]
   const facts = { services: services.join(','), dataVolumes: volumes.join(','), parts: parts.toSorted().join(', ') }
@@ -163,7 +163,7 @@ export const assemble = (
     const isTagged = name !== null && agree(name, one.Labels) && isEngineId(one.Labels?.[note.network] ?? '')
     if (isTagged && one.Name === first) partsOf(name).volume = one
     else if (isTagged && one.Name === guardVolumeOf(first)) partsOf(name).guardVolume = one
-    else if (isTagged && dataVolumeNames(first, planIn(one.Labels)).includes(one.Name)) partsOf(name).dataVolumes.push(one)
+    else if (isTagged && dataVolumesIn(first, one.Labels).includes(one.Name)) partsOf(name).dataVolumes.push(one)
     else strays.push({ nativeId: `volume:${one.Name}`, what: `volume ${one.Name}`, labels: one.Labels ?? {} })
   }
   // Oldest first: a copy of a container, with the same network and volume, is always newer.

@@ -30,6 +30,8 @@ export const note = {
   range: 'leasehold.range',
   /** The planned services, on every part of their box. */
   services: 'leasehold.services',
+  /** How many volumes the box has for the `VOLUME` folders of its own image, on every part of it. */
+  volumes: 'leasehold.volumes',
   /** On a service: its name, and the id of the box's container. */
   service: 'leasehold.service',
   box: 'leasehold.box',

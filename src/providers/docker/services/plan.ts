@@ -27,6 +27,15 @@ export const dataSuffix = /\.data-[a-z\d-]+$/
 export const dataVolumeNames = (part: string, plan: readonly PlannedService[]): string[] =>
   plan.flatMap(({ name, volumes }) => Array.from({ length: volumes }, (_, at) => `${part}.data-${name}-${at}`))
 
+/** For a `VOLUME` of the box's own image. An anonymous volume would outlive a pruned container, with nothing to show its owner. */
+export const imageVolumeName = (part: string, at: number): string => `${part}.data-${at}`
+
+/** The volumes of a box's services and image, by the labels of any of its parts. */
+export const dataVolumesIn = (part: string, labels: Labels | null): string[] => {
+  const length = Number(/^\d{1,3}$/.exec(labels?.[note.volumes] ?? '')?.[0] ?? 0)
+  return [...dataVolumeNames(part, planIn(labels)), ...Array.from({ length }, (_, at) => imageVolumeName(part, at))]
+}
+
 /** The recorded container ids, by the service's name. */
 export const recordedServices = (facts: Readonly<Record<string, string>>): Record<string, string> =>
   Object.fromEntries(Array.from((facts['services'] ?? '').matchAll(/([a-z\d-]+)=([\da-f]{64})/g), ([, name = '', id = '']) => [name, id]))
