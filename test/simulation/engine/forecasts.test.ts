@@ -35,6 +35,7 @@ it(`every forecast comes true in ${worlds} worlds`, { timeout: 60_000 + worlds *
   }
   expect(broken).toEqual([])
   if (worlds >= 12) expect(totals['promised to go']).toBeGreaterThan(0)
+  if (worlds >= 12 && first === 1) expect(totals['replaced a pool box']).toBeGreaterThan(0)
   if (worlds < 100) return
   // Checks that the promises are not vacuously kept.
   for (const what of ['expiry', 'removal', 'sweep', 'fleet', 'in-pool', 'backstop', 'retained', 'member', 'coordinator down'])

@@ -8,6 +8,7 @@ import { root } from '../../support/engine.ts'
 import { providerName, type LyingCloud } from './cloud.ts'
 import type { Crew, Mutant } from './crew.ts'
 import type { WorldDatabase } from './database.ts'
+import { checkReplacement } from './pools.ts'
 import type { Chance } from './random.ts'
 import { ownerKind, type Thing } from './things.ts'
 import type { Watch } from './watch.ts'
@@ -110,4 +111,5 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     if (kind !== ownerKind) count('forecast: member')
     if (!isAttended) count('forecast: coordinator down')
   }
+  if (isAttended) await checkReplacement({ crew, database, watch, count }, () => attend(10 * minute))
 }

@@ -34,3 +34,21 @@ export const makePool = (chance: Chance, crew: Crew): (() => void) => {
     )
   }
 }
+
+/** A replaced box is deleted "once its fleet has a replacement ready". That has no time, so it is checked by counting the ready boxes. */
+export const checkReplacement = async ({ crew, database, watch, count }, attend) => {
+  const [fleet] = database.rows('select size from fleets where name = ?', name)
+  const [box] = database.rows(`select id from instances where state = 'idle' and replace_cause is null`)
+  if (!fleet || !box) return
+  crew.ask(
+    ({ engine }) => replaceFleetBox(engine.context, root, name, box.id),
+    () => {},
+  )
+  await attend()
+  const [removal] = database.rows(`select opened_at from removals where instance_id = ? and cause = 'fleet-replaced'`, box.id)
+  if (!removal) return
+  count('replaced a pool box')
+  const ready = database.rows(`select 1 from instances where state = 'idle' and changed_at <= ?`, removal.opened_at).length
+  if (ready < fleet.size)
+    watch.violations.push({ invariant: 'explain', what: `${box.id} was deleted with ${ready} of ${fleet.size} boxes ready` })
+}
