@@ -10,7 +10,10 @@ import { examples, withConnection, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .argument('<id>', 'any ID, slug, reuse name, ref, provider/location/native-id, unique native ID, project/backend, project or scope')
+    .argument(
+      '<id>',
+      'any ID, slug, reuse name, ref, provider/location/native-id, name or ID that Docker or the cloud shows, project/backend, project or scope',
+    )
     .option('-v, --verbose', 'also show the evidence')
   withJson(withConnection(command))
   examples(

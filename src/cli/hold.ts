@@ -83,7 +83,10 @@ const defineAdd = (command: Command, cli: Cli): void => {
     .description(
       'Protect a lease, instance, resource, project or scope from deletion. A held lease still expires; to keep access to its box, use "stop --retain".',
     )
-    .argument('<target>', 'lease ID or slug, box record ID (in_...), or provider/location/native-id; other targets need --type')
+    .argument(
+      '<target>',
+      'lease ID or slug, box record ID (in_...), a name or ID that Docker or the cloud shows, or provider/location/native-id; other targets need --type',
+    )
     .option('--type <type>', types.join(', '))
     .option('--reason <text>', 'reason, shown on every blocked deletion (required)')
     .option('--for <duration>', 'duration (default: until the hold is removed)', wholeSeconds)

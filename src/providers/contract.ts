@@ -189,6 +189,8 @@ export interface Provider extends Timing {
   readonly stopped?: Change.StoppedBoxes
   /** Reads how a box differs from one that would be created now. The engine itself compares the backend's settings then and now. */
   drift?(resource: ResourceIdentity, machine: MachineSpec, config: Config, context: CallContext): Promise<Drift[]>
+  /** Reads an object that listings omit, by any of its names, for `explain`. It is for the built-in `docker` provider. */
+  readUnlisted?(name: string, config: Config, context: CallContext): Promise<FoundResource | null>
 }
 
 /** Keys of a backend's configuration that the engine reads and validates. `parseConfig` must ignore them. */

@@ -21,6 +21,7 @@ import { concludeAttempt, concludeAbandoned, concludeForked, concludeOwner } fro
 import { concludeRemoval } from './conclude-removal.ts'
 import { explainFleet, explainReturned } from './fleet.ts'
 import { explainFinding } from './finding.ts'
+import { findRecorded, findResource } from './find-resource.ts'
 import { readLive, type LiveRead } from './live-read.ts'
 import { leftoverNode, showsRecorded, withLeftovers, withUnswept } from './leftovers.ts'
 import { loadOwner, type Owner } from './owner.ts'
@@ -211,7 +212,7 @@ const explainCompanion = async (
 
 /**
  * @returns with the ref whose records decided the answer, if any
- * @throws LeaseholdError not_found, also for what belongs to another project
+ * @throws LeaseholdError not_found, also for what belongs to another project; backend_unavailable
  */
 export const explainSubject = async (
   context: EngineContext,
@@ -239,10 +240,16 @@ export const explainSubject = async (
       now,
     }
   }
+  const meant = await (recordsOnly
+    ? context.store.read((session) => findRecorded(session, actor, key))
+    : findResource(context, actor, key, signal))
+  if (meant !== null && meant !== key) return explainSubject(context, actor, meant, signal, { recordsOnly })
   if (recordsOnly) throw notFound(key, '')
   const lookup = await readLive(context, actor, key, signal)
   if (lookup.kind === 'unknown') {
-    const advice = 'to look up an unrecorded resource, use provider/location/native-id; for a Swarm release, use "leasehold swarm explain"'
+    if (lookup.hasFailed)
+      throw new LeaseholdError('backend_unavailable', `"${key}" is not in the records, and ${lookup.why}. Run "leasehold doctor"`)
+    const advice = 'no record or backend has that name; for a Swarm release, use "leasehold swarm explain"'
     const bare = /^(?![a-z]{2}_)[^/:]+$/.test(key) && isOperator(actor) && !context.direct ? advice : ''
     throw notFound(key, lookup.why === '' ? bare : lookup.why)
   }

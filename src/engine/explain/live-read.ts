@@ -37,7 +37,7 @@ export type LiveRead =
   /** An active instance is bound to the resource, or to the one that it is attached to. */
   | { kind: 'tracked'; ref: string; seen: ExplanationNode }
   /** `why` is shown to the caller. */
-  | { kind: 'unknown'; why: string }
+  | { kind: 'unknown'; why: string; hasFailed?: boolean }
 
 interface Key {
   provider: string
@@ -120,7 +120,13 @@ const explainContradiction = (work: SweepWork, key: string, why: string, now: nu
 }
 
 /** Listings show only resources with a ref. An exact read finds others, if their native id is also their immutable id. */
-const exactRead = async (work: SweepWork, key: Key, scope: ScopeId, signal: AbortSignal): Promise<FoundResource | null> => {
+export const exactRead = async (
+  work: SweepWork,
+  key: Omit<Key, 'provider'>,
+  scope: ScopeId,
+  signal: AbortSignal,
+): Promise<FoundResource | null> => {
+  if (work.provider.readUnlisted) return work.provider.readUnlisted(key.nativeId, work.config, { signal })
   for (const kind of work.provider.kinds) {
     const resource = { scope, location: key.location, kind, nativeId: key.nativeId, immutableId: key.nativeId, facts: {} }
     const read = await work.provider.read(resource, work.config, { signal })
@@ -188,7 +194,7 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   const work = watched(given, key, (one) => found.push(one))
   const account = await work.provider.scope(work.config, { signal })
   if (account.kind === 'unknown')
-    return { kind: 'unknown', why: `cannot read the account of backend "${work.backend.name}": ${account.error}` }
+    return { kind: 'unknown', why: `cannot read the account of backend "${work.backend.name}": ${account.error}`, hasFailed: true }
   const now = await context.store.now()
   const policy = await policyOf(context, work, account.scope, now)
   const listing = await listScope(context, work, [key.location], policy, signal)
@@ -236,6 +242,7 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
     }
   return {
     kind: 'unknown',
+    hasFailed: failure !== null,
     why:
       failure !== null
         ? `the listing of ${key.location} was incomplete and did not include it: ${failure}`
@@ -252,6 +259,7 @@ export const readLive = async (context: EngineContext, actor: Actor, key: string
   if (provider === undefined || location === undefined || nativeId === undefined || !isOperator(actor)) return { kind: 'unknown', why: '' }
   const backends = (await context.store.read((session) => listBackends(session, actor.project))).filter((one) => one.provider === provider)
   let last: LiveRead = { kind: 'unknown', why: '' }
+  let failed: LiveRead | undefined
   for (const backend of backends) {
     const work = unenrolledWork(context, backend)
     if (!work) continue
@@ -260,9 +268,10 @@ export const readLive = async (context: EngineContext, actor: Actor, key: string
         readThrough(context, actor, work, { provider, location, nativeId }, inner),
       )
     } catch (error) {
-      last = { kind: 'unknown', why: `the lookup through backend "${backend.name}" failed: ${errorText(error)}` }
+      last = { kind: 'unknown', why: `the lookup through backend "${backend.name}" failed: ${errorText(error)}`, hasFailed: true }
     }
     if (last.kind !== 'unknown') return last
+    if (last.hasFailed) failed = last
   }
-  return last
+  return failed ?? last
 }

@@ -261,16 +261,25 @@ const ofResource = async (session: Session, actor: Actor, key: string): Promise<
   return row ? { kind: 'finding', row } : nothing
 }
 
-/** Resolves a bare native id, if it is unique. */
-const ofNativeId = async (session: Session, actor: Actor, nativeId: string): Promise<Named> => {
+/** The keys of the recorded resources with this native id. */
+export const keysOfNativeId = async (session: Session, actor: Actor, nativeId: string): Promise<string[]> => {
   const recorded = (await recordedAs(session, nativeId, null)).filter((one) => seesProject(actor, one.attempt.project))
   const members = (await withMember(session, nativeId)).filter((one) => seesFinding(actor, one.row))
   const removals = await awaitingRemoval(session, actor, nativeId)
   const companions = await withCompanion(session, actor, nativeId)
-  const keys = new Set([...recorded, ...members, ...removals, ...companions].map((one) => one.key))
-  if (keys.size > 1) throw new LeaseholdError('not_found', `"${nativeId}" is ambiguous: it matches ${[...keys].toSorted().join(' and ')}`)
-  const [key] = keys
-  return key === undefined ? nothing : ofResource(session, actor, key)
+  return [...recorded, ...members, ...removals, ...companions].map((one) => one.key)
+}
+
+/** @throws LeaseholdError not_found, which lists the meanings of an ambiguous name */
+export const onlyKey = (name: string, found: readonly string[]): string | null => {
+  const keys = [...new Set(found)].toSorted()
+  if (keys.length > 1) throw new LeaseholdError('not_found', `"${name}" is ambiguous: it matches ${keys.join(' and ')}`)
+  return keys[0] ?? null
+}
+
+const ofNativeId = async (session: Session, actor: Actor, nativeId: string): Promise<Named> => {
+  const key = onlyKey(nativeId, await keysOfNativeId(session, actor, nativeId))
+  return key === null ? nothing : ofResource(session, actor, key)
 }
 
 const ofBackendName = async (session: Session, actor: Actor, name: string): Promise<Named> => {

@@ -29,7 +29,7 @@ export type Inspection =
 const listingDeadlineMs = 30 * 60_000
 
 /** The configured locations and all that were ever used, so that narrowing the configuration hides nothing. */
-const locationsOf = async (context: EngineContext, work: SweepWork): Promise<string[]> => {
+export const locationsOf = async (context: EngineContext, work: SweepWork): Promise<string[]> => {
   const used = await usedLocations(context.store, work.backend.project, work.backend.name)
   const configured = work.provider.locationsOf?.(work.config) ?? work.provider.locations
   return [...new Set([...configured, ...used])].toSorted()

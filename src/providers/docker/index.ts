@@ -37,6 +37,7 @@ import { scopeNow } from './scope.ts'
 import { recordedDataVolumes, recordedServices } from './services/plan.ts'
 import { readinessOf } from './services/readiness.ts'
 import { relabelStopped, startBox } from './start.ts'
+import { readUnlisted } from './unlisted.ts'
 import { clearBox, leftoversOf } from './wipe.ts'
 import { engineLocation, ownerKind, providerName } from './words.ts'
 
@@ -288,6 +289,7 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
       const { api, config } = open(given)
       return driftOf(api, resource, machine, { ...config, platform: platformOf(config) }, signal)
     },
+    readUnlisted: (name, given, { signal }) => readUnlisted(open(given).api, name, signal),
     manualRemoval: (resource, given) => manualRemoval(resource, parseDockerConfig(given)),
     access: (resource, given) => access(resource, parseDockerConfig(given)),
     async refreshAccess(resource, given, { signal }) {

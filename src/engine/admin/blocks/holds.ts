@@ -13,8 +13,10 @@ import type { Tx } from '../../../store/store.ts'
 import { requireFull, requireOperator, seesProject, type Actor } from '../../actor.ts'
 import { postponeForHold, restoreAfterHold } from '../../backstop/warnings.ts'
 import type { EngineContext } from '../../context.ts'
+import { findRecorded, findResource } from '../../explain/find-resource.ts'
 import { resolveLease } from '../../leases/index.ts'
 import { resolveSlug } from '../../leases/name.ts'
+import { hasCode } from '../../leases/named-boxes.ts'
 import { event, type Target } from '../../record.ts'
 import { tooLateWarning } from './hold-late.ts'
 import { ownersOf } from './hold-owner.ts'
@@ -94,6 +96,26 @@ const targetsOf = (row: HoldRow, name: string): Target[] => [
 const notSeenYet = (target: string): string =>
   `${target} has never been seen: the hold will apply if it appears, but protects nothing if the name is wrong`
 
+/** A name that is no lease's may be that of a pool's box, of a resource, or of a part of a box, which stands for the whole box. */
+const withMeaning = async (context: EngineContext, actor: Actor, given: HoldInput): Promise<HoldInput> => {
+  const { store } = context
+  const { targetType, targetID } = given
+  if (targetType !== 'lease' && targetType !== 'resource') return given
+  if (targetType === 'lease') {
+    const box = await store.read((session) => unleasedByName(session, targetID, actor.project))
+    if (box) return { ...given, targetType: 'instance', targetID: box.id }
+    const now = await store.now()
+    const slug = await store.read((session) => resolveSlug(session, actor, targetID, { use: 'hold', now }))
+    if (slug.kind === 'lease' || slug.newestId !== null || slug.message !== null) return given
+  }
+  const key = await findResource(context, actor, targetID, new AbortController().signal).catch((error: unknown) => {
+    // A box can be held by its own key while its Engine is down.
+    if (hasCode(error, 'backend_unavailable') && /\/leasehold-\w+-\d+$/.test(targetID)) return null
+    throw error
+  })
+  return key === null ? given : { ...given, targetType: 'resource', targetID: key }
+}
+
 /**
  * A resource that was never seen can be held by name. The answer warns of that, of a deletion that has begun, and of a backstop that
  * could not be postponed.
@@ -101,10 +123,7 @@ const notSeenYet = (target: string): string =>
  */
 export const addHold = async (context: EngineContext, actor: Actor, given: HoldInput): Promise<HoldView> => {
   requireOperator(actor)
-  // The name of a pool's box looks like a slug.
-  const box =
-    given.targetType === 'lease' && (await context.store.read((session) => unleasedByName(session, given.targetID, actor.project)))
-  const input: HoldInput = box ? { ...given, targetType: 'instance', targetID: box.id } : given
+  const input = await withMeaning(context, actor, given)
   const reason = input.reason.trim()
   if (reason === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is shown wherever the hold blocks a removal')
   const name = input.targetType === 'resource' ? parseResourceName(input.targetID) : null
@@ -162,7 +181,11 @@ const holdIdOf = async (tx: Tx, actor: Actor, key: string): Promise<string> => {
   const slug = await resolveSlug(tx, actor, key, { use: 'hold', now: tx.now })
   const targetId = slug.kind === 'lease' ? slug.id : ((await unleasedByName(tx, key, actor.project))?.id ?? key)
   const holds = await list(tx, { project: actor.project, all: false, now: tx.now })
-  const ids = holds.filter((row) => row.target_id === targetId && row.target_type !== 'project').map((row) => row.id)
+  const exact = holds.filter((row) => row.target_id === targetId && row.target_type !== 'project')
+  const resource = exact.length > 0 ? null : await findRecorded(tx, actor, key)
+  const isOnResource = (row: HoldRow): boolean =>
+    row.target_type === 'resource' && (row.target_id === resource || row.target_id.endsWith(`/${key}`))
+  const ids = (exact.length > 0 || slug.kind === 'lease' ? exact : holds.filter(isOnResource)).map((row) => row.id)
   if (ids.length > 1) throw new LeaseholdError('bad_request', `"${key}" has several holds; specify one by id: ${ids.join(', ')}`)
   return ids[0] ?? key
 }

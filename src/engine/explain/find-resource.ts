@@ -1,0 +1,116 @@
+/** Finds the resource that a name from Docker or a cloud means, for `explain` and `hold`. A part of a Docker box means its box. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { errorText } from '../../lib/redact.ts'
+import { LeaseholdError } from '../../model/errors.ts'
+import { boxOfPartName, isEngineIdPrefix, isNameOf } from '../../model/explain/resource-name.ts'
+import { resourceKey } from '../../model/removal/identity.ts'
+import type { ListedResource } from '../../providers/contract.ts'
+import { identityOf } from '../../store/attempts.ts'
+import { listBackends } from '../../store/backends.ts'
+import { ledgerByRef } from '../../store/ledger.ts'
+import type { Session } from '../../store/store.ts'
+import { type Actor, isOperator, seesProject } from '../actor.ts'
+import type { EngineContext } from '../context.ts'
+import { type SweepWork, unenrolledWork } from '../sweep/load.ts'
+import { locationsOf } from '../sweep/run.ts'
+import { exactRead } from './live-read.ts'
+import { keysOfNativeId, onlyKey } from './resolve.ts'
+
+/** Adding a hold is urgent, so a slow provider is not waited for. */
+const deadlineMs = 15_000
+const dockerPrefix = 'docker/engine/'
+
+/** The recorded Docker boxes that have a part of this name. */
+const keysOfPart = async ({ db }: Session, actor: Actor, name: string): Promise<string[]> => {
+  const nativeId = boxOfPartName(name)
+  if (nativeId === null && !isEngineIdPrefix(name)) return []
+  const attempts = await db
+    .selectFrom('attempts')
+    .selectAll()
+    .where('location', '=', 'engine')
+    .where((is) => (nativeId ? is('native_id', '=', nativeId) : is('immutable_id', 'like', `${name}%`).or('facts', 'like', `%${name}%`)))
+    .execute()
+  const boxes = attempts.filter(({ project }) => seesProject(actor, project)).flatMap((attempt) => identityOf(attempt) ?? [])
+  return boxes.filter((box) => isNameOf(box, name)).map((box) => dockerPrefix + box.nativeId)
+}
+
+/** The bare name, and what its key must start with. Null for a Leasehold id, a scope, and a key that has no other spelling. */
+const searchFor = (given: string): { name: string; prefix: string } | null => {
+  const prefix = given.startsWith(dockerPrefix) ? dockerPrefix : ''
+  const name = given.slice(prefix.length)
+  return /^\w[\w.-]*$/.test(name) && !/^[a-z]{2}_[\da-f]{10,}$/.test(name) ? { name, prefix } : null
+}
+
+/** `findResource` without a call to a provider. */
+export const findRecorded = async (session: Session, actor: Actor, given: string): Promise<string | null> => {
+  const search = searchFor(given)
+  if (search === null) return null
+  const keys = [...(await keysOfNativeId(session, actor, search.name)), ...(await keysOfPart(session, actor, search.name))]
+  return onlyKey(
+    given,
+    keys.filter((key) => key.startsWith(search.prefix)),
+  )
+}
+
+type Match = Pick<ListedResource, 'resource' | 'tags'>
+
+/** @throws if nothing matches and a part of the account could not be read */
+const searchBackend = async (context: EngineContext, work: SweepWork, name: string, signal: AbortSignal): Promise<Match[]> => {
+  const { provider, config } = work
+  const account = await provider.scope(config, { signal })
+  if (account.kind === 'unknown') throw new Error(account.error)
+  const locations = await locationsOf(context, work)
+  const matches: Match[] = []
+  let gap: string | undefined
+  // A machine's disks often have its display name too.
+  const isMatch = (one: ListedResource): boolean =>
+    isNameOf(one.resource, name) || (one.name === name && one.resource.kind === provider.ownerKind)
+  for await (const item of provider.list(locations, config, { signal, skipsDependents: true })) {
+    if (item.type === 'page') matches.push(...item.resources.filter(isMatch))
+    if (item.type !== 'coverage') continue
+    const { state, location } = item.coverage
+    if (state.kind === 'partial') gap = `${location}: ${state.why}`
+    if (state.kind === 'denied') gap = `${location}: permission ${state.permission} is missing`
+  }
+  if (matches.length > 0) return matches
+  const unlisted = await Promise.all(locations.map((location) => exactRead(work, { location, nativeId: name }, account.scope, signal)))
+  matches.push(...unlisted.filter((one) => one !== null))
+  if (matches.length === 0 && gap !== undefined) throw new Error(gap)
+  return matches
+}
+
+const maySee = async ({ store }: EngineContext, actor: Actor, { tags: { ref } }: Match): Promise<boolean> => {
+  const owner = ref === null ? undefined : await store.read((session) => ledgerByRef(session, ref))
+  return owner === undefined || seesProject(actor, owner.project)
+}
+
+/**
+ * Looks in the records, and then asks the backends that the caller may see. Only operators cause provider calls.
+ * @returns the key `provider/location/native-id`; null if nothing has the name, or it needs no lookup
+ * @throws LeaseholdError not_found for an ambiguous name; backend_unavailable if a backend that may have it could not be read
+ */
+export const findResource = async (context: EngineContext, actor: Actor, given: string, signal: AbortSignal): Promise<string | null> => {
+  const recorded = await context.store.read((session) => findRecorded(session, actor, given))
+  const search = searchFor(given)
+  if (recorded !== null || search === null || !isOperator(actor)) return recorded
+  const backends = await context.store.read((session) => listBackends(session, actor.project))
+  const keys: string[] = []
+  const failures: string[] = []
+  const ask = async (work: SweepWork): Promise<void> => {
+    try {
+      const matches = await withDeadline('the lookup', deadlineMs, signal, (inner) => searchBackend(context, work, search.name, inner))
+      for (const match of matches)
+        if (await maySee(context, actor, match))
+          keys.push(resourceKey(work.provider.name, match.resource.location, match.resource.nativeId))
+    } catch (error) {
+      failures.push(`backend "${work.backend.name}" could not be read (${errorText(error)})`)
+    }
+  }
+  const candidates = backends.filter(({ provider }) => search.prefix === '' || provider === 'docker')
+  await Promise.all(candidates.flatMap((backend) => unenrolledWork(context, backend) ?? []).map(ask))
+  if (keys.length > 0 || failures.length === 0) return onlyKey(given, keys)
+  throw new LeaseholdError(
+    'backend_unavailable',
+    `"${given}" is not in the records, and ${failures.toSorted().join(', and ')}. Run "leasehold doctor", or use the lease's id`,
+  )
+}
