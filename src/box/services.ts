@@ -1,8 +1,10 @@
 /** The services beside a Docker box, as its commands need them. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { messageOf } from '../client/errors.ts'
-import type { Access } from '../model/wire/index.ts'
+import { ApiError, messageOf } from '../client/errors.ts'
+import { leasePath } from '../client/leases.ts'
+import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
+import type { ServicesState } from '../providers/docker/enter.ts'
 import type { Connection } from './connection.ts'
 import type { BoxContext } from './context.ts'
 import { BoxError, invalidInput } from './errors.ts'
@@ -14,7 +16,7 @@ const hasServices = (access: Access): access is Access & { kind: 'docker'; servi
 /** In a box that existed before, a service may have died or been stopped by a reboot. @throws BoxError service_failed */
 export const ensureServices = async (
   { claims, reporter }: BoxContext,
-  { access, lease }: Connection,
+  { access, lease }: Pick<Connection, 'access' | 'lease'>,
   signal: AbortSignal,
 ): Promise<void> => {
   if (!hasServices(access)) return
@@ -30,6 +32,28 @@ export const ensureServices = async (
     signal.throwIfAborted()
     const why = messageOf(error)
     throw new BoxError('service_failed', `${why}. For a new box, delete this one with "leasehold stop ${lease.id}"`, { why })
+  }
+}
+
+const accessOf = async ({ client }: BoxContext, { id }: LeaseView): Promise<Access> =>
+  (await client.get<AccessAnswer>(`${leasePath(id)}/access`)).access
+
+/** `ensureServices` for a caller that does not enter the box. */
+export const ensureServicesOf = async (context: BoxContext, lease: LeaseView, signal: AbortSignal): Promise<void> => {
+  if (lease.provider === 'docker') await ensureServices(context, { lease, access: await accessOf(context, lease) }, signal)
+}
+
+/** Waits for services that are starting, and starts none. Null if the box has none, or the caller may not enter it, which is a warning. */
+export const awaitServicesOf = async (context: BoxContext, lease: LeaseView, waitMs: number): Promise<ServicesState | null> => {
+  if (lease.provider !== 'docker') return null
+  try {
+    const access = await accessOf(context, lease)
+    return hasServices(access) ? await (await docker()).readServices(access, waitMs, new AbortController().signal) : null
+  } catch (error) {
+    const why = `the services of ${lease.id} could not be checked: ${messageOf(error)}`
+    if (!(error instanceof ApiError && error.status === 403)) return { kind: 'failed', why }
+    context.reporter.warn(why)
+    return null
   }
 }
 

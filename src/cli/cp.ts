@@ -32,7 +32,7 @@ export const define = (command: Command, cli: Cli): void => {
 }
 
 const placeOf = (text: string): { lease: string | undefined; path: string } => {
-  const [, lease, path = text] = /^(\w[\w-]*):(.*)$/s.exec(text) ?? []
+  const [, lease, path = text] = /^(\w[\w-]*|\.):(.*)$/s.exec(text) ?? []
   return { lease, path }
 }
 

@@ -5,8 +5,10 @@ import { checkSync, type SyncOptions } from '../box/transfer/sync-options.ts'
 import { newDownloadFolder } from '../box/tree/pairing.ts'
 import { hasEnded } from '../client/leases.ts'
 import { leaveIdle } from '../leasing/handle.ts'
+import type { Holder } from '../leasing/holder.ts'
 import { reportMode } from '../leasing/mode.ts'
 import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run.ts'
+import { wakeIfExpired } from '../leasing/stopped.ts'
 import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
@@ -23,7 +25,7 @@ import { underInterrupts } from './leasing/supervise.ts'
 import { findLease } from './leasing/use-box.ts'
 import { applyRepoFile, type Defaulted, withRepoOptions } from './repo/defaults.ts'
 import { missingInstallHint } from './repo/starter.ts'
-import { act, type Cli } from './support/cli.ts'
+import { act, type Cli, type Flags } from './support/cli.ts'
 import { asCliError, CliError, exitCodes, messageOf } from './support/errors.ts'
 import { catchInterrupts, Interrupted, signalStatus } from './support/interrupts.ts'
 import { examples, positiveDuration, withConnection, withJson } from './support/options.ts'
@@ -87,19 +89,19 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
     options.sync.checked = await checkSync({ folder, environment: cli.io.environment }, options.sync)
   const session = await cli.session(flags).catch(ownFailure)
   const holder = holderOf(cli, session, flags, folder)
-  reportMode(holder, { isChosen: flags['direct'] === true })
+  reportMode(holder, { isChosen: flags['direct'] === true, mayBeWarm: options.id !== undefined || Boolean(flags['reuse']) })
   if (options.id === undefined && options.job === undefined) await hintAtFirstWord(cli, holder, options.words)
   await options.approve?.(session)
+  const intent = options.reclaim ? 'reclaim' : 'use'
   const interrupts = catchInterrupts()
   try {
     if (options.sync && options.words.length === 0) {
-      const id =
-        options.id ?? (await findReused(session, (await withTreeName(holder, leaseRequest(flags, session.settings))).reuse ?? '')).id
+      const id = options.id ?? (await wakeReused(holder, flags, intent))
       return await retrySyncBack({ cli, handle: await findLease(holder, id, 'inspect'), interrupts, options, flags }, options.sync)
     }
     const handle = await (options.id === undefined
       ? acquireWithProgress(cli, flags, holder, leaseRequest(flags, session.settings), {
-          intent: options.reclaim ? 'reclaim' : 'use',
+          intent,
           isForCommand: true,
           signal: interrupts.abortOnNext(),
         })
@@ -116,6 +118,14 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   }
 }
 
+/** The id of the lease that has the reuse name. No box is created. */
+const wakeReused = async (holder: Holder, flags: Flags, intent: 'use' | 'reclaim'): Promise<string> => {
+  const request = await withTreeName(holder, leaseRequest(flags, holder.settings))
+  const lease = await findReused(holder, request.reuse ?? '')
+  await wakeIfExpired(holder, lease, request, intent)
+  return lease.id
+}
+
 const notFoundStatus = 127
 
 const runInLease = async (context: Run): Promise<number> => {
@@ -125,7 +135,10 @@ const runInLease = async (context: Run): Promise<number> => {
   let wasTaken = isNew
   const onTaken = (lease: LeaseView): void => {
     wasTaken = true
-    if (!hasEnded(lease)) holder.reporter.info(`${isNew && !handle.reused ? '' : 'reusing '}lease ${lease.id} (${lease.slug})`)
+    // A warm run prints one line, which is the sync's summary if there is one.
+    const hasSummary = options.sync !== null && lease.provider !== 'process'
+    if (isNew && !handle.reused) holder.reporter.info(`lease ${lease.id} (${lease.slug})`)
+    else if (!hasEnded(lease) && !hasSummary) holder.reporter.info(`reusing lease ${lease.id} (${lease.slug})`)
     if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
   }
   let result: RunResult
@@ -156,7 +169,8 @@ const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> =
   await leaveIdle(handle)
   reportSyncBack(context, { syncedBack, lease: handle.lease })
   if (syncedBack.state !== 'saved') return exitCodes.runFailed
-  handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${handle.lease.id}"`)
+  if (handle.lease.reuse === undefined)
+    handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${handle.lease.id}"`)
   return exitCodes.ok
 }
 

@@ -1,6 +1,7 @@
 /** `leasehold status [ID]`: one lease, or the coordinator itself. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
+import { awaitServicesOf } from '../box/services.ts'
 import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
 import { attachLease } from '../leasing/handle.ts'
@@ -46,8 +47,9 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   }
   const session = await cli.session(flags)
   const keeper = keepClaims(cli, session)
-  const { lease: first } = await attachLease(holderOf(cli, session, flags), identifier)
+  const { lease: first, holder } = await attachLease(holderOf(cli, session, flags), identifier)
   const limitMs = (flags['waitTimeout'] as number | undefined) ?? defaultWaitMs
+  const deadline = performance.now() + limitMs
   const { lease: waited, settled } = await cli.waiting(flags, `Waiting for ${first.id}`, waitUntilSettled(session, first, limitMs))
   const lease = settled && waited.state === 'active' ? await checkAccess(session.client, waited) : waited
   cli.show(flags, lease, () => describeLease(cli, lease, { isEndless: isEndless(session, lease) }))
@@ -60,6 +62,12 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   if (cannotBeEntered(lease)) throw new CliError(`lease ${lease.id} is active, but not ready: ${lease.accessWarning}`)
   if (lease.state === 'failed')
     throw new CliError(`lease ${lease.id} failed: ${lease.failureError ?? lease.failureCode ?? 'no reason given'}`)
+  if (lease.state !== 'active') return
+  const services = await holder.reporter.during('services', awaitServicesOf(holder, lease, deadline - performance.now()))
+  if (services === null || services.kind === 'ready') return
+  const problem = `lease ${lease.id} is active, but not ready: ${services.why}`
+  if (services.kind === 'starting') throw new CliError(problem, exitCodes.waitTimeout)
+  throw new CliError(`${problem}. "leasehold run --id ${lease.id} -- true" starts its services again`)
 }
 
 /** Ready; or ended with nothing left, or with a box that is left on purpose. */

@@ -12,7 +12,7 @@ import { providerNames } from '../providers/registry.ts'
 import { createClaimedLease, type Created } from './create.ts'
 import type { Direct } from './direct/types.ts'
 import type { Holder } from './holder.ts'
-import { autoCleanupMs } from './session.ts'
+import { autoCleanupOf } from './session.ts'
 
 export interface AcquireOptions {
   /** A lease id chosen by the caller, which makes the create idempotent. */
@@ -76,7 +76,8 @@ const createDirectly = async (
   const { fixedID, signal, id, intent, isForCommand } = options
   if (process.platform !== 'linux' && !request.provider && !request.backend) await requireRemoteDefault(holder)
   if (options.usersImage) direct.usersImages.add(options.usersImage)
-  const graceMs = autoCleanupMs(holder)
+  const autoCleanup = autoCleanupOf(holder)
+  const { graceMs } = autoCleanup
   const startedAt = performance.now()
   // Neither a failed cleanup nor a failed reminder may lose the new lease.
   const clean = async (): Promise<void> => {
@@ -84,7 +85,7 @@ const createDirectly = async (
     const tookMs = performance.now() - startedAt
     if (graceMs !== null) await direct.cleanBeside(request, graceMs + tookMs, (line) => holder.reporter.info(line)).catch(() => {})
   }
-  const input = { ...request, intent, isForCommand, graceMs, ...(fixedID && { leaseID: fixedID }) }
+  const input = { ...request, intent, isForCommand, autoCleanup, ...(fixedID && { leaseID: fixedID }) }
   const answer = await direct.create(input, signal, id).catch(async (error: unknown) => {
     // Old boxes may have used up the disk or the networks.
     if (error instanceof ApiError && error.code === 'create_failed' && !signal.aborted) await clean()

@@ -13,7 +13,6 @@ import { type Created, cancelUnsent } from './create.ts'
 import type { Holder } from './holder.ts'
 import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
-import { autoCleanupMs } from './session.ts'
 import { type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
 import { reportEarlierEdits } from './unreturned.ts'
 import { reportNewVariant, resolveThisTree, withTreeName } from './work-tree.ts'
@@ -45,8 +44,6 @@ export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'r
   mark(state: 'running' | 'ready'): Promise<void>
   /** Lifts the idle timeout, for a command that runs without a client. */
   keepUntilTtl(): Promise<void>
-  /** The box has results that could not be saved. @returns until when automatic cleanup spares it, in ms, if that applies to it */
-  spareResults(): Promise<number | null>
   release(options: ReleaseOptions): Promise<ReleaseOutcome>
 }
 
@@ -101,7 +98,6 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
       const [{ id }, body] = [handle.lease, { idleTimeoutSeconds: capSeconds }]
       handle.lease = await (direct?.touch(id, { ...body, state: 'ready' }) ?? beat(client, id, body, patiently))
     },
-    spareResults: () => direct?.spareResults(handle.lease.id, autoCleanupMs(holder)) ?? Promise.resolve(null),
     async release(options) {
       const outcome = await release(holder, handle.lease, options)
       handle.lease = outcome.lease

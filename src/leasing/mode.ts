@@ -7,11 +7,20 @@ import type { LeaseView, StatusView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 import { autoCleanupMs } from './session.ts'
 
-/** @param isChosen the caller asked for direct mode */
-export const reportMode = ({ direct, settings, reporter }: Holder, { isChosen }: { isChosen: boolean }): void => {
+interface ModeOptions {
+  /** The caller asked for direct mode. */
+  isChosen: boolean
+  /** The box may exist already, so only a warning is worth a line. */
+  mayBeWarm: boolean
+}
+
+export const reportMode = ({ direct, settings, reporter }: Holder, { isChosen, mayBeWarm }: ModeOptions): void => {
   if (!direct) return
   const { token, url } = settings
-  if (token.value === null || isChosen || url.value === 'none') return reporter.info('running in direct mode (no coordinator)')
+  if (token.value === null || isChosen || url.value === 'none') {
+    if (!mayBeWarm) reporter.info('running in direct mode (no coordinator)')
+    return
+  }
   reporter.warn(
     `running from this machine in direct mode: a token is set (${token.origin}), but no coordinator is; set LEASEHOLD_URL, or pass --direct`,
   )
@@ -36,7 +45,7 @@ export const isEndless = ({ direct }: Pick<Holder, 'direct'>, lease: LeaseView):
 
 /** Past its expiry. A direct lease still shows as active then, until a cleanup. */
 export const isOverdue = (holder: Pick<Holder, 'direct'>, lease: LeaseView): boolean =>
-  isPastExpiry({ ...lease, isEndless: isEndless(holder, lease) }, Date.now())
+  lease.expired !== undefined || isPastExpiry({ ...lease, isEndless: isEndless(holder, lease) }, Date.now())
 
 /** The limit of a hold or freeze in this mode, if it has one. */
 export const holdWarnings = ({ direct }: Pick<Holder, 'direct'>): string[] =>

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { hostname, networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { withLeaseTokens } from '../client/lease-token.ts'
+import type { AutoCleanup } from '../model/direct/auto-cleanup.ts'
 import type { Settings } from '../model/settings/config.ts'
 import { readSeconds } from '../model/settings/readers.ts'
 import type { Direct } from './direct/types.ts'
@@ -29,6 +30,11 @@ export const autoCleanupMs = ({ settings: { autoCleanup } }: Pick<Session, 'sett
   const read = readSeconds(autoCleanup.value)
   return read.ok ? read.value * 1000 : null
 }
+
+export const autoCleanupOf = (session: Pick<Session, 'settings'>): AutoCleanup => ({
+  graceMs: autoCleanupMs(session),
+  isDefault: session.settings.autoCleanup.from === undefined,
+})
 
 export type AdminToken =
   | { kind: 'token'; token: string; file: string }

@@ -1,13 +1,16 @@
 /** A box that has stopped: a new command starts it again, and a copy reads it as it is. */
 import { BoxError } from '../box/errors.ts'
+import type { LeaseRequest } from '../client/create.ts'
 import { ApiError } from '../client/errors.ts'
 import { beat } from '../client/heartbeat.ts'
 import { type CallOptions, patiently } from '../client/index.ts'
 import { leasePath } from '../client/leases.ts'
-import { copyAdvice, keepsFiles } from '../model/lease/stopped.ts'
+import { defaultIdleSeconds, defaultTtlSeconds, normaliseSeconds } from '../model/lease/clocks.ts'
+import { copyAdvice, keepsFiles, type Stopped } from '../model/lease/stopped.ts'
 import type { Access, AccessAnswer, LeaseView } from '../model/wire/index.ts'
 import { type Holder, markInUse } from './holder.ts'
 import { keepRenewing } from './renew.ts'
+import { autoCleanupOf } from './session.ts'
 
 /** An older coordinator refuses the query. The caller's next request reports any other refusal. */
 const askAccess = ({ client }: Holder, { id }: LeaseView, options: CallOptions): Promise<AccessAnswer | null> =>
@@ -15,6 +18,16 @@ const askAccess = ({ client }: Holder, { id }: LeaseView, options: CallOptions):
     if (error instanceof ApiError) return null
     throw error
   })
+
+const reportStart = (holder: Holder, lease: LeaseView, stopped: Stopped | null | undefined): void => {
+  if (stopped?.outcome === 'dead')
+    throw new BoxError(
+      'box_dead',
+      `cannot enter the box of lease ${lease.id} (${lease.slug}): ${stopped.why}. ${copyAdvice(lease.id)}`,
+      stopped,
+    )
+  if (stopped && stopped.outcome !== 'readable') holder.notify({ code: 'box_restarted', lease, outcome: stopped.outcome })
+}
 
 /** @throws BoxError box_dead if it stays stopped */
 export const startIfStopped = async (
@@ -24,14 +37,21 @@ export const startIfStopped = async (
 ): Promise<void> => {
   if (lease.provider !== 'docker') return
   const query = { ifStopped: 'start', intent: holder.direct && options.claim }
-  const stopped = (await askAccess(holder, lease, { query, signal: options.signal }))?.stopped
-  if (stopped?.outcome === 'dead')
-    throw new BoxError(
-      'box_dead',
-      `cannot enter the box of lease ${lease.id} (${lease.slug}): ${stopped.why}. ${copyAdvice(lease.id)}`,
-      stopped,
-    )
-  if (stopped && stopped.outcome !== 'readable') holder.notify({ code: 'box_restarted', lease, outcome: stopped.outcome })
+  reportStart(holder, lease, (await askAccess(holder, lease, { query, signal: options.signal }))?.stopped)
+}
+
+/** Wakes a work tree's expired box, with the request's timers. @throws BoxError box_dead if it stays stopped */
+export const wakeIfExpired = async (holder: Holder, lease: LeaseView, request: LeaseRequest, intent: 'use' | 'reclaim'): Promise<void> => {
+  const wanted = {
+    ttlSeconds: normaliseSeconds('ttlSeconds', request.ttlSeconds, defaultTtlSeconds).seconds,
+    idleSeconds: normaliseSeconds('idleTimeoutSeconds', request.idleTimeoutSeconds, defaultIdleSeconds).seconds,
+    keep: false,
+  }
+  reportStart(
+    holder,
+    lease,
+    await holder.direct?.wake(lease.id, wanted, { intent, isForCommand: false, autoCleanup: autoCleanupOf(holder) }),
+  )
 }
 
 /** Whether the box is known to have stopped, with its files still readable. */

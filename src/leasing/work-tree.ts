@@ -74,6 +74,15 @@ export const myLiveLeases = async (client: Holder['client']): Promise<LeaseView[
   return [...found.values()]
 }
 
+/** The caller's lease that has the reuse name now, whatever its state. */
+export const namedLease = async (
+  { client, settings }: Pick<Holder, 'client' | 'settings'>,
+  reuse: string,
+): Promise<LeaseView | undefined> => {
+  const [lease] = (await client.get<{ leases: LeaseView[] }>('/v1/leases', { query: { reuse, project: settings.project.value } })).leases
+  return lease?.reuse === reuse ? lease : undefined
+}
+
 /** The live leases of all this work tree's variants. */
 export const treeLeases = async (holder: Holder): Promise<LeaseView[]> => {
   const prefix = treePrefix(placeOf(holder))
@@ -108,6 +117,7 @@ export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: Lease
   // Under the same name, the create has already said why.
   if (!nearest?.differences.length) return
   const { lease, differences } = nearest
-  const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}"` : 'expires as usual'
+  const unkept = lease.expired ? 'has expired' : 'expires as usual'
+  const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}"` : unkept
   holder.reporter.notice(`this work tree has a new box, because its ${differences.join(' and ')} changed; ${lease.slug} ${end}`)
 }

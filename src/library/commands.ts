@@ -5,6 +5,7 @@ import { warnOfStoppedServices } from '../box/services.ts'
 import { keepTail } from '../box/tail.ts'
 import { replacedWarning } from '../box/transfer/report.ts'
 import { messageOf } from '../client/errors.ts'
+import { warnBeforeTtl } from '../leasing/ttl-warning.ts'
 import { unlessAborted } from '../lib/deadline.ts'
 import { droppedOutput, failedStatus, mostUnreadBytes, type Stdio } from '../lib/remote/transport.ts'
 import { lookUpCommand } from '../lib/shell-lookup.ts'
@@ -36,7 +37,7 @@ const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal
   const { result } = startCommand(use.connection, { ...command, variables, subfolder: use.subfolder, stdio, signal: either })
   use.connection.prepareCommand()
   if (synced && !use.handle.isOwn && !signal.aborted) use.replacements.prepare()
-  const { status, problem, failure, endedBy } = await result
+  const { status, problem, failure, endedBy } = await result.finally(warnBeforeTtl(use.handle))
   if (failure) throw failure
   if (problem !== null) use.context.reporter.warn(problem)
   if (endedBy === 'abort') signal.throwIfAborted()

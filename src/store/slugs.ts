@@ -71,3 +71,8 @@ export const takeSlug = async (tx: Tx, project: string, slug: string): Promise<b
   await tx.db.updateTable('leases').set({ slug_ceded_at: tx.now }).where('id', '=', holder.id).execute()
   return true
 }
+
+/** A woken lease gets back the slug that it ceded, unless a live lease has it. */
+export const retakeSlug = async (tx: Tx, { id, project, slug }: LeaseRow): Promise<void> => {
+  if (await takeSlug(tx, project, slug)) await tx.db.updateTable('leases').set({ slug_ceded_at: 0 }).where('id', '=', id).execute()
+}

@@ -24,7 +24,7 @@ describe('a direct lease', slow, () => {
     expect((await world.run('audit verify')).status).toBe(0)
   })
 
-  it('is ended by its run at its maximum lifetime', async () => {
+  it('is stopped by its run at its maximum lifetime, and deleted by cleanup', async () => {
     const world = directWorld()
     const started = join(world.elsewhere, 'started')
     // The heartbeat interval of this idle timeout.
@@ -37,6 +37,7 @@ describe('a direct lease', slow, () => {
     onTestFinished(() => later.mockRestore())
     world.sql('update clock set offset_ms = 3600000')
     expect((await running).err).toMatch(/^leasehold: .*direct mode.*TTL/s)
+    expect((await world.cleanup()).decisions).toMatchObject([{ guard: { kind: 'ended' }, outcome: 'gone' }])
     expect([boxFolders(join(world.data, 'direct')), world.claims.ids()]).toEqual([[], []])
   })
 

@@ -1,8 +1,11 @@
 /** Boxes that earlier releases created, from its sources in git history. */
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { unpackBefore } from '../chaos/before.ts'
 import { boxAt } from '../cli/boxes/box.ts'
 import { makeBusybox } from '../library/world.ts'
+import { openWorkTree } from '../modes/work-tree-world.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
@@ -23,6 +26,22 @@ withDocker('a box of an earlier version', () => {
     expect(await box.sh('echo $LEASEHOLD_LEASE_ID; exit 3')).toMatchObject({ status: 3, out: created.out })
     expect((await box.cli(['kill', 'old'])).out).toBe('Stopped sleep (exit status 143).\n')
     expect((await box.cli(['stop', 'old'])).out).toContain('Deletion verified')
+  })
+
+  it('from b56a9557 keeps its unsaved results, wakes, and can then still be renewed by that version', async () => {
+    const old = unpackBefore({ commit: 'b56a9557' })
+    onTestFinished(() => old.remove())
+    const { root, environment, ok, json, pass, home, unsaved } = await openWorkTree('direct')
+    const before = (...words) => promisify(execFile)(old.program, words, { cwd: `${root}/a`, env: environment })
+    const running = before('run', '--sync-back', '--', 'sh', '-c', 'echo edited > code; echo begun; sleep 600')
+    running.child.stdout.once('data', () => running.child.kill('SIGINT'))
+    await expect(running).rejects.toMatchObject({ stderr: expect.stringContaining('interrupted') })
+    expect(unsaved()).toMatchObject([{ kind: 'unknown' }, { kind: 'edits' }])
+    await pass(5 * 24 * 60)
+    expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ reason: 'unsaved' }))
+    await ok('run --sync-back')
+    expect(home('cat code')).toBe('edited\n')
+    expect((await before('heartbeat', '.')).stdout).toContain('Renewed')
   })
 })
 

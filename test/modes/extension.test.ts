@@ -7,7 +7,7 @@ import { until } from '../support/until.ts'
 import { openComputer, slow } from './world.ts'
 
 it.each([
-  ['was extended', { by: '2h' }, /is still active/],
+  ['was extended', { by: '2h' }, /^leasehold: reusing lease .*\n$/],
   ['was extended too little', { by: '1m' }, /has expired/],
   ['cannot be read', { by: '2h', isDenied: true }, /denied by the gateway[^]*was due to expire/],
 ])('reports a lease that %s', slow, async (_, { by, isDenied }, said) => {

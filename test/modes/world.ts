@@ -14,6 +14,7 @@ import { decideDirect } from '../../src/model/direct/table.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { executable, freePort, startCoordinator } from '../support/coordinator.ts'
 import { patience, until } from '../support/until.ts'
+import { killProcessBoxes, skipProcessTime } from './process-boxes.ts'
 
 export const modes = ['direct', 'coordinator']
 export const slow = { timeout: 120_000 * patience }
@@ -69,7 +70,10 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
   const own = ['--filter', `label=leasehold.installation=${String(sql('select installation_id from installation')[0].installation_id)}`]
   const listed = async (format, ...words) => (host ? await docker(...words, ...own, '--format', format) : '').split('\n').filter(Boolean)
   const running = () => listed('{{.ID}}', 'ps')
+  const processBoxes = () =>
+    (provider === 'process' ? sql("select facts from attempts where outcome = 'bound'") : []).map(({ facts }) => JSON.parse(facts))
   const wipe = async () => {
+    await killProcessBoxes(processBoxes())
     for (const id of await listed('{{.ID}}', 'ps', '--all')) await docker('rm', '--force', id)
     for (const kind of ['network', 'volume']) for (const name of await listed('{{.Name}}', kind, 'ls')) await docker(kind, 'rm', name)
   }
@@ -81,6 +85,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
 
   const passDirectly = async (ms) => {
     const [{ offset_ms: offset }] = sql(`update clock set offset_ms = offset_ms + ${ms} returning offset_ms`)
+    await skipProcessTime(processBoxes(), ms, Date.now() + offset)
     for (const id of await running()) {
       const labels = currentLabels({}, `${await docker('exec', id, 'sh', '-c', skipTime, 'sh', String(ms / 1000))}\n`)
       if (decideDirect(labels, Date.now() + offset).action === 'skip') continue
@@ -141,7 +146,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
         action()
         return { status: (await closed)[0], err: (await err).join('') }
       }
-      return { end: () => after(() => child.stdin.end()), kill: () => after(() => child.kill('SIGKILL')) }
+      return { wait: () => after(() => {}), end: () => after(() => child.stdin.end()), kill: () => after(() => child.kill('SIGKILL')) }
     },
     /** The text of a file in a box. */
     read: async (name, path) => {

@@ -64,7 +64,7 @@ const partlyRelease = [
   'test/providers/docker/services.test.ts',
   'test/prune/apply/advice.test.ts',
   'test/leasing/endings.test.ts',
-  'test/modes/rules.test.ts',
+  'test/modes/{rules,waking,work-day}.test.ts',
   'test/simulation/prune.test.ts',
   'test/keeping/{person,signs}.test.ts',
   'test/{cli/boxes,conformance}/docker.test.ts',

@@ -131,6 +131,15 @@ export const Lease = component(
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
     machine: may(described(Machine, 'Present if the lease or its fleet chose a machine.')),
     cleanup: Cleanup,
+    expired: may(
+      described(
+        closed({
+          box: oneOf(['stopped', 'running', 'unknown']),
+          cleanupAt: timeOrNull({ description: 'From when automatic cleanup may delete it. Null if it is blocked, or left to the user.' }),
+        }),
+        'Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup.',
+      ),
+    ),
     destroyedAt: may({
       ...time(),
       description: 'When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be.',

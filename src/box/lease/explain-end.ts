@@ -36,8 +36,9 @@ export const describeEnd = async (
   return how === null ? null : `lease ${lease.id} (${lease.slug}) ${how}`
 }
 
-const fate = ({ cleanup }: LeaseView, command: 'ended' | 'running'): string => {
+const fate = ({ cleanup, expired }: LeaseView, command: 'ended' | 'running'): string => {
   if (command === 'ended') return 'the command was terminated'
+  if (expired) return 'the command is being terminated, unless a hold or freeze applies'
   if (cleanup.state !== 'held') return 'the command is being terminated'
   return `deletion of its box is blocked by ${cleanup.heldBy ?? 'a hold or freeze'}, so the command keeps running until that is lifted`
 }
@@ -46,7 +47,8 @@ const howItEnded = async (client: Client, lease: LeaseView, commandEnded: boolea
   if (lease.state === 'released') return `was released${await byWhom(client, lease.id)}`
   if (lease.state === 'failed') return `failed: ${lease.failureError ?? lease.failureCode ?? 'no reason given'}`
   // A lease past its end stays active until its provider has accepted the removal.
-  const past = lease.cleanup.state !== 'none' || (commandEnded && nowMs >= Date.parse(lease.expiresAt) - ahead)
+  const past =
+    lease.cleanup.state !== 'none' || lease.expired !== undefined || (commandEnded && nowMs >= Date.parse(lease.expiresAt) - ahead)
   if (lease.state !== 'expired' && !past) return null
   const hardEnd = Date.parse(lease.createdAt) + lease.ttlSeconds * 1000
   return Date.parse(lease.expiresAt) >= hardEnd ? 'reached its TTL' : 'reached its idle timeout'

@@ -1,15 +1,17 @@
 /** What `run` does with its lease after the command, and what it tells the user about a box that stays. */
 import { posix, relative } from 'node:path'
 import { hasCode } from '../../box/errors.ts'
-import { isGone } from '../../box/lease/get.ts'
+import { getLease, isGone } from '../../box/lease/get.ts'
 import { stateFolder } from '../../box/tree/box-list.ts'
 import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import { isOverdue } from '../../leasing/mode.ts'
 import type { RunResult } from '../../leasing/run.ts'
+import { isCi } from '../../leasing/settings/load.ts'
 import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
+import { isWakeable } from '../../model/direct/wake.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -71,19 +73,46 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
     releaseAfterRun(context, { box: 'as-leased', wait: options.wait === false ? 'never' : 'always', quiet: options.quiet === true })
   const hasLeaseEnded = hasCode(result.failure, 'lease_ended')
   const wasInterrupted = result.endedBy === 'interrupt'
+  const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
+  if (wasStoppedAtTtl(handle, result)) {
+    // A CI runner gets no later command that would clean up.
+    const isWanted = !isOwn || isUnsaved(result) || (options.keepOnFailure && hasFailed)
+    return isCi(cli.io.environment) && !isWanted ? release() : leaveStopped(context)
+  }
   const unfinished = isUnsaved(result) || (result.state === 'unknown' && !wasInterrupted)
   if (unfinished && !isGone(result.lease)) reportSpared(context)
   if (isGone(result.lease) || (hasLeaseEnded && !isOwn)) return isOwn ? release() : undefined
   if (usability(handle) === 'retained') return info(`the box of ${lease.id} is still retained; delete it with "leasehold stop ${lease.id}"`)
-  const hasFailed = (result.status !== 0 || result.endedBy === 'timeout') && !wasInterrupted
   if (isOwn && !(options.keep || unfinished || (options.keepOnFailure && hasFailed))) return release()
   if (!hasCode(result.failure, 'box_dead')) await leaveIdle(handle)
-  const state = isOverdue(handle.holder, handle.lease) ? 'has expired' : 'is still active'
   if (handle.isUnrenewed)
     cli.warn(`lease ${lease.id} could not be renewed, and was due to expire at ${lease.expiresAt}; check with "leasehold status ${name}"`)
-  else if (!isOwn && !unfinished) info(`lease ${lease.id} (${lease.slug}) ${state}; release it with "leasehold stop ${lease.id}"`)
+  else if (!isOwn && !unfinished) reportShared(handle)
   else if (options.keep && !unfinished) info(keptText(handle, name))
   else cli.say(notReleasedText(context, result))
+}
+
+/** A warm run says nothing about a box that stays as expected. */
+const reportShared = ({ holder, lease, isNew, reused }: LeaseHandle): void => {
+  const subject = `lease ${lease.id} (${lease.slug})`
+  if (isOverdue(holder, lease)) holder.reporter.warn(`${subject} has expired`)
+  else if (isNew && !reused) holder.reporter.info(`${subject} stays for the next run; "leasehold stop ${lease.id}" deletes it`)
+}
+
+/** Without a coordinator, the TTL only stops a box that keeps its files. */
+const wasStoppedAtTtl = (handle: LeaseHandle, { lease, failure }: RunResult): boolean => {
+  if (handle.collector !== 'cleanup' || !keepsFiles(lease) || lease.keep || lease.state !== 'active' || isGone(lease)) return false
+  return hasCode(failure, 'lease_ended') || handle.endsAt() <= Date.now()
+}
+
+/** Never throws, so that the command's status is kept. */
+const leaveStopped = async ({ cli, handle }: Run): Promise<void> => {
+  // After a suspend, this refused heartbeat may be the first since the TTL, and is what stops the box.
+  await handle.mark('ready').catch(() => {})
+  const lease = await getLease(handle.holder.client, handle.lease.id).catch(() => handle.lease)
+  const until = lease.expired?.cleanupAt ? `at least ${lease.expired.cleanupAt}` : 'a cleanup deletes it'
+  const next = isWakeable(lease) ? 'repeat the run to start it again' : `delete it with "leasehold stop ${lease.id}"`
+  cli.say(`lease ${lease.id} has expired, and its box stays until ${until}. ${copyAdvice(lease.id)}, or ${next}`)
 }
 
 /** Never throws, so that the command's status is kept. */

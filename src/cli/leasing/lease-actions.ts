@@ -1,6 +1,7 @@
 /** What `lease …` and the short commands do alike. */
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
+import { ensureServicesOf } from '../../box/services.ts'
 import { beat } from '../../client/heartbeat.ts'
 import { attachLease } from '../../leasing/handle.ts'
 import { readForecast } from '../../leasing/explanation.ts'
@@ -50,6 +51,7 @@ export const defineCreate = (
       if (fixedID !== null) await requireLivePoolBox(session.client, handle.lease)
       else if (!handle.reused) await handle.verify(options.signal)
       const { lease, leaseToken } = handle
+      if (request.services && (handle.reused || fixedID !== null)) await ensureServicesOf(handle.holder, lease, options.signal)
       cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () =>
         describe(cli, lease, { isEndless: isEndless(session, lease) }),
       )
@@ -157,9 +159,10 @@ export const defineHeartbeat = (command: Command, cli: Cli): void => {
       patiently,
     )
     if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
-    if (idle !== undefined && Date.parse(lease.expiresAt) < Date.parse(lease.lastTouchedAt) + idle * 1000)
+    if (idle !== undefined && !isEndless(session, lease) && Date.parse(lease.expiresAt) < Date.parse(lease.lastTouchedAt) + idle * 1000)
       cli.warn(`the TTL ends the lease before this idle timeout does; add time with "leasehold extend ${identifier} --by DURATION"`)
-    cli.show(flags, lease, () => `Renewed lease ${lease.id} (${lease.slug}). Expires at ${lease.expiresAt}.\n`)
+    const end = isEndless(session, lease) ? 'It is kept, and never expires' : `Expires at ${lease.expiresAt}`
+    cli.show(flags, lease, () => `Renewed lease ${lease.id} (${lease.slug}). ${end}.\n`)
   })
 }
 

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { isEndless } from '../../leasing/mode.ts'
 import type { Session } from '../../leasing/session.ts'
 import { unsavedWarning } from '../../leasing/unreturned.ts'
-import { myLiveLeases } from '../../leasing/work-tree.ts'
+import { myLiveLeases, namedLease } from '../../leasing/work-tree.ts'
 import { counted } from '../../lib/counted.ts'
 import { isTreeName, thisTree } from '../../model/lease/tree-name.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
@@ -44,9 +44,8 @@ const confirmedLeases = async (cli: Cli, flags: Flags, session: Session): Promis
 }
 
 export const findReused = async (session: Session, reuse: string): Promise<LeaseView> => {
-  const query = { reuse, project: session.settings.project.value }
-  const [lease] = (await session.client.get<{ leases: LeaseView[] }>('/v1/leases', { query })).leases
-  if (lease?.reuse !== reuse)
+  const lease = await namedLease(session, reuse)
+  if (lease === undefined)
     throw new CliError(
       `you have no lease ${isTreeName(reuse) ? 'for this work tree with this branch and these options, so name one with --id' : `with the reuse name "${reuse}"`}; see "leasehold list"`,
       exitCodes.notFound,

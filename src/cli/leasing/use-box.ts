@@ -5,6 +5,7 @@ import { hasCode } from '../../box/errors.ts'
 import { attachLease, type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { hasStopped, readIfStopped } from '../../leasing/stopped.ts'
+import { warnBeforeTtl } from '../../leasing/ttl-warning.ts'
 import type { BoxUse } from '../../leasing/use.ts'
 import { copyAdvice } from '../../model/lease/stopped.ts'
 import type { LeaseView, Access } from '../../model/wire/index.ts'
@@ -68,6 +69,7 @@ export const useBox = async (
   const interrupted = interrupts.abortOnNext()
   const connectTimeoutMs = flags['connectTimeout'] as number | undefined
   let use: BoxUse | undefined
+  const endWatch = mode === 'renew' ? warnBeforeTtl(handle) : null
   try {
     if (ifStopped && (await readIfStopped(holder, handle.lease, (access) => ifStopped(handle, access, interrupted)))) return
     await requireUsable(handle, 'inspect')
@@ -91,6 +93,7 @@ export const useBox = async (
     if (!(interrupted.reason instanceof Interrupted)) throw error
     cli.exitCode = signalStatus(interrupted.reason.signal)
   } finally {
+    endWatch?.()
     await use?.end()
     interrupts.close()
     if (mode === 'renew' && use?.ended.aborted === false) await leaveIdle(handle)

@@ -48,15 +48,29 @@ export const isHistory = (lease: LeaseView): boolean =>
 
 export const cannotBeEntered = (lease: LeaseView): boolean => lease.state === 'active' && lease.accessWarning !== null
 
+const stateText = (lease: LeaseView): string => {
+  if (lease.expired) return lease.expired.box === 'stopped' ? 'active (stopped)' : 'active (expired)'
+  return cannotBeEntered(lease) ? 'active (no access)' : lease.state
+}
+
+const deletionText = (cleanupAt: string | null, nowMs: number): string => {
+  if (cleanupAt === null) return 'not automatic'
+  return Date.parse(cleanupAt) > nowMs ? relative(cleanupAt, nowMs) : 'due'
+}
+
 export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boolean): Column<LeaseView>[] => [
   { title: 'ID', cell: (lease) => lease.id },
   { title: 'SLUG', cell: (lease) => lease.slug },
   {
     title: 'STATE',
-    cell: (lease) => (cannotBeEntered(lease) ? 'active (no access)' : lease.state),
-    style: (lease) => (cannotBeEntered(lease) ? 'yellow' : stateStyle(lease.state)),
+    cell: stateText,
+    style: (lease) => (lease.expired || cannotBeEntered(lease) ? 'yellow' : stateStyle(lease.state)),
   },
-  { title: 'CLEANUP', cell: cleanupText, style: (lease) => stateStyle(lease.cleanup.state) },
+  {
+    title: 'CLEANUP',
+    cell: (lease) => (lease.expired ? deletionText(lease.expired.cleanupAt, nowMs) : cleanupText(lease)),
+    style: (lease) => stateStyle(lease.cleanup.state),
+  },
   { title: 'PROJECT', optional: 2, cell: (lease) => lease.project },
   { title: 'PROVIDER', optional: 3, cell: (lease) => lease.provider },
   { title: 'OWNER', optional: 5, cell: (lease) => lease.ownerName ?? lease.owner },
@@ -130,7 +144,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails 
     ['id', lease.id],
     ['slug', lease.slug],
     ['reuse name', lease.reuse ?? null],
-    ['state', isExpired ? 'active (expired, not deleted yet)' : lease.state],
+    ['state', isExpired || lease.expired ? 'active (expired, not deleted yet)' : lease.state],
     ['project', lease.project],
     ['owner', lease.ownerName ?? lease.owner],
     ['provider', `${lease.provider} (backend ${lease.backend})`],

@@ -184,7 +184,12 @@ const insertAdopted = async (
   await updateAttempt(tx, work.attempt.id, bound)
   await recordMembers(tx, work.attempt.id, unrecorded.cascades, { cascade: true })
   await bind(tx, { ...work, attempt: { ...work.attempt, ...bound } }, true, true)
-  const times = { created_at: clocks.createdAt, last_touched_at: clocks.lastTouchedAt, expires_at: expiresAt(clocks) }
+  const times = {
+    created_at: clocks.createdAt,
+    last_touched_at: clocks.lastTouchedAt,
+    ttl_seconds: clocks.ttlSeconds,
+    expires_at: expiresAt(clocks),
+  }
   await tx.db.updateTable('leases').set(times).where('id', '=', row.id).execute()
 }
 

@@ -1,7 +1,6 @@
 /** Finds the work of automatic cleanup in the claims and the database, and postpones it. `cleanup.ts` does the work. */
-import { cleanupDueAt, type DueFacts, notesOf, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { type AutoCleanup, cleanupDueAt, notesOf, waitNotes, wasJustTried, withNotes } from '../../model/direct/auto-cleanup.ts'
 import { type Claim, isDirectClaim, isReady } from '../../model/direct/claim-file.ts'
-import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { surelyReached } from '../../model/direct/time.ts'
 import { isLeaseId } from '../../model/ids.ts'
 import { isLive } from '../../model/lease/index.ts'
@@ -9,20 +8,11 @@ import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import type { LockedClaim } from '../../store/claims.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { projectFor } from '../actor.ts'
-import { leaseFacts } from '../facts.ts'
 import type { CreateInput } from '../leases/request.ts'
 import { chooseBackend } from '../provision/choose-backend.ts'
+import { dueAtOf, recordedFacts } from './due.ts'
 import { deletionBlock, findRecord, loadRecord } from './record.ts'
 import { type DirectRuntime, timeOf, withClaim } from './runtime.ts'
-
-const recordedFacts = (claim: Claim, lease: LeaseRow, instanceState: string): Omit<DueFacts, 'unsavedUntil'> => {
-  const facts = leaseFacts(lease)
-  const isBeingDeleted = facts.releaseDeletes !== false && (instanceState === 'terminating' || !isLive(lease.state))
-  return { claim, expiresAt: facts.expiresAt, isKept: isKeptOnRecord(facts), isBeingDeleted }
-}
-
-export const dueAtOf = ({ claims }: DirectRuntime, claim: Claim, lease: LeaseRow, instanceState: string, graceMs: number): number | null =>
-  cleanupDueAt({ ...recordedFacts(claim, lease, instanceState), unsavedUntil: claims.unsavedUntil(claim) }, graceMs)
 
 interface Overdue {
   lease: LeaseRow
@@ -46,13 +36,14 @@ const overdueLeases = async (runtime: DirectRuntime, graceMs: number | null): Pr
   return leases.flatMap((lease) => {
     const read = runtime.claims.read(lease.id)
     if (read.kind !== 'claim') return []
-    const isAutomatic = graceMs !== null && notesOf(read.claim).autoCleanup !== undefined
+    const record = { claim: read.claim, lease, instance: { state: lease.instanceState } }
     try {
-      const dueAt = dueAtOf(runtime, read.claim, lease, lease.instanceState, isAutomatic ? graceMs : 0)
-      return dueAt !== null && dueAt <= now ? [{ lease, claim: read.claim, isAutomatic }] : []
+      const automaticAt = graceMs === null ? null : dueAtOf(runtime, record, { graceMs })
+      const dueAt = automaticAt ?? dueAtOf(runtime, record, 'typed')
+      return dueAt !== null && dueAt <= now ? [{ lease, claim: read.claim, isAutomatic: automaticAt !== null }] : []
     } catch {
       // Its sync records are unreadable, so it is left to the user's cleanup, which reports the cause.
-      const earliest = cleanupDueAt({ ...recordedFacts(read.claim, lease, lease.instanceState), unsavedUntil: -Infinity }, 0)
+      const earliest = cleanupDueAt({ ...recordedFacts(record), unsavedUntil: -Infinity }, 'typed')
       return earliest !== null && earliest <= now ? [{ lease, claim: read.claim, isAutomatic: false }] : []
     }
   })
@@ -108,19 +99,14 @@ export const abandonedKeptLeases = async (runtime: DirectRuntime): Promise<strin
   return found
 }
 
-/** @returns when automatic cleanup may now delete the box, in ms; null if it never does */
-export const spare = (
-  runtime: DirectRuntime,
-  leaseID: string,
-  note: 'replacedAt' | 'unsavedAt',
-  graceMs: number | null,
-): Promise<number | null> =>
+/** Starts another wait for a box that has lost its reuse name. @returns when automatic cleanup may delete it, in ms; null if never */
+export const markReplaced = (runtime: DirectRuntime, leaseID: string, setting: AutoCleanup): Promise<number | null> =>
   withClaim(runtime, leaseID, async (file) => {
     const read = file.read()
     if (read.kind !== 'claim' || notesOf(read.claim).autoCleanup === undefined) return null
     const now = await runtime.context.store.now()
-    const claim = file.write(read.claim, withNotes(read.claim, { [note]: String(now) }))
-    const { lease, instance } = await loadRecord(runtime, leaseID)
-    const dueAt = graceMs === null ? null : dueAtOf(runtime, claim, lease, instance.state, graceMs)
+    const notes = { ...waitNotes(notesOf(read.claim), setting, { wakes: false }), replacedAt: String(now) }
+    const claim = file.write(read.claim, withNotes(read.claim, notes))
+    const dueAt = dueAtOf(runtime, { ...(await loadRecord(runtime, leaseID)), claim })
     return dueAt === null ? null : Math.max(dueAt, now)
   })

@@ -5,7 +5,7 @@
 import { eachBounded } from '../../lib/bounded.ts'
 import { errorText } from '../../lib/redact.ts'
 import { forgetAdvice } from '../../model/account.ts'
-import { notesOf, onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
+import { onlyIfStopped } from '../../model/direct/auto-cleanup.ts'
 import { isDirectClaim, sameClaim, type Claim, type ClaimRead } from '../../model/direct/claim-file.ts'
 import { adoptAdvice, authorityOf } from '../../model/direct/claim.ts'
 import {
@@ -33,9 +33,9 @@ import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { releaseLease } from '../leases/release.ts'
 import { adoptExpired, groupOf, leftBehind, type Unclaimed } from './adopt-expired.ts'
-import { dueAtOf } from './auto-cleanup.ts'
 import { listDirect, unloadedBackends, type ListedBox, type Listing } from './backends.ts'
 import { readBox } from './box.ts'
+import { dueAtOf } from './due.ts'
 import { timeOf, type DirectRuntime } from './runtime.ts'
 import { resume } from './run-steps.ts'
 import { finish, orderExpiry, orderRollback } from './end.ts'
@@ -158,8 +158,8 @@ const cleanLocked = async (run: CleanupRun, file: LockedClaim): Promise<(Cleanup
   const claim = authority.kind === 'claimed' ? authority.claim : null
   const now = surelyReached(await timeOf(runtime))
   if (run.graceMs !== undefined) {
-    const dueAt = claim && notesOf(claim).autoCleanup ? dueAtOf(runtime, claim, record.lease, record.instance.state, run.graceMs) : null
-    if (dueAt === null || dueAt > now || (await file.isInUse())) return null
+    const dueAt = claim && dueAtOf(runtime, { ...record, claim, isInUse: await file.isInUse() }, { graceMs: run.graceMs })
+    if (dueAt === null || dueAt > now) return null
   }
   const decided =
     claim === null ? verdictOf('never_made') : await classify(run, record, { claim, nowMs: now, liveRun: await file.hasLiveRun() })

@@ -4,7 +4,8 @@
  */
 import { hex } from '../../lib/ids.ts'
 import { errorText } from '../../lib/redact.ts'
-import { withNotes } from '../../model/direct/auto-cleanup.ts'
+import { type AutoCleanup, defaultGraceMs, waitNotes, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { isWakeable } from '../../model/direct/wake.ts'
 import { defaultBootDeadlineSeconds } from '../../model/provision/boot.ts'
 import { claimRefusal, claimUse, isReady, type Claim } from '../../model/direct/claim-file.ts'
 import { readySinceCreation } from '../../model/direct/touch.ts'
@@ -25,7 +26,8 @@ import { withClaim, type DirectRuntime } from './runtime.ts'
 import { namedDirectly, withName } from './reuse.ts'
 import { runSteps, resume } from './run-steps.ts'
 import { finish, orderRollback } from './end.ts'
-import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
+import { claimFor, findRecord, isGone, loadRecord, recordedOf, requireClaim, type LeaseRecord } from './record.ts'
+import { viewDirect } from './view.ts'
 
 export interface DirectCreated {
   lease: LeaseView
@@ -38,8 +40,7 @@ export interface DirectInput extends CreateInput {
   intent?: 'use' | 'reclaim' | undefined
   /** A command follows, so the renewal of a reused box also marks it as running. A create never does. */
   isForCommand?: boolean | undefined
-  /** Of automatic cleanup. */
-  graceMs?: number | null
+  autoCleanup?: AutoCleanup
 }
 
 const rollbackWaitMs = 20_000
@@ -90,12 +91,19 @@ const untilProvisioned = async (runtime: DirectRuntime, first: LeaseRecord, sign
 }
 
 /** @returns whether the box has reported that its guard is armed */
-const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Claim | null, signal: AbortSignal): Promise<boolean> => {
+const provision = async (
+  runtime: DirectRuntime,
+  file: LockedClaim,
+  earlier: Claim | null,
+  autoCleanup: AutoCleanup,
+  signal: AbortSignal,
+): Promise<boolean> => {
   const { store } = runtime.context
   let claim = earlier
   try {
     const reserved = await loadRecord(runtime, file.leaseID)
-    const notes = keepsFiles(reserved.lease) ? ({ autoCleanup: 'true' } as const) : {}
+    const waits = waitNotes({}, autoCleanup, { wakes: isWakeable(reserved.lease) })
+    const notes = keepsFiles(reserved.lease) ? ({ autoCleanup: 'true', ...waits } as const) : {}
     claim ??= file.write(null, withNotes(claimFor(runtime, reserved, 'provisioning', await store.now()), notes))
     // A coordinator would wait for the account to become reachable; a command fails at once.
     const wasChecked = earlier === null && providerOf(runtime.context, reserved.lease.provider).isEngine
@@ -125,7 +133,7 @@ const provision = async (runtime: DirectRuntime, file: LockedClaim, earlier: Cla
  */
 export const createDirect = async (
   runtime: DirectRuntime,
-  { intent = 'use', isForCommand = false, graceMs = null, ...input }: DirectInput,
+  { intent = 'use', isForCommand = false, autoCleanup = { graceMs: defaultGraceMs, isDefault: true }, ...input }: DirectInput,
   signal: AbortSignal,
   newID = `lh_${hex(6)}`,
 ): Promise<DirectCreated> => {
@@ -146,7 +154,7 @@ export const createDirect = async (
             context,
             actor,
             { ...input, ...key, leaseID, createAttemptID: `cat_${hex(16)}` },
-            namedDirectly(runtime, { intent, isForCommand, graceMs }),
+            namedDirectly(runtime, { intent, isForCommand, autoCleanup }),
           )
         : putLease(context, actor, leaseID, { ...input, ...key })
     const { lease, warnings, reused } = await reserve({}).catch((error: unknown) => {
@@ -155,7 +163,7 @@ export const createDirect = async (
     })
     if (reused) return { lease, warnings, reused }
     warnings.push(...notes)
-    const isArmed = (earlier === null || !isReady(earlier)) && (await provision(runtime, file, earlier, signal))
+    const isArmed = (earlier === null || !isReady(earlier)) && (await provision(runtime, file, earlier, autoCleanup, signal))
     warnings.push(...(await engineWarnings(context, lease)))
     if (isArmed) return { lease: await viewDirect(runtime, leaseID), warnings }
     const observed = await readBox(runtime, await loadRecord(runtime, leaseID))

@@ -20,7 +20,8 @@ import { loadProvision } from '../provision/load.ts'
 import { readBox, updateLabels } from './box.ts'
 import { withClaim, type DirectRuntime } from './runtime.ts'
 import { runSteps, resume } from './run-steps.ts'
-import { deletionBlock, isGone, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
+import { deletionBlock, isGone, loadRecord, requireClaim, type LeaseRecord } from './record.ts'
+import { viewDirect } from './view.ts'
 
 /** Runs the ordered removals. The claim remains unless the deletion is verified. */
 export const finish = async (runtime: DirectRuntime, file: LockedClaim, claim: Claim | null, waitMs: number): Promise<LeaseRecord> => {

@@ -3,6 +3,7 @@ import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
+import { isWakeable } from '../../model/direct/wake.ts'
 import { directOutlook } from '../../model/explain/direct-outlook.ts'
 import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
@@ -14,9 +15,9 @@ import { explainSubject, explanationView } from '../explain/index.ts'
 import { conclusionNode } from '../explain/types.ts'
 import { leaseFacts } from '../facts.ts'
 import { readStopped } from '../leases/stopped.ts'
-import { dueAtOf } from './auto-cleanup.ts'
 import { readBox } from './box.ts'
 import { removalOf } from './cleanup.ts'
+import { dueAtOf } from './due.ts'
 import { findRecord, isGone, leaseOfRef, type LeaseRecord } from './record.ts'
 import type { DirectRuntime } from './runtime.ts'
 
@@ -34,7 +35,7 @@ const outlookOf = async (
   graceMs: number | null,
   now: number,
 ): Promise<Outlook> => {
-  const { lease, instance } = record
+  const { lease } = record
   const file = runtime.claims.read(lease.id)
   if (file.kind !== 'claim') return unclaimed
   const { claim } = file
@@ -58,7 +59,9 @@ const outlookOf = async (
     canStart: (await readStopped(runtime.context, record))?.why === null,
     unsavedUntil: runtime.claims.unsavedUntil(claim),
     ttlEndsAt: hardEnd(facts),
-    autoCleanupAt: graceMs !== null && notesOf(claim).autoCleanup ? dueAtOf(runtime, claim, lease, instance.state, graceMs) : null,
+    wakes: isWakeable(lease) && lease.reuse_key !== null && blocks.length === 0,
+    autoCleanupAt: dueAtOf(runtime, { ...record, claim }),
+    graceMs,
   })
   const unread = read.kind === 'unreadable' ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
   // Only the records say how to end a removal that a sign has blocked.

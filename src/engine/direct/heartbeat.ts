@@ -1,14 +1,16 @@
 /** Renews a direct lease: updates the box's labels, and writes a new revision of the claim. */
-import { withNotes } from '../../model/direct/auto-cleanup.ts'
+import { type AutoCleanup, notesOf, waitNotes, withNotes } from '../../model/direct/auto-cleanup.ts'
+import { isWakeable, wakeAdvice } from '../../model/direct/wake.ts'
 import { expiresAt, hardEnd } from '../../model/lease/clocks.ts'
-import { claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
+import { type Claim, claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
 import type { MovingFacts } from '../../model/direct/labels.ts'
-import { decideEndAtTtl, decideTouch, isNegligible, type Touch } from '../../model/direct/touch.ts'
+import { decideEndAtTtl, decideTouch, isNegligible, type Touch, type TouchDecision } from '../../model/direct/touch.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { decideExtend, isLive } from '../../model/lease/index.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { identityOf } from '../../store/attempts.ts'
+import type { LockedClaim } from '../../store/claims.ts'
 import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import { cannotExtend, recordExtension } from '../leases/extend.ts'
@@ -16,7 +18,8 @@ import { isRemote } from '../backends/remote-access.ts'
 import { boxEnded, guardWarning, readBox, updateLabels, labelsNotUpdated } from './box.ts'
 import { timeOf, withClaim, type DirectRuntime } from './runtime.ts'
 import { finish, orderExpiry } from './end.ts'
-import { deletionBlock, loadRecord, requireClaim, viewDirect, type LeaseRecord } from './record.ts'
+import { deletionBlock, loadRecord, requireClaim, type LeaseRecord } from './record.ts'
+import { viewDirect } from './view.ts'
 
 export interface DirectHeartbeat extends Touch {
   expectedProvider?: string
@@ -24,6 +27,8 @@ export interface DirectHeartbeat extends Touch {
   bySeconds?: number
   /** Saves the write to a running box that was renewed a moment ago. */
   onlyIfDue?: true
+  /** Of a command that reuses the box by its name. */
+  autoCleanup?: AutoCleanup
   /** The lease is about to be used from this repository. Missing: a plain heartbeat, which may come from anywhere. */
   intent?: 'use' | 'reclaim'
 }
@@ -41,7 +46,7 @@ const requireUsable = ({ lease, instance }: LeaseRecord, expectedProvider = leas
 
 /** A direct box stays usable past its idle timeout until its guard ends it, so the extension is decided for the renewed lease. */
 const extended = ({ lease, attempt }: LeaseRecord, renewed: MovingFacts, bySeconds: number): MovingFacts => {
-  const facts = { ...leaseFacts(lease), ...renewed, state: lease.state, expiresAt: expiresAt(renewed) }
+  const facts = { ...leaseFacts(lease), ...renewed, state: lease.state, expiresAt: expiresAt(renewed), wakes: isWakeable(lease) }
   const extension = decideExtend(facts, bySeconds, null, renewed.lastTouchedAt)
   if (extension.kind === 'refused') throw new LeaseholdError(extension.code, `${lease.id} was not extended: ${extension.message}`)
   const to = { ...renewed, ttlSeconds: extension.ttlSeconds, idleSeconds: extension.idleSeconds }
@@ -49,6 +54,37 @@ const extended = ({ lease, attempt }: LeaseRecord, renewed: MovingFacts, bySecon
   if (limit !== undefined && hardEnd(to) > Date.parse(limit))
     throw cannotExtend(lease, `the cloud destroys its machine at ${limit}, and that limit cannot be moved`)
   return to
+}
+
+interface Expiry {
+  decision: Exclude<TouchDecision, { kind: 'move' }>
+  hasGuardEnded: boolean
+  at: number
+}
+
+/**
+ * Ends a box that is past its TTL. The claim keeps its `boxState`, so the deletion time that was printed during the command still holds.
+ * @returns the error for the heartbeat
+ */
+const endExpired = async (
+  runtime: DirectRuntime,
+  file: LockedClaim,
+  record: LeaseRecord & { claim: Claim },
+  { decision, hasGuardEnded, at }: Expiry,
+): Promise<LeaseholdError> => {
+  const { lease, claim } = record
+  const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
+  const isBlocked = (await deletionBlock(runtime, record)) !== null
+  const box = { keepsFiles: keepsFiles(lease), hasStopped: keepsFiles(lease) && hasGuardEnded, isBlocked }
+  const end = decision.kind === 'expire' ? decideEndAtTtl(box) : 'leave'
+  if (end !== 'leave') await updateLabels(runtime, record, { ...leaseFacts(lease), state: 'expired', keep: false, lastTouchedAt: at })
+  if (end === 'delete') {
+    await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })
+    await finish(runtime, file, claim, 0)
+  }
+  const next = isWakeable(lease) && lease.reuse_key !== null && !isBlocked ? `. ${wakeAdvice}` : '; create a new lease'
+  const files = box.keepsFiles ? `. ${copyAdvice(lease.id)}` : ''
+  return new LeaseholdError('lease_expired', `cannot renew ${lease.id}: ${why}${next}${files}`)
 }
 
 /**
@@ -77,33 +113,20 @@ export const heartbeatDirect = (runtime: DirectRuntime, leaseID: string, input: 
     // The box is not idle while another run is still using it.
     const touch: Touch = input.state === 'ready' && (await file.hasLiveRun()) ? { ...input, state: 'running' } : input
     const decision = decideTouch(leaseFacts(record.lease), observed.labels, touch, time)
-    const why = decision.kind === 'too-late' ? decision.why : 'its TTL has expired'
-    const hasFiles = keepsFiles(record.lease)
-    const hasStopped = hasFiles && observed.guard?.kind === 'ended'
-    const end =
-      decision.kind === 'expire'
-        ? decideEndAtTtl({
-            hasStopped,
-            isBlocked: (await deletionBlock(runtime, record)) !== null,
-            isUnsaved: now < runtime.claims.unsavedUntil(claim),
-          })
-        : 'leave'
-    if (end !== 'leave')
-      await updateLabels(runtime, record, { ...leaseFacts(record.lease), state: 'expired', keep: false, lastTouchedAt: now })
-    if (end === 'delete') {
-      await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at: now })
-      await finish(runtime, file, claim, 0)
+    if (decision.kind !== 'move') {
+      const expiry = { decision, hasGuardEnded: observed.guard?.kind === 'ended', at: now }
+      throw await endExpired(runtime, file, { ...record, claim }, expiry)
     }
-    const advice = hasFiles && end !== 'delete' ? `. ${copyAdvice(leaseID)}` : ''
-    if (decision.kind !== 'move') throw new LeaseholdError('lease_expired', `cannot renew ${leaseID}: ${why}; create a new lease${advice}`)
     const to = input.bySeconds === undefined ? decision.to : extended(record, decision.to, input.bySeconds)
     const isFresh = input.onlyIfDue && observed.guard?.kind === 'armed' && isNegligible(observed.labels, leaseFacts(record.lease), to)
     if (!isFresh) await updateLabels(runtime, record, to, to.lastTouchedAt)
     if (input.bySeconds !== undefined)
       await runtime.context.store.write((tx) => recordExtension(tx, runtime.actor, record.lease, to.ttlSeconds))
     const place = use?.kind === 'move' ? { repoRoot: runtime.repoRoot, claimedAt: claimTime(now) } : {}
+    const notes = notesOf(claim)
+    const waits = notes.autoCleanup && input.autoCleanup && waitNotes(notes, input.autoCleanup, { wakes: isWakeable(record.lease) })
     file.write(claim, {
-      ...withNotes(claim, { boxState: to.state }),
+      ...withNotes(claim, { ...waits, boxState: to.state }),
       ...place,
       lastUsedAt: claimTime(now),
       idleTimeoutSeconds: to.idleSeconds,

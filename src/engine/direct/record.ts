@@ -1,5 +1,5 @@
 /** The database records of one direct lease, and the claim that must match them. */
-import { claimTime, directAddress, isDirectClaim, isReady, type Claim } from '../../model/direct/claim-file.ts'
+import { claimTime, directAddress, isDirectClaim, type Claim } from '../../model/direct/claim-file.ts'
 import { authorityOf, type Recorded } from '../../model/direct/claim.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { isLeaseId, isRef } from '../../model/ids.ts'
@@ -7,7 +7,6 @@ import type { NameUse } from '../../model/lease/name.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { isOverRemoval } from '../../model/removal/state.ts'
-import type { LeaseView } from '../../model/wire/index.ts'
 import { attemptsOf, type AttemptRow } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
 import { rowsIn } from '../../store/bulk.ts'
@@ -16,9 +15,7 @@ import { instancesByIds, type InstanceRow } from '../../store/instances.ts'
 import { leaseById, type LeaseRow } from '../../store/leases.ts'
 import { readObstacles } from '../../store/obstacles.ts'
 import type { RemovalRow } from '../../store/removals.ts'
-import { getLease } from '../leases/find.ts'
 import { endedText, resolveSlug } from '../leases/name.ts'
-import { loadRemovals } from '../remove/load.ts'
 import type { DirectRuntime } from './runtime.ts'
 
 export interface LeaseRecord {
@@ -143,30 +140,6 @@ export const unfinishedLeases = ({ context }: DirectRuntime): Promise<Pick<Lease
       .orderBy('leases.created_at', 'desc')
       .execute(),
   )
-
-/** Shows an active lease as provisioning until its claim is ready. */
-const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
-  if (lease.state !== 'active') return lease
-  const read = runtime.claims.read(lease.id)
-  return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
-}
-
-/** Also checks whether its hold or freeze still applies, because nothing updates a blocked removal until the next cleanup. */
-export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
-  const lease = asClaimed(runtime, recorded)
-  const { state, removalID, heldBy, needsPerson } = lease.cleanup
-  if (state !== 'held' || removalID === null || needsPerson) return lease
-  const [work] = await loadRemovals(runtime.context.store, [removalID])
-  if (work === undefined) return lease
-  const remaining = blockedBy(work.target, work.holds, work.frozenScopes)
-  return { ...lease, cleanup: { ...lease.cleanup, heldBy: remaining ?? `${heldBy}, which has ended` } }
-}
-
-/** @throws LeaseholdError not_found */
-export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseView> => {
-  await loadRecord(runtime, leaseID)
-  return currentView(runtime, await getLease(runtime.context, runtime.actor, leaseID))
-}
 
 /**
  * The hold, freeze or stop that would block the lease's removal, or null.

@@ -10,16 +10,21 @@ import { accessTo, getLease } from './find.ts'
 import { createHeartbeat } from './heartbeat.ts'
 import { isRenewable, type LeasedBox, readStopped, restartAtCoordinator } from './stopped.ts'
 
+/** The request's own timers, and whether it keeps the box. */
+export type Wanted = Renewal & { keep: boolean }
+
 /** A box that cannot be read is not dead. */
 export interface NamedBoxes {
   /** Renews nothing. */
   life(box: LeasedBox): Promise<Life>
   /** Starts the box if it has stopped, renews the lease, and extends it if it can. */
-  renew(box: LeasedBox, renewal: Renewal, keep: boolean): Promise<Stopped | null>
+  renew(box: LeasedBox, renewal: Renewal, wanted: Wanted): Promise<Stopped | null>
   /** The box has lost its name. @returns when it is deleted, in ms; null if only the user deletes it */
   leave(box: LeasedBox): Promise<number | null>
   /** A box that is marked keep never expires. */
   keepIsEndless: boolean
+  /** Whether `renew` also accepts the lease after its expiry. */
+  wakes(lease: LeasedBox['lease']): boolean
 }
 
 export const hasCode = (error: unknown, ...codes: string[]): boolean => error instanceof LeaseholdError && codes.includes(error.code)
@@ -34,6 +39,7 @@ export const namedAtCoordinator = (context: EngineContext, actor: Actor): NamedB
   }
   return {
     keepIsEndless: false,
+    wakes: () => false,
     async life(box) {
       if (!isRenewable(box, await context.store.now())) return 'over'
       if (box.lease.state === 'provisioning') return 'limited'

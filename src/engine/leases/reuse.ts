@@ -4,30 +4,32 @@ import { iso } from '../../lib/iso-time.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { withholdsToken } from '../../model/labels/index.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
-import { type Drift, settingsDrift } from '../../model/lease/drift.ts'
+import type { Drift } from '../../model/lease/drift.ts'
 import { isLive } from '../../model/lease/index.ts'
 import {
   type CreateOnly,
   decideReuse,
   endedByExpiry,
   type NamedLease,
+  reuseKey,
   type ReuseRequest,
   unappliedOptions,
 } from '../../model/lease/reuse.ts'
 import { copyAdvice, keepsFiles, restartText, type Stopped } from '../../model/lease/stopped.ts'
 import { isTreeName } from '../../model/lease/tree-name.ts'
+import type { Job } from '../../model/oidc/job.ts'
 import type { Config } from '../../providers/contract.ts'
 import { attemptsOf, identityOf } from '../../store/attempts.ts'
 import { findBackend } from '../../store/backends.ts'
-import { fleetById, fleetId } from '../../store/fleets.ts'
 import { instancesByIds, machineOf, servicesOf } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { findProject } from '../../store/projects.ts'
 import type { Session, Tx } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
+import { driftOf } from './drift.ts'
 import { hasCode, type NamedBoxes } from './named-boxes.ts'
-import { callOnBox, isRenewable, type LeasedBox } from './stopped.ts'
+import { isRenewable, type LeasedBox } from './stopped.ts'
 
 export interface Reuse extends ReuseRequest {
   key: string
@@ -50,7 +52,7 @@ export interface Examined extends Pick<NamedLease, 'life' | 'drift'> {
   stopped: Stopped | null
 }
 
-const namedLease = async (session: Session, { key, backend, scope }: Reuse, now: number): Promise<Named | null> => {
+const namedLease = async (session: Session, { key, backend, scope, boxes }: Reuse, now: number): Promise<Named | null> => {
   const lease = await session.db.selectFrom('leases').selectAll().where('reuse_key', '=', key).executeTakeFirst()
   if (!lease) return null
   const [instance] = await instancesByIds(session, [lease.instance_id])
@@ -66,6 +68,7 @@ const namedLease = async (session: Session, { key, backend, scope }: Reuse, now:
     ...leaseFacts(lease),
     life: exists && isRenewable(box, now) ? 'limited' : 'over',
     drift: [],
+    wakes: boxes.wakes(lease),
     backend: lease.backend,
     machine: machineOf(instance),
     services: servicesOf(instance),
@@ -76,33 +79,56 @@ const namedLease = async (session: Session, { key, backend, scope }: Reuse, now:
   return { ...box, facts, exists }
 }
 
-const driftOf = async (context: EngineContext, named: Named): Promise<Drift[]> => {
-  const { lease, instance, config, facts } = named
-  const reading = callOnBox(context, named, (provider, identity, call) => provider.drift?.(identity, facts.machine, config, call))
-  // A box that cannot be read is still compared by its record.
-  const read = (await reading.catch(() => null)) ?? []
-  const recorded = lease.made_from === null ? [] : settingsDrift(JSON.parse(lease.made_from) as Config, config, facts.machine)
-  const fleet =
-    lease.fleet === null ? null : await context.store.read((session) => fleetById(session, fleetId(lease.project, lease.fleet ?? '')))
-  if (instance.setup !== (fleet?.setup ?? config['setup'] ?? null))
-    recorded.push({ setting: 'setup', text: 'the setup script has changed', isLessIsolated: false })
-  return [...read, ...recorded.filter(({ setting }) => !read.some((one) => one.setting === setting))]
+/**
+ * The name moves when the new lease is reserved. If that lease never got a box, the name returns to the lease that had it before, so
+ * that a failed create does not hide a box that still has the user's files.
+ */
+const restoreName = async (tx: Tx, { key, name }: Reuse, failed: LeaseRow): Promise<void> => {
+  const earlier = await tx.db
+    .selectFrom('leases')
+    .selectAll()
+    .where('project', '=', failed.project)
+    .where('owner', '=', failed.owner)
+    .where('reuse', '=', name)
+    .orderBy('created_at', 'desc')
+    .limit(100)
+    .execute()
+  const hadKey = ({ project, owner, job }: LeaseRow): boolean =>
+    reuseKey(project, owner, name, job === null ? undefined : (JSON.parse(job) as Job)) === key
+  const previous = earlier.find((lease) => !neverHadBox(lease) && hadKey(lease))
+  if (previous?.state !== 'active') return
+  const free = tx.db.updateTable('leases').set({ reuse_key: null }).where('id', '=', failed.id).where('reuse_key', '=', key)
+  if (await free.returning('id').executeTakeFirst())
+    await tx.db.updateTable('leases').set({ reuse_key: key }).where('id', '=', previous.id).execute()
+}
+
+const neverHadBox = (lease: LeaseRow): boolean =>
+  lease.cancelled_at !== null || (lease.state === 'failed' && lease.failure_code !== 'resource_missing')
+
+const findNamed = async ({ store }: EngineContext, reuse: Reuse, now: number): Promise<Named | null> => {
+  const named = await store.read((session) => namedLease(session, reuse, now))
+  if (named === null || !neverHadBox(named.lease)) return named
+  return store.write(async (tx) => {
+    await restoreName(tx, reuse, named.lease)
+    return namedLease(tx, reuse, now)
+  })
 }
 
 /** The box is renewed only if the request can have it. Before the request is refused, or the name moves on, the box itself is asked. */
 export const renewNamed = async (context: EngineContext, reuse: Reuse): Promise<Examined | null> => {
   const { boxes } = reuse
   const now = await context.store.now()
-  const named = await context.store.read((session) => namedLease(session, reuse, now))
+  const named = await findNamed(context, reuse, now)
   if (!named?.exists || !isLive(named.lease.state)) return null
-  const life = boxes.keepIsEndless && named.lease.keep === 1 ? 'endless' : named.facts.life
+  const unkept = named.facts.wakes ? 'limited' : named.facts.life
+  const life = boxes.keepIsEndless && named.lease.keep === 1 ? 'endless' : unkept
   const examined: Examined = { id: named.lease.id, life, drift: await driftOf(context, named), stopped: null }
   const decide = () => decideReuse({ ...named.facts, ...examined }, reuse, 'before', now)
   try {
     if (decide().kind !== 'reuse') examined.life = await boxes.life(named)
     const decision = decide()
     if (decision.kind !== 'reuse') return examined
-    examined.stopped = await boxes.renew(named, decision.renewal, reuse.keep)
+    examined.stopped = await boxes.renew(named, decision.renewal, reuse)
     if (examined.stopped?.outcome === 'dead') return { ...examined, life: 'over' }
     return boxes.keepIsEndless && reuse.keep ? { ...examined, life: 'endless' } : examined
   } catch (error) {

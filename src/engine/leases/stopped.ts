@@ -89,7 +89,7 @@ const filesOf = async (context: EngineContext, box: LeasedBox, now: number): Pro
   const { lease, attempt, config } = box
   const removals = await context.store.read((session) => removalsOfLeases(session, [lease.id]))
   if (removals.some((row) => row.attempt_id === attempt.id && row.started_at !== null)) return null
-  // An expired direct box may still run, but entering it takes a heartbeat, which would be refused or delete it.
+  // An expired direct box may still run, but entering it takes a heartbeat, which would be refused.
   const isOverdue = context.direct && lease.keep === 0 && isExpired(lease.expires_at, now)
   if (!isOverdue && (await readStopped(context, box)) === null) return null
   try {

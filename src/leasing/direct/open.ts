@@ -4,12 +4,13 @@ import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { silentLog } from '../../engine/context.ts'
 import { adoptDirect, adoptionEvidence } from '../../engine/direct/adopt.ts'
-import { countExpired, spare, takeDue } from '../../engine/direct/auto-cleanup.ts'
+import { countExpired, takeDue } from '../../engine/direct/auto-cleanup.ts'
 import { cleanupDirect, cleanDue } from '../../engine/direct/cleanup.ts'
 import { createDirect } from '../../engine/direct/create.ts'
 import { doctorDirect } from '../../engine/direct/doctor.ts'
 import { openRuntime, withClaim } from '../../engine/direct/runtime.ts'
 import { heartbeatDirect } from '../../engine/direct/heartbeat.ts'
+import { wakeExisting } from '../../engine/direct/reuse.ts'
 import { createEngine } from '../../engine/engine.ts'
 import { installationOf } from '../../engine/installation/index.ts'
 import { guardScript } from '../../guard/script.ts'
@@ -136,7 +137,7 @@ export const openDirect = async (caller: Caller, settings: Settings): Promise<Di
       },
       cleanDue: (leaseIDs, graceMs) => answer(cleanDue(runtime, leaseIDs, graceMs)),
       countExpired: (graceMs, cleaned) => answer(countExpired(runtime, graceMs, cleaned)),
-      spareResults: (leaseID, graceMs) => answer(spare(runtime, leaseID, 'unsavedAt', graceMs)),
+      wake: (leaseID, wanted, options) => answer(wakeExisting(runtime, leaseID, wanted, options)),
       async explain(key, graceMs) {
         const { explainDirect } = await import('../../engine/direct/explain.ts')
         return answer(explainDirect(runtime, key, graceMs))

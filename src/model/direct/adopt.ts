@@ -1,6 +1,7 @@
 /** Decides whether a box that this database does not know can be adopted, and reads its lease from its labels. */
 import { capSeconds, type Clocks } from '../lease/clocks.ts'
 import { whyNotLabelled } from './claim.ts'
+import { mostTtlSeconds } from './labels.ts'
 import { isInstallationId, isRef, type Ref } from '../ids.ts'
 import type { Candidate } from '../provision/index.ts'
 import { slugify } from '../lease/slug.ts'
@@ -33,7 +34,7 @@ export const decideAdoption = (
   const clocks = {
     createdAt: whole(labels['created_at']) * 1000,
     lastTouchedAt: whole(labels['last_touched_at']) * 1000,
-    ttlSeconds: Math.min(capSeconds, whole(labels['ttl_secs'])),
+    ttlSeconds: Math.min(mostTtlSeconds(labels), whole(labels['ttl_secs'])),
     idleSeconds: Math.min(capSeconds, whole(labels['idle_timeout_secs'])),
   }
   if (Object.values(clocks).some(Number.isNaN)) return { kind: 'refused', why: 'the timestamps in its labels are not numbers' }

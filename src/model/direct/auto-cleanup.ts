@@ -1,7 +1,9 @@
 /** When `cleanup` has work with a lease, as far as this machine's records show. Automatic cleanup asks no provider before then. */
+import { decideStay, type StayFacts } from '../lease/stay.ts'
 import { type Claim, isReady } from './claim-file.ts'
 import { changesSomething, type CleanupRow, type CleanupVerdict, verdictOf } from './cleanup.ts'
 import { ruleOf } from './table.ts'
+import { wakeWindowMs } from './wake.ts'
 
 /** Kept among the labels of a claim, where earlier versions pass them on. Times are in ms. */
 export interface ClaimNotes {
@@ -9,9 +11,13 @@ export interface ClaimNotes {
   autoCleanup: 'true'
   /** The box's label `state`, as last written. */
   boxState: string
+  /** The longest `autoCleanup` of the commands that asked for the box; `Infinity` for `off`. */
+  waitMs: string
+  /** How long it is left after its expiry, so that it can be woken. */
+  wakeMs: string
   /** When its reuse name moved on. */
   replacedAt: string
-  /** When a run failed to save its results. */
+  /** When a run of version 0.4 failed to save its results. */
   unsavedAt: string
   /** When automatic cleanup last took it on. */
   triedAt: string
@@ -24,36 +30,53 @@ export const withNotes = <C extends Pick<Claim, 'labels'>>(claim: C, notes: Part
   labels: { ...claim.labels, ...notes },
 })
 
-const unsavedMs = 7 * 86_400_000
 const longestRetryMs = 3_600_000
 
-/**
- * Only a Docker or process box is spared, because a cloud's machine would be billed for the week.
- * @param unreturnedAt the start of a `--sync-back` that has not finished
- */
-export const unsavedUntil = (claim: Claim, unreturnedAt: number | null): number => {
-  const { autoCleanup, unsavedAt = -Infinity } = notesOf(claim)
-  return autoCleanup ? Math.max(Number(unsavedAt), unreturnedAt ?? -Infinity) + unsavedMs : -Infinity
+/** The `autoCleanup` setting of one command. */
+export interface AutoCleanup {
+  /** Null if it is off. */
+  graceMs: number | null
+  isDefault: boolean
 }
 
-export interface DueFacts {
+export const defaultGraceMs = 3_600_000
+
+/** A box of version 0.4 has no wait of its own. */
+export const storedWaitMs = (claim: Claim): number => Number(notesOf(claim).waitMs ?? defaultGraceMs)
+
+/** The notes after a command has asked for the box. No wait is shortened, because its end may have been printed. */
+export const waitNotes = (before: Partial<ClaimNotes>, setting: AutoCleanup, box: { wakes: boolean }): Partial<ClaimNotes> => {
+  const earlierMs = Number(before.waitMs ?? (before.autoCleanup ? defaultGraceMs : 0))
+  return {
+    waitMs: String(Math.max(earlierMs, setting.graceMs ?? Infinity)),
+    ...(box.wakes && setting.isDefault && { wakeMs: String(wakeWindowMs) }),
+  }
+}
+
+export interface DueFacts extends Omit<StayFacts, 'waitsUntil'> {
   claim: Claim
   expiresAt: number
-  unsavedUntil: number
-  isKept: boolean
   isBeingDeleted: boolean
 }
 
-/** In ms; null for a kept box. A create or removal is due at once, unless its command still has the claim's lock. */
-export const cleanupDueAt = (facts: DueFacts, graceMs: number): number | null => {
-  const { claim, expiresAt, isKept, isBeingDeleted } = facts
-  if (isBeingDeleted) return 0
-  if (isKept) return null
+/** A `cleanup` that the user types has no wait. Automatic cleanup takes the longer of its own and the box's. */
+export type Cleaner = 'typed' | { graceMs: number }
+
+const waitEnd = ({ claim, expiresAt }: DueFacts, cleaner: Cleaner): number => {
   if (!isReady(claim)) return 0
-  const { boxState = '', replacedAt = 0 } = notesOf(claim)
+  const { boxState = '', replacedAt = 0, wakeMs = 0 } = notesOf(claim)
   const rule = ruleOf(boxState)
   const end = expiresAt + (rule.kind === 'expiry' ? rule.graceSeconds + 1 : 0) * 1000
-  return Math.max(end + graceMs, Number(replacedAt) + graceMs, facts.unsavedUntil)
+  if (cleaner === 'typed') return end
+  const waitMs = Math.max(cleaner.graceMs, storedWaitMs(claim))
+  return Math.max(end + Number(wakeMs), end + waitMs, Number(replacedAt) + waitMs)
+}
+
+/** In ms; null if time alone never makes it due. An unfinished create or removal is due once its command has released the claim's lock. */
+export const cleanupDueAt = (facts: DueFacts, cleaner: Cleaner): number | null => {
+  if (facts.isBeingDeleted) return 0
+  const { until } = decideStay({ ...facts, waitsUntil: waitEnd(facts, cleaner) })
+  return until === Infinity ? null : until
 }
 
 /** After its idle timeout, a box whose client died during a command can be used until its grace period or its TTL ends. */

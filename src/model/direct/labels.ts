@@ -1,5 +1,5 @@
 /** The labels of a direct box. Unlike a brokered box's, some of them change with the lease, and the decision table reads those. */
-import { type Clocks, expiresAt } from '../lease/clocks.ts'
+import { capSeconds, type Clocks, expiresAt, rollingCapSeconds } from '../lease/clocks.ts'
 import { brokeredLabels, labelTime } from '../labels/index.ts'
 
 export type DirectState = 'provisioning' | 'leased' | 'ready' | 'running' | 'failed' | 'released' | 'expired'
@@ -45,3 +45,9 @@ export const directLabels = (facts: DirectFacts, user: Record<string, string>): 
 
 /** The decision table applies only to direct boxes. */
 export const isDirect = (labels: Readonly<Record<string, string>>): boolean => labels[doorKey] === 'direct'
+
+/** The longest TTL that Leasehold may have written among these labels. A direct Docker box may have been woken. */
+export const mostTtlSeconds = (labels: Readonly<Record<string, string>>): number => {
+  if (!isDirect(labels) || labels['provider'] !== 'docker') return capSeconds
+  return rollingCapSeconds(Number(labels['created_at']) * 1000, Number(labels['last_touched_at']) * 1000) || capSeconds
+}

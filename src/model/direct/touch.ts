@@ -56,8 +56,8 @@ export const decideTouch = (
   return { kind: 'move', to: { ...clocks, state, keep: keep || touch.keep === true, idleSeconds, lastTouchedAt } }
 }
 
-/** What a heartbeat after the TTL does to the box. One with unsaved results only stops, and keeps its files. */
-export const decideEndAtTtl = (box: { hasStopped: boolean; isBlocked: boolean; isUnsaved: boolean }): 'leave' | 'stop' | 'delete' => {
+/** What a heartbeat after the TTL does to the box. One that keeps its files only stops, and `cleanup` deletes it later. */
+export const decideEndAtTtl = (box: { hasStopped: boolean; isBlocked: boolean; keepsFiles: boolean }): 'leave' | 'stop' | 'delete' => {
   if (box.hasStopped || box.isBlocked) return 'leave'
-  return box.isUnsaved ? 'stop' : 'delete'
+  return box.keepsFiles ? 'stop' : 'delete'
 }

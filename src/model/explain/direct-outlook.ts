@@ -1,4 +1,6 @@
 /** What ends a box without a coordinator: its guard, then automatic cleanup or `cleanup`. */
+import { iso } from '../../lib/iso-time.ts'
+import { storedWaitMs } from '../direct/auto-cleanup.ts'
 import { changesSomething, decideCleanup, type CleanupFacts } from '../direct/cleanup.ts'
 import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
 import { firesWithinMs } from '../keeping/backstop.ts'
@@ -18,8 +20,12 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   canStart: boolean
   ttlEndsAt: number
   unsavedUntil: number
-  /** By `cleanupDueAt`; null if automatic cleanup is off, or leaves this box. */
+  /** It is the current box of a work tree, whose next run starts it again after its expiry. */
+  wakes: boolean
+  /** By `cleanupDueAt`; null if automatic cleanup leaves this box. */
   autoCleanupAt: number | null
+  /** The `autoCleanup` of the command that asks; null if it is off. */
+  graceMs: number | null
 }
 
 const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEndsAt, removal }: DirectFacts): Cause[] => {
@@ -69,15 +75,23 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   // Automatic cleanup deletes no box for its expiry while that box runs.
   const willStop = hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
   const automatic: Cause[] = autoCleanupAt !== null && willStop ? [{ condition: 'next-box', dueAt: Math.max(autoCleanupAt, dueAt) }] : []
+  const wakes = facts.wakes && facts.removal === 'none' && box !== null && (facts.canStart || !hasStopped)
+  const wake = wakes ? [step('warmup --reuse .', 'start it again, from its work tree and branch')] : []
   const next: Step[] = [
-    ...(now < Math.min(expiredAt, facts.ttlEndsAt) ? start : []),
+    ...(now < Math.min(expiredAt, facts.ttlEndsAt) ? start : wake),
     ...(guard[0]?.renewableUntil !== undefined && dueAt > now ? [step(`heartbeat ${id}`, 'renew the lease')] : []),
     ...(hasStopped && facts.keepsFiles ? [step(`cp ${id}:PATH .`, 'save its files')] : []),
     ...(guard.length > 0 && dueAt > now ? [step(`stop ${id} --retain`, 'keep the box indefinitely')] : []),
     stop,
   ]
   if (guard.length > 0 && box?.labels?.['state'] === 'running')
-    notes.push('These times include a grace period, because a command is running or its client died. It ends when a command finishes.')
+    notes.push(
+      'These times include a grace period, because a command is running or its client died. It ends when a command finishes.',
+      `A client that is still attached ${facts.keepsFiles ? 'stops' : 'deletes'} the box at its TTL, ${iso(facts.ttlEndsAt)}.`,
+    )
+  if (wakes) notes.push("Until it is deleted, its work tree's next run starts it again, with its files and its services' data.")
+  if (automatic.length > 0 && (facts.graceMs ?? Infinity) > storedWaitMs(claim))
+    notes.push('The box was leased with a shorter autoCleanup than is set here, and commands without your setting apply that one.')
   if (unsavedUntil > now) notes.push('A run did not finish saving its results, so its files stay for a week.')
   return { causes: [...guard, { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
 }

@@ -4,7 +4,7 @@
  * own, shorter default.
  */
 import { parseDuration } from '../../lib/duration.ts'
-import { capSeconds } from '../lease/clocks.ts'
+import { mostTtlSeconds } from '../direct/labels.ts'
 import { wordsOf } from './words.ts'
 
 const ends =
@@ -103,7 +103,7 @@ const isLeaseholdExpiry = (key: string, labels: Readonly<Record<string, string>>
   if (labels['leasehold'] !== 'true' || labels['created_by'] !== 'leasehold') return false
   const number = (name: string): number | null => (unixSeconds.test(labels[name] ?? '') ? Number(labels[name]) : null)
   const [created, ttl, expires] = [number('created_at'), number('ttl_secs'), number('expires_at')]
-  if (created === null || ttl === null || ttl > capSeconds) return false
+  if (created === null || ttl === null || ttl > mostTtlSeconds(labels)) return false
   return key === 'ttl_secs' || (key === 'expires_at' && expires !== null && expires <= created + ttl)
 }
 

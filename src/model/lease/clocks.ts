@@ -42,6 +42,9 @@ export interface Clocks {
 /** The end of the TTL, which no activity extends, in ms. */
 export const hardEnd = (clocks: Pick<Clocks, 'createdAt' | 'ttlSeconds'>): number => clocks.createdAt + clocks.ttlSeconds * 1000
 
+/** The longest TTL of a box that can be woken, where the cap bounds only the time that is left. */
+export const rollingCapSeconds = (createdAt: number, now: number): number => capSeconds + Math.max(0, Math.floor((now - createdAt) / 1000))
+
 /** In ms. */
 export const expiresAt = (clocks: Clocks): number => Math.min(hardEnd(clocks), clocks.lastTouchedAt + clocks.idleSeconds * 1000)
 

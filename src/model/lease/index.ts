@@ -1,6 +1,6 @@
 /** Pure decisions on a lease's state changes. Request handlers and pipelines carry them out. */
 import { formatDuration } from '../../lib/duration.ts'
-import { capSeconds, expiresAt, hardEnd, isExpired } from './clocks.ts'
+import { capSeconds, expiresAt, hardEnd, isExpired, rollingCapSeconds } from './clocks.ts'
 import type { ErrorCode } from '../errors.ts'
 import type { LeaseState } from '../wire/index.ts'
 
@@ -64,11 +64,17 @@ export interface Extension {
  * An extension also renews the lease. An idle timeout that could never end it, such as a detached job's, grows with the TTL.
  * @param maxTtlSeconds the project's limit, if it has one
  */
-export const decideExtend = (lease: LeaseFacts, bySeconds: number, maxTtlSeconds: number | null, now: number): Extension | Refused => {
+export const decideExtend = (
+  lease: LeaseFacts & { wakes?: boolean },
+  bySeconds: number,
+  maxTtlSeconds: number | null,
+  now: number,
+): Extension | Refused => {
   if (lease.state === 'provisioning') return refused('lease_not_ready', 'it is still provisioning; wait until it is active')
   if (!isLive(lease.state)) return refused('lease_ended', `its state is ${lease.state}; create a new lease`)
   if (isExpired(lease.expiresAt, now)) return refused('lease_expired', 'it has expired; create a new lease')
-  const [ttlSeconds, most] = [lease.ttlSeconds + bySeconds, maxTtlSeconds ?? capSeconds]
+  const ttlSeconds = lease.ttlSeconds + bySeconds
+  const most = maxTtlSeconds ?? (lease.wakes ? rollingCapSeconds(lease.createdAt, now) : capSeconds)
   if (ttlSeconds > most) {
     const next =
       most > lease.ttlSeconds
@@ -76,10 +82,11 @@ export const decideExtend = (lease: LeaseFacts, bySeconds: number, maxTtlSeconds
         : 'create a new lease'
     return refused(
       'cannot_extend',
-      `${maxTtlSeconds === null ? 'the maximum TTL' : "its project's maxTtl"} is ${formatDuration(most * 1000)}; ${next}`,
+      `${maxTtlSeconds === null ? 'the maximum TTL' : "its project's maxTtl"} is ${formatDuration((maxTtlSeconds ?? capSeconds) * 1000)}; ${next}`,
     )
   }
-  const idleSeconds = lease.idleSeconds >= lease.ttlSeconds ? Math.max(lease.idleSeconds, ttlSeconds) : lease.idleSeconds
+  const idleSeconds =
+    lease.idleSeconds >= lease.ttlSeconds ? Math.max(lease.idleSeconds, Math.min(ttlSeconds, capSeconds)) : lease.idleSeconds
   return {
     kind: 'extend',
     ttlSeconds,

@@ -3,7 +3,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import type { Job } from '../oidc/job.ts'
 import type { MachineSpec } from '../provision/machine.ts'
 import type { Services } from '../provision/services.ts'
-import { capSeconds, type Clocks, hardEnd, isExpired } from './clocks.ts'
+import { capSeconds, type Clocks, hardEnd, isExpired, rollingCapSeconds } from './clocks.ts'
 import type { Drift } from './drift.ts'
 import { isTreeName } from './tree-name.ts'
 
@@ -34,6 +34,8 @@ export interface NamedLease extends BoxSpec, Clocks {
   life: Life
   drift: readonly Drift[]
   maxTtlSeconds: number | null
+  /** Its box is started again after an expiry, and is never replaced for its age. */
+  wakes?: boolean
 }
 
 /** Neither timer is ever shortened. */
@@ -66,11 +68,11 @@ const differencesOf = (box: BoxSpec, request: BoxSpec): string[] => {
 
 /** @param stage `before` the renewal, which may still add time, or `after` it */
 export const decideReuse = (lease: NamedLease, request: ReuseRequest, stage: 'before' | 'after', now: number): ReuseDecision => {
-  if (lease.life === 'over') return { kind: 'replace' }
   const differences = differencesOf(lease, request)
   // A work tree's box has no name that its user could change, so it is replaced instead.
   if (isTreeName(request.name) && differences.length + lease.drift.length > 0)
     return { kind: 'replace', differences: [...differences, ...lease.drift.map(({ text }) => text)] }
+  if (lease.life === 'over') return { kind: 'replace' }
   if (differences.length > 0) return { kind: 'conflict', differences, onlyKeyDiffers: false }
   if (request.sshKey !== null && request.sshKey !== lease.sshKey)
     return { kind: 'conflict', differences: ['it has another SSH key'], onlyKeyDiffers: true }
@@ -83,11 +85,11 @@ export const decideReuse = (lease: NamedLease, request: ReuseRequest, stage: 'be
   const idleSeconds = Math.max(lease.idleSeconds, request.idleSeconds)
   if (lease.life === 'endless')
     return { kind: 'reuse', renewal: { ttlSeconds: lease.ttlSeconds, idleSeconds }, leftMs: Infinity, isShort: false }
-  const mostSeconds = lease.maxTtlSeconds ?? capSeconds
+  const mostSeconds = lease.maxTtlSeconds ?? (lease.wakes ? rollingCapSeconds(lease.createdAt, now) : capSeconds)
   const wantedMs = Math.min(request.ttlSeconds, mostSeconds) * 1000
   const leftMs = hardEnd(lease) - now
-  // A shortfall of 1% is not worth a call to the provider.
-  const isShort = wantedMs - leftMs > Math.max(wantedMs / 100, stage === 'after' ? 30_000 : 0)
+  // A shortfall of 1% is not worth a call to the provider. The renewal itself takes time too.
+  const isShort = wantedMs - leftMs > wantedMs / 100 + (stage === 'after' ? 30_000 : 0)
   const addedSeconds = stage === 'before' && isShort ? Math.ceil((wantedMs - leftMs) / 1000) : 0
   const ttlSeconds = Math.max(lease.ttlSeconds, Math.min(lease.ttlSeconds + addedSeconds, mostSeconds))
   if (hardEnd({ ...lease, ttlSeconds }) - now < wantedMs / 2) return { kind: 'replace' }

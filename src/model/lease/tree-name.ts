@@ -21,16 +21,3 @@ export const treeName = (place: string, variant: Variant): string =>
 
 /** The aspects in which two names of one work tree differ. */
 export const differingAspects = (a: string, b: string): string[] => aspects.filter((_aspect, at) => a.split('.')[at] !== b.split('.')[at])
-
-export interface VariantFacts {
-  isKept: boolean
-  isInUse: boolean
-  isUnsaved: boolean
-}
-
-/** Why `stop --reuse .` leaves a box of the work tree that is not the current variant. Null if it is deleted. */
-export const whyVariantStays = ({ isKept, isInUse, isUnsaved }: VariantFacts): string | null => {
-  if (isKept) return 'is kept'
-  if (isInUse) return 'is in use'
-  return isUnsaved ? 'may have results that were not saved' : null
-}

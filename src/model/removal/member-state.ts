@@ -48,10 +48,12 @@ export type MemberState =
 
 /** A direct `cleanup` orders a removal because of the machine's expiry labels, so the fresh read must still show them as expired. */
 const protectionOf = ({ cause, evidence, attempt }: Removal, found: Found): string | null => {
-  if (cause !== 'expired' || !evidence?.direct || found.existence !== 'exists' || found.resource.kind !== attempt.machine?.kind) return null
+  if (cause !== 'expired' || !evidence?.direct || found.resource.kind !== attempt.machine?.kind) return null
   if (isAdoptedRemains(attempt.machine)) return null
-  const { action, why } = decideExpiry(found, evidence.direct.at)
-  return action === 'skip' ? `its labels (${why})` : null
+  const { action, reason, why } = decideExpiry(found, evidence.direct.at)
+  // A wake renews the labels while the box is still stopped.
+  const isWaking = found.guard?.kind === 'ended' && (reason === 'not_expired' || reason === 'in_use')
+  return isWaking || (action === 'skip' && found.existence === 'exists') ? `its labels (${why})` : null
 }
 
 const changeOf = ({ kind, evidence }: Removal, member: Member, found: Found): string | null => {

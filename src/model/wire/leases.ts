@@ -92,6 +92,12 @@ export interface LeaseView {
   /** Present if the lease or its fleet chose a machine. */
   machine?: MachineSpec
   cleanup: CleanupView
+  /** Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup. */
+  expired?: {
+    box: 'stopped' | 'running' | 'unknown'
+    /** From when automatic cleanup may delete it. Null if it is blocked, or left to the user. */
+    cleanupAt: string | null
+  }
   /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
   destroyedAt?: string
   /** What a provisioning lease is waiting for, such as an image pull. */

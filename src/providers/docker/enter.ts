@@ -9,7 +9,8 @@ import type { Access } from '../../model/wire/index.ts'
 import { clientOf, type ContainerAccess, openChannel } from './channel.ts'
 import { privateFolder } from './words.ts'
 
-export { readServiceLog, startServices, stoppedServices } from './services/enter.ts'
+export type { ServicesState } from './services/state.ts'
+export { readServiceLog, readServices, startServices, stoppedServices } from './services/enter.ts'
 
 const containerOf = (access: Access): ContainerAccess => {
   if (access.kind !== 'docker') throw new TypeError('the box is not a container')

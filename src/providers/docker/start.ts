@@ -36,7 +36,9 @@ export const relabelStopped = async (api: Api, box: Box, direct: RelabelRequest,
 
 export const startBox = async (api: Api, box: Box, request: StartRequest, signal: AbortSignal): Promise<'restarted' | 'resumed'> => {
   if (box.container === null) throw new Error('its container was removed')
-  const { Id: id, State: state } = box.container
+  const id = box.container.Id
+  // The Engine's list can lag behind a stop.
+  const state = (await api.container(id, signal))?.State.Status
   // Another caller was faster.
   if (state === 'running') return 'restarted'
   if (state === 'paused') {

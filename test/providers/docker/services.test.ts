@@ -94,6 +94,43 @@ withEachEngine('services beside a box', () => {
       expect([await leftOf(first.id), (await partsOf(second.id)).length]).toEqual([[], 2])
     })
 
+    it.runIf(runsAll)("are ready after a hard stop, even if a stale pid file names another service's process", async () => {
+      configure({ reuse: true, services: { db: { ...db, ready: ['pg_isready'] }, cache } })
+      const { id, cloudID } = await world.json('warmup')
+      const parts = await partsOf(id)
+      const [[database], service] = [await partsOf(id, 'container', 'leasehold.service=db'), await serviceOf(id)]
+      await docker('kill', cloudID)
+      for (const part of parts) await untilStopped(part)
+      expect(await world.cli(['cp', '.leasehold.yml', `${id}:`])).toMatchObject({ status: 0 })
+      expect(await world.cli(['status', id, '--wait'])).toMatchObject({ status: 1, err: expect.stringContaining('service cache') })
+      await docker('start', service)
+      const pid = await docker('exec', cloudID, 'sh', '-c', 'until pidof redis-server; do sleep 0.05; done')
+      const plant = `sed -i '1s/.*/${pid}/' /data/postmaster.pid`
+      await docker('run', '--rm', '--network', 'none', '--user', '999', '--volumes-from', database, clientImage, 'sh', '-c', plant)
+      expect((await world.json('warmup')).id).toBe(id)
+      expect(await world.cli(['status', id, '--wait'])).toMatchObject({ status: 0 })
+      expect((await world.cli(['logs', id, '--service', 'db'])).out).toContain('already exists')
+      await world.json('stop', id)
+    })
+
+    it('hold their box, and explain it, by any name that Docker shows for a part', async () => {
+      configure({ services: { cache } })
+      const { id, cloudID } = await world.json('warmup')
+      const [parts, service] = [await leftOf(id), await serviceOf(id)]
+      const name = (await docker('inspect', '--format', '{{.Name}}', service)).slice(1)
+      const { ends } = (await world.json('explain', id)).forecast
+      expect((await world.json('explain', name)).forecast.ends).toEqual(ends)
+      const holds = []
+      for (const target of [service.slice(0, 12), parts.at(-1), parts.at(-2)])
+        holds.push(await world.json('hold', 'add', target, '--reason', 'data'))
+      expect(new Set(holds.map(({ targetID }) => targetID))).toEqual(new Set([`docker/engine/${cloudID}`]))
+      await world.json('hold', 'add', `docker/engine/${name}`, '--reason', 'data')
+      for (const hold of holds) await world.json('hold', 'remove', hold.id)
+      expect([(await world.cli(['stop', id])).status, (await leftOf(id)).length]).toEqual([7, parts.length])
+      await world.json('hold', 'remove', name)
+      expect([(await world.cli(['stop', id])).status, await leftOf(id)]).toEqual([0, []])
+    })
+
     it.runIf(runsAll)('stay while another container uses their data or copies one, and are deleted after a prune', async () => {
       configure({ services: { cache } })
       const { id } = await world.json('warmup')

@@ -1,0 +1,66 @@
+/** A direct lease as it is now. Without a coordinator, nothing updates its rows between commands. */
+import { withDeadline } from '../../lib/deadline.ts'
+import { isoOrNull } from '../../lib/iso-time.ts'
+import { isReady } from '../../model/direct/claim-file.ts'
+import { surelyReached } from '../../model/direct/time.ts'
+import { isExpired } from '../../model/lease/clocks.ts'
+import { keepsFiles } from '../../model/lease/stopped.ts'
+import { blockedBy } from '../../model/removal/blocks.ts'
+import type { LeaseView } from '../../model/wire/index.ts'
+import { getLease } from '../leases/find.ts'
+import { callOnBox } from '../leases/stopped.ts'
+import { loadRemovals } from '../remove/load.ts'
+import { dueAtOf } from './due.ts'
+import { deletionBlock, type LeaseRecord, loadRecord } from './record.ts'
+import { type DirectRuntime, timeOf } from './runtime.ts'
+
+/** A list must not wait long for an Engine that is down. */
+const stateMs = 2000
+
+const cleanupAtOf = async (runtime: DirectRuntime, record: LeaseRecord): Promise<number | null> => {
+  const read = runtime.claims.read(record.lease.id)
+  if (read.kind !== 'claim' || (await deletionBlock(runtime, record)) !== null) return null
+  try {
+    return dueAtOf(runtime, { ...record, claim: read.claim })
+  } catch {
+    // Automatic cleanup leaves a box whose unsaved results cannot be read.
+    return null
+  }
+}
+
+const withExpiry = async (runtime: DirectRuntime, lease: LeaseView): Promise<LeaseView> => {
+  if (lease.state !== 'active' || lease.keep || !keepsFiles(lease)) return lease
+  if (!isExpired(Date.parse(lease.expiresAt), surelyReached(await timeOf(runtime)))) return lease
+  const record = await loadRecord(runtime, lease.id)
+  const reading = callOnBox(runtime.context, record, ({ stopped }, identity, call) =>
+    withDeadline('reading the box', stateMs, call.signal, async (signal) => stopped?.state(identity, record.config, { signal })),
+  )
+  const state = (await reading.catch(() => null)) ?? 'unknown'
+  const box = state === 'lost' ? 'stopped' : state
+  return { ...lease, expired: { box, cleanupAt: isoOrNull(await cleanupAtOf(runtime, record)) } }
+}
+
+/** Shows an active lease as provisioning until its claim is ready. */
+const asClaimed = (runtime: DirectRuntime, lease: LeaseView): LeaseView => {
+  if (lease.state !== 'active') return lease
+  const read = runtime.claims.read(lease.id)
+  return read.kind === 'claim' && !isReady(read.claim) ? { ...lease, state: 'provisioning' } : lease
+}
+
+/** Also checks whether its hold or freeze still applies, because nothing updates a blocked removal until the next cleanup. */
+export const currentView = async (runtime: DirectRuntime, recorded: LeaseView): Promise<LeaseView> => {
+  const lease = asClaimed(runtime, recorded)
+  const { state, removalID, heldBy, needsPerson } = lease.cleanup
+  if (state === 'none') return withExpiry(runtime, lease)
+  if (state !== 'held' || removalID === null || needsPerson) return lease
+  const [work] = await loadRemovals(runtime.context.store, [removalID])
+  if (work === undefined) return lease
+  const remaining = blockedBy(work.target, work.holds, work.frozenScopes)
+  return { ...lease, cleanup: { ...lease.cleanup, heldBy: remaining ?? `${heldBy}, which has ended` } }
+}
+
+/** @throws LeaseholdError not_found */
+export const viewDirect = async (runtime: DirectRuntime, leaseID: string): Promise<LeaseView> => {
+  await loadRecord(runtime, leaseID)
+  return currentView(runtime, await getLease(runtime.context, runtime.actor, leaseID))
+}

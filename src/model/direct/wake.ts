@@ -1,0 +1,22 @@
+/** A work tree's Docker box is started again after its expiry. Its lease stays `active` until cleanup, so no ended lease is revived. */
+import type { Clocks } from '../lease/clocks.ts'
+import { isTreeName } from '../lease/tree-name.ts'
+import type { MovingFacts } from './labels.ts'
+
+/** How long automatic cleanup leaves such a box, unless `autoCleanup` is set. It covers a weekend. */
+export const wakeWindowMs = 3 * 86_400_000
+
+export const isWakeable = ({ provider, reuse }: { provider: string; reuse?: string | null | undefined }): boolean =>
+  provider === 'docker' && isTreeName(reuse ?? '')
+
+export const wakeAdvice = 'To start it again, repeat your run in its work tree, or use "leasehold warmup --reuse ." with the same options'
+
+export type WakeRequest = Pick<MovingFacts, 'ttlSeconds' | 'idleSeconds' | 'keep' | 'state'>
+
+/** The TTL grows with the box's age. With a separate time of waking, a heartbeat of version 0.4 would delete the running box. */
+export const wokenFacts = ({ createdAt, ttlSeconds }: Clocks, request: WakeRequest, nowMs: number): MovingFacts => ({
+  ...request,
+  createdAt,
+  lastTouchedAt: nowMs,
+  ttlSeconds: Math.max(ttlSeconds, Math.floor((nowMs - createdAt) / 1000) + request.ttlSeconds),
+})

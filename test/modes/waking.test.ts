@@ -1,0 +1,121 @@
+/** A work tree's expired box is started again by its next run. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createEngineQueue, engineSlots } from '../../src/engine/budget/engine-queue.ts'
+import { sh } from '../cli/boxes/checkout.ts'
+import { withDocker, withEachEngine } from '../support/services/docker-suite.ts'
+import { startDocker } from '../support/services/docker.ts'
+import { openWorkTree } from './work-tree-world.ts'
+import { openComputer, slow } from './world.ts'
+
+const day = 24 * 60
+const linesOf = (text) => text.trimEnd().split('\n')
+
+withEachEngine('waking', () =>
+  describe('the box of a work tree', slow, () => {
+    const open = async () => {
+      const computer = await openWorkTree('direct')
+      await computer.ok('run -- echo mine > /notes')
+      const { id, slug, cloudID } = await computer.json('status .')
+      return { ...computer, id, slug, cloudID }
+    }
+
+    it('wakes with its files for days on end, and is deleted three days after its last expiry', async () => {
+      const { id, slug, cli, ok, json, pass, boxes, read } = await open()
+      const warm = await ok('run -- true')
+      expect(linesOf(warm.err)).toEqual([expect.not.stringContaining('stop')])
+      await pass(2 * day)
+      await ok('run -- true', 'b')
+      const [{ expiresAt, expired }] = await json('list --state active')
+      expect([expired.box, Math.round((Date.parse(expired.cleanupAt) - Date.parse(expiresAt)) / 60_000)]).toEqual(['stopped', 3 * day])
+      expect((await ok('list')).out).toContain('active (stopped)')
+      expect((await json('explain .')).forecast.ends).toContainEqual(expect.objectContaining({ earliest: expired.cleanupAt }))
+      for (const line of ['ssh . -- true', 'tunnel . 80', 'heartbeat .', `run --id ${id} -- true`])
+        expect((await cli(line)).err).toContain('leasehold warmup --reuse .')
+      expect([await read('.', '/notes'), await boxes()]).toEqual(['mine\n', { [slug]: 'stopped' }])
+
+      const [woken, twin] = await Promise.all([ok('run -- cat /notes'), ok('run -- cat /notes')])
+      expect([woken.out, twin.out, (woken.err + twin.err).match(/started again/g).length]).toEqual(['mine\n', 'mine\n', 1])
+      await ok('extend . --by 22h')
+      expect((await cli('extend . --by 1h')).err).toContain('maximum TTL')
+      await pass(2 * day)
+      await ok('run --reuse . --sync-back')
+      await pass(3 * day)
+      await ok('run -- true', 'b')
+      expect(await boxes()).toEqual({ [slug]: 'stopped' })
+      await pass(40)
+      await ok('run -- true', 'b')
+      expect(await boxes()).toEqual({})
+    })
+
+    it('is renewed while it still runs, and a typed cleanup deletes it once it has expired', async () => {
+      const { ok, pass, boxes, begin } = await open()
+      await (await begin('--no-sync')).kill()
+      await pass(200)
+      expect(await ok('run -- cat /notes')).toMatchObject({ out: 'mine\n', err: expect.not.stringContaining('warning') })
+      await pass(40)
+      await ok('cleanup')
+      expect(await boxes()).toEqual({})
+    })
+
+    it.each([
+      ['is held', ({ ok }) => ok('hold add . --reason evidence --for 1m'), 'a hold or freeze'],
+      ['differs from a new one', ({ ok }) => ok('backend update boxes --set network=internal'), 'its network is own'],
+      [
+        'fails to start',
+        async ({ docker, json }) => docker('network', 'rm', '--force', (await json('status .')).cloudImmutableID),
+        'it is no longer running',
+      ],
+    ])('is replaced, and keeps its deletion time, if it %s', async (_, change, why) => {
+      const computer = await open()
+      const { id, ok, json, pass } = computer
+      await pass(40)
+      const { expired } = await json(`status ${id}`)
+      await change(computer)
+      expect((await ok('run -- test ! -e /notes')).err).toContain(why)
+      await pass(2)
+      expect((await json(`status ${id}`)).expired).toEqual(expired)
+      expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ leaseID: id, outcome: 'gone' }))
+    })
+
+    it('keeps its name while the Engine cannot be read, and after a failed replacement', async () => {
+      const { id, host, sql, cli, ok, json, pass } = await open()
+      const edit = (from, to) => sql(`update backends set config = replace(config, '${from}', '${to}')`)
+      await pass(40)
+      for (const [good, bad] of [
+        [host, `${host}.missing`],
+        ['leasehold-work-tree', 'leasehold-missing'],
+      ]) {
+        edit(good, bad)
+        expect((await cli('run -- true')).status).toBe(125)
+        edit(bad, good)
+      }
+      expect([(await ok('run -- cat /notes')).out, (await json('status .')).id]).toEqual(['mine\n', id])
+    })
+  }),
+)
+
+withDocker("another computer's cleanup --adopt-expired", () =>
+  it('leaves a box whose wake has begun since it ordered the removal', slow, async () => {
+    const engine = await startDocker('own')
+    onTestFinished(() => engine.stop())
+    const [mine, other] = [await openComputer('direct', engine), await openComputer('direct', engine)]
+    sh(`${mine.root}/a`, 'git init -q')
+    const warmup = (slug) => mine.json(`warmup --reuse . --slug ${slug}`)
+    const leases = [await warmup('asleep'), await warmup('waking'), await warmup('awake')]
+    for (const { id } of leases) await mine.ok(`heartbeat ${id} --idle 1s`)
+    await expect.poll(mine.boxes).toEqual({ asleep: 'stopped', waking: 'stopped', awake: 'stopped' })
+    const queue = createEngineQueue(`${other.root}/direct/queue`)
+    const turns = await Promise.all(
+      Array.from({ length: engineSlots }, () => queue('remove', leases[0].scope, new AbortController().signal)),
+    )
+    const cleaning = other.cli('cleanup --adopt-expired --wait-timeout 1s')
+    await expect.poll(() => other.sql('select 1 from removals').length).toBe(3)
+    // A stopped box with new labels is what a wake has before the start.
+    await warmup('waking')
+    await mine.reboot()
+    await warmup('awake')
+    for (const turn of turns) turn.end()
+    await cleaning
+    expect(await mine.boxes()).toEqual({ waking: 'stopped', awake: 'running' })
+  }),
+)
