@@ -103,6 +103,8 @@ export interface Provider extends Timing {
   readonly accountBurst?: number
   /** `create` runs `request.setup` in the box at boot. Otherwise backends and fleets refuse a setup script. */
   readonly runsSetup?: true
+  /** Runs a short command in a box, and returns its stdout. With it, a pool's box is ready only once its setup script has succeeded. */
+  outputOf?(resource: ResourceIdentity, words: string[], config: Config, context: CallContext): Promise<string>
   /** The default of the backend setting with this name. Default: `continue`. */
   readonly onMissingMember?: MissingMemberPolicy
 

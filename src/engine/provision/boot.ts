@@ -4,6 +4,7 @@ import { redact } from '../../lib/redact.ts'
 import { defaultBootDeadlineSeconds, classifyBoot, type BootRead } from '../../model/provision/boot.ts'
 import { isLaunchedWith } from '../../model/keeping/launch.ts'
 import { nextPlacement } from '../../model/provision/machine.ts'
+import { classifySetup, readSetup, setupFolder } from '../../model/provision/setup.ts'
 import type { CallContext, FoundResource, OperationOutcome, Provider, ReadOutcome, ResourceIdentity } from '../../providers/contract.ts'
 import { identityOf, recordMembers, updateAttempt, type AttemptRow } from '../../store/attempts.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -13,7 +14,7 @@ import type { RowLock } from '../pipeline/index.ts'
 import { isRemote, remoteAccess } from '../backends/remote-access.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
-import { reload, type ProvisionWork } from './load.ts'
+import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
 import { placementsOf, rejectedPlacements } from './placement.ts'
 import { showReason } from './prepare.ts'
 
@@ -80,10 +81,13 @@ export const pollBoot = async (context: EngineContext, lock: RowLock, work: Prov
       ? await ask((call) => provider.read(identity, config, { ...call, skipsDependents: true, bootAgeMs: ageMs }))
       : undefined
   const seen = pending ?? readAs(provider, read)
-  const verdict = classifyBoot(seen, ageMs, {
+  const boot = classifyBoot(seen, ageMs, {
     visibleAfterMs: attempt.deadline_at - (attempt.called_at ?? attempt.opened_at) + provider.visibilitySeconds * 1000,
     bootDeadlineMs: (provider.bootDeadlineSeconds ?? defaultBootDeadlineSeconds) * 1000,
   })
+  const readsSetup = boot.kind === 'ready' && awaitsSetup(work) && provider.outputOf !== undefined
+  const words = ['/bin/sh', '-c', readSetup, 'leasehold', setupFolder(attempt.ref)]
+  const verdict = readsSetup ? classifySetup(await ask((call) => provider.outputOf?.(identity, words, config, call)), ageMs) : boot
   const booted = verdict.kind === 'ready' && read?.kind === 'present' ? read.found : null
   const cascades = booted ? await cascadesOf(ask, provider, work, attempt, booted) : []
   const ready = Array.isArray(cascades) ? booted : null

@@ -20,7 +20,7 @@ import type { RowLock } from '../pipeline/index.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, failCreate, insertNextAttempt } from './end.ts'
 import { placementsOf, rejectedPlacements } from './placement.ts'
-import { lifetimeMs, reload, type ProvisionWork } from './load.ts'
+import { awaitsSetup, lifetimeMs, reload, type ProvisionWork } from './load.ts'
 import { event, instanceTarget, resolveAbout } from '../record.ts'
 
 /** How long a process takes to restart after a fork. */
@@ -117,7 +117,7 @@ export const applyCreated = async (tx: Tx, lock: RowLock, work: ProvisionWork, c
   const attempt = await recordCreated(tx, stored, created)
   // A late response resolves the finding about the failed lookup.
   if (stored.error !== null) await resolveAbout(tx, 'instance', [work.instance.id], 'stuck')
-  if (fresh) return bind(tx, { ...fresh, attempt }, ready)
+  if (fresh) return bind(tx, { ...fresh, attempt }, ready && !awaitsSetup(fresh))
   // The lock was lost. If the attempt was closed as absent, this resource arrived late and must be deleted.
   const [instance] = await instancesByIds(tx, [work.instance.id])
   if (!instance || stored.outcome !== 'absent') return

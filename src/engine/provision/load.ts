@@ -89,3 +89,7 @@ export const reload = async (tx: Tx, lock: RowLock, known: ProvisionWork): Promi
   if (!instance || (await stillLocked(tx, 'instances', [lock])).size === 0) return undefined
   return assemble(tx, instance, lease ?? null, tx.now)
 }
+
+/** A pool's new box is not ready until its setup script has succeeded. For a lease's box, the client waits instead. */
+export const awaitsSetup = ({ instance, lease, fleet }: ProvisionWork): boolean =>
+  lease === null && fleet !== null && instance.setup !== null

@@ -10,7 +10,7 @@ import { openRemovals } from '../remove/open.ts'
 import type { RowLock } from '../pipeline/index.ts'
 import { bind } from './bound.ts'
 import { attemptEvent, replaceBox } from './end.ts'
-import { reload, type ProvisionWork } from './load.ts'
+import { awaitsSetup, reload, type ProvisionWork } from './load.ts'
 import { instanceTarget, reportFinding, resolveAbout } from '../record.ts'
 
 const unclearRetryMs = 5_000
@@ -127,7 +127,7 @@ export const applyFound = async (
   const adopt = adoptable && fresh.wanted.kind === 'wanted' && fresh.wanted.replayable
   const verdict = adopt ? 'adopt' : 'take-back'
   await appendEvents(tx, [attemptEvent(tx, fresh, 'attempt.found', { number: attempt.number, cloudId: found.resource.nativeId, verdict })])
-  if (adopt || fresh.wanted.kind === 'ended') return bind(tx, { ...fresh, attempt }, adopt && ready, adopt)
+  if (adopt || fresh.wanted.kind === 'ended') return bind(tx, { ...fresh, attempt }, adopt && ready && !awaitsSetup(fresh), adopt)
   const error = adoptable
     ? 'the create was interrupted before its response, and the client has no idempotency key to find the box with'
     : 'the box was found, but it was incomplete'

@@ -1,6 +1,7 @@
 /** The `setup` script of a backend or fleet: the shell programs that run it in a box and that wait for its result. */
 import { quote } from '../../lib/shell-variables.ts'
 import { LeaseholdError } from '../errors.ts'
+import type { BootVerdict } from './boot.ts'
 
 /** EC2 allows 16 kB of user data, and the guard needs most of it. */
 const mostBytes = 4096
@@ -73,3 +74,34 @@ echo "ended $result"
 [ "$result" = 0 ] || tail -n 20 "$1/log" 2> /dev/null
 exit 0
 `
+
+/** `$1`: the folder. Like `awaitSetup`, but prints `waiting` and exits instead of waiting. It prints nothing if the script has not started. */
+export const readSetup = `[ -s "$1/pid" ] && read -r pid < "$1/pid" || exit 0
+result=killed
+[ ! -d "/proc/$pid" ] || result=
+[ ! -s "$1/status" ] || read -r result < "$1/status"
+[ -n "$result" ] || { echo waiting; exit 0; }
+echo "ended $result"
+[ "$result" = 0 ] || tail -n 3 "$1/log" 2> /dev/null
+exit 0
+`
+
+/** How long after its create a pool's box waits for a result that cannot be read. */
+const unreadMs = 120_000
+
+/**
+ * Whether a booted pool box is ready. A running script has no deadline, and an unreadable result is no failure.
+ * @param output of `readSetup`; undefined if that could not be run
+ */
+export const classifySetup = (output: string | undefined, ageMs: number): BootVerdict => {
+  if (output?.startsWith('waiting')) return { kind: 'wait' }
+  const [, result, log = ''] = /^ended (\w+)\n(.*)/s.exec(output ?? '') ?? []
+  if (result === undefined) return { kind: ageMs < unreadMs ? 'wait' : 'ready' }
+  if (result === '0') return { kind: 'ready' }
+  const end = result === 'killed' ? 'was killed' : `exited with status ${result}`
+  const lines = log
+    .trim()
+    .replaceAll(/\p{C}+/gu, ' | ')
+    .slice(-300)
+  return { kind: 'failed', code: 'setup_failed', retry: 'never', why: `its setup script ${end}${lines === '' ? '' : `: ${lines}`}` }
+}

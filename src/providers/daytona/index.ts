@@ -11,7 +11,7 @@ import { checkBackend } from './doctor.ts'
 import { findSandboxes, listRegions, readSandbox } from './read.ts'
 import { pollRemoval, removeSandbox } from './remove.ts'
 import { kind } from './resources.ts'
-import { pollSetup, setupOperation } from './setup.ts'
+import { outputOf, pollSetup, setupOperation } from './setup.ts'
 import { rearm, relabel } from './update.ts'
 
 export const createDaytonaProvider = (): Provider => {
@@ -49,6 +49,7 @@ export const createDaytonaProvider = (): Provider => {
       contradictions: [],
     }),
     read: async (resource, given, context) => readSandbox(await open(given, context), resource),
+    outputOf: async (resource, words, given, context) => outputOf(await open(given, context), resource, words),
     poll: async (resource, operation, given, context) =>
       (operation === setupOperation ? pollSetup : pollRemoval)(await open(given, context), resource),
 

@@ -8,6 +8,7 @@
  *
  * It publishes no ports and does not use Swarm. A box is not a sandbox against anyone who may use the Engine.
  */
+import { runExec } from '../../lib/docker/exec.ts'
 import { errorText } from '../../lib/redact.ts'
 import { addressText } from '../../lib/docker/address.ts'
 import { loginsFrom } from '../../lib/docker/logins.ts'
@@ -288,6 +289,9 @@ export const createDockerProvider = ({ installation, environment, usersImages }:
     drift(resource, machine, given, { signal }) {
       const { api, config } = open(given)
       return driftOf(api, resource, machine, { ...config, platform: platformOf(config) }, signal)
+    },
+    async outputOf({ facts: { container = '' } }, command, given, { signal }) {
+      return (await runExec(open(given).api.client, container, { command, user: '0:0', folder: '/' }, signal)).stdout
     },
     readUnlisted: (name, given, { signal }) => readUnlisted(open(given).api, name, signal),
     manualRemoval: (resource, given) => manualRemoval(resource, parseDockerConfig(given)),

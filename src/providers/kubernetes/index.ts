@@ -1,5 +1,6 @@
 /** Pods in one Kubernetes namespace. Importing this module loads no SDK and contacts nothing; the first call for a backend does. */
 import { errorText } from '../../lib/redact.ts'
+import { collect } from '../../lib/remote/marks.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { hasCode, isFailure } from '../cloud/errors.ts'
 import { cloudBackends, cloudProvider } from '../cloud/provider.ts'
@@ -9,6 +10,7 @@ import { connect, type Cluster } from './client.ts'
 import { defaultTiming, labelProblem, location, parseKubernetesConfig, type KubernetesConfig } from './config.ts'
 import { createPod } from './create.ts'
 import { checkBackend, describeTarget } from './doctor.ts'
+import { execIn } from './exec.ts'
 import { checkOverlay } from './overlay.ts'
 import { samplePod } from './pod.ts'
 import { policiesOf } from './policy.ts'
@@ -97,6 +99,10 @@ export const createKubernetesProvider = (): Provider => {
       }
     },
 
+    async outputOf({ nativeId, immutableId }, words, given, context) {
+      const exec = await execIn(await open(given, context).credentials(), nativeId, immutableId)
+      return (await collect(await exec(words, false), '', context.signal)).output
+    },
     refreshAccess: (resource, given, context) => livePod(open(given, context), resource).then(() => ({ warning: null })),
     rearm: (resource, seconds, given, context) => rearm(open(given, context), resource, seconds, context),
     relabel: (resource, request, given, context) => relabel(open(given, context), resource, request),

@@ -24,6 +24,13 @@ const ttls = () => daytona.requests.flatMap(({ path }) => /\/ttl\/(\d+)$/.exec(p
 const refresh = (resource, address, settings = config) =>
   provider.refreshAccess(resource, settings, context(), address && { kind: 'exec', provider: 'daytona', ...address })
 
+it("returns a command's output, for a pool's check of the setup script", async () => {
+  daytona.onExecute = (_, command) => `ran ${command}`
+  const resource = await make()
+  sandboxOf(resource).state = 'started'
+  expect(await provider.outputOf(resource, ['echo', 'a b'], config, context())).toBe("ran 'echo' 'a b'")
+})
+
 describe('create', () => {
   it('sets the TTL, and turns off auto-stop, auto-pause and auto-delete', async () => {
     await make({ maximumLifetimeSeconds: 3601 })

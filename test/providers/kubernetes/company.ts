@@ -24,6 +24,8 @@ export const meetsCompanyRules = (cluster) => {
     const { stdout, stderr, closed } = await exec(['sh', '-c', 'exit 7'], false)
     for (const output of [stdout, stderr]) output.resume()
     expect(await closed).toBe(7)
+    const pod = { nativeId: lease.cloudID, immutableId: lease.cloudImmutableID }
+    expect(await w.provider.outputOf(pod, ['echo', 'ended 0'], w.config, context())).toBe('ended 0\n')
     await e.release(lease.id)
     expect([await w.objects(), proxy.tunnels.length > 0]).toEqual([[], true])
   })
