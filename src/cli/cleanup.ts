@@ -14,7 +14,7 @@ export const define = (command: Command, cli: Cli): void => {
   command
     .description(
       'Delete direct boxes that have expired according to their labels, and finish interrupted creates and removals. ' +
-        'A box without a matching claim on this machine is only reported, unless --adopt-expired is given. Not available when a coordinator is configured.',
+        'A box without a matching claim on this machine is only reported, unless --adopt-expired is given. If a coordinator is configured, pass --direct.',
     )
     .option('--provider <provider>', 'only this provider (default: all providers used from this machine)')
     .option('--adopt-expired', 'also adopt and delete expired boxes that other machines created; on a fresh machine, add --provider')
@@ -30,11 +30,11 @@ export const define = (command: Command, cli: Cli): void => {
   examples(command, 'cleanup --dry-run', 'cleanup', 'cleanup --provider docker --json', 'cleanup --provider hetzner --adopt-expired')
   command.addHelpText(
     'after',
-    '\nExit codes:\n  1  a box could not be read or adopted, or does not match its claim\n  2  a coordinator is configured\n  5  a deletion was not verified in time\n  7  a deletion failed',
+    '\nExit codes:\n  1  a box could not be read or adopted, or does not match its claim\n  2  a coordinator is configured, and --direct is missing\n  5  a deletion was not verified in time\n  7  a deletion failed',
   )
   act(command, async (flags) => {
     const settings = await cli.settings(flags['due'] ? { ...flags, unapproved: 'skip' } : flags)
-    refuseCoordinator(settings)
+    if (!flags['direct']) refuseCoordinator(settings)
     const { direct } = await cli.direct(settings)
     if (typeof flags['due'] === 'string') {
       const rows = await direct.cleanDue(flags['due'].split(','), autoCleanupMs({ settings }) ?? Infinity)
@@ -77,14 +77,14 @@ export const define = (command: Command, cli: Cli): void => {
   })
 }
 
-/** Refuses if a coordinator is configured, even an unreachable one and even with `--direct`. */
+/** Refuses if a coordinator is configured, even an unreachable one. */
 const refuseCoordinator = (settings: Settings): void => {
   const coordinator = findCoordinator(settings)
   if (coordinator === null) return
   const setting = settings.url.value === null ? `the file ${readAdminToken(settings.data.value).file}` : settings.url.origin
   throw usageError(
     `cleanup only works in direct mode, but coordinator ${coordinator.url} is configured by ${setting}. ` +
-      'The coordinator deletes its own leases (see "leasehold sweep"). For direct leases, run "leasehold cleanup --url none"',
+      'The coordinator deletes its own leases (see "leasehold sweep"). For direct leases, run "leasehold cleanup --direct"',
   )
 }
 

@@ -1,11 +1,14 @@
 /** `leasehold explain ID`: whether something will be deleted, when and why. */
 import type { Command } from 'commander'
+import { ApiError } from '../client/errors.ts'
 import { readExplanation } from '../leasing/explanation.ts'
+import { otherModeText } from '../leasing/mode.ts'
 import { reportEarlierEdits } from '../leasing/unreturned.ts'
 import { resolveThisTree } from '../leasing/work-tree.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { act, type Cli } from './support/cli.ts'
 import { explanationText } from './output/explain-text.ts'
+import { CliError, exitCodes } from './support/errors.ts'
 import { examples, withConnection, withJson } from './support/options.ts'
 
 export const define = (command: Command, cli: Cli): void => {
@@ -14,7 +17,7 @@ export const define = (command: Command, cli: Cli): void => {
       '<id>',
       'any ID, slug, reuse name, ref, provider/location/native-id, name or ID that Docker or the cloud shows, project/backend, project or scope',
     )
-    .option('-v, --verbose', 'also show the evidence')
+    .option('-v, --verbose', 'also show every next step, and the evidence')
   withJson(withConnection(command))
   examples(
     command,
@@ -28,7 +31,13 @@ export const define = (command: Command, cli: Cli): void => {
     // Only this machine knows of unreturned edits, and the answer may suggest deleting their box.
     await reportEarlierEdits(holder)
     const key = await resolveThisTree(holder, name, { orDeleted: true })
-    const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key))
+    const explanation = await cli.waiting(flags, 'Collecting evidence', readExplanation(session, key)).catch((error: unknown) => {
+      const elsewhere = error instanceof ApiError && ['not_found', 'backend_unavailable'].includes(error.code) && otherModeText(holder, key)
+      throw elsewhere ? new CliError(elsewhere, exitCodes.notFound) : error
+    })
+    const elsewhere = explanation.verdict === 'foreign' && otherModeText(holder, explanation.subject)
+    if (elsewhere && !key.includes('/')) throw new CliError(elsewhere, exitCodes.notFound)
+    if (elsewhere) cli.warn(elsewhere)
     cli.show(flags, explanation, () => explanationText(cli, explanation, flags['verbose'] === true))
   })
 }

@@ -1,15 +1,16 @@
 /** `leasehold hold add|list|remove`: protects resources from deletion, with a reason and an end time. */
 import type { Command } from 'commander'
 import { claimedLease } from '../box/lease/get.ts'
+import { ApiError } from '../client/errors.ts'
 import type { HoldView } from '../model/wire/index.ts'
 import { keepClaims } from './leasing/claim-keeper.ts'
 import { resolveThisTree } from '../leasing/work-tree.ts'
 import { holderOf } from './leasing/box-context.ts'
 import { act, type Cli } from './support/cli.ts'
-import { usageError } from './support/errors.ts'
+import { CliError, exitCodes, usageError } from './support/errors.ts'
 import { segment, type Client } from './support/http.ts'
 import { examples, wholeSeconds, withConnection, withJson } from './support/options.ts'
-import { holdWarnings } from '../leasing/mode.ts'
+import { holdWarnings, otherModeText } from '../leasing/mode.ts'
 import { relative } from './output/text.ts'
 
 const types = ['resource', 'instance', 'lease', 'project', 'scope'] as const
@@ -101,7 +102,8 @@ const defineAdd = (command: Command, cli: Cli): void => {
     if (!flags['reason']) throw usageError('--reason TEXT is required')
     const session = await cli.session(flags)
     const { client } = session
-    const target = await resolveThisTree(holderOf(cli, session, flags), name)
+    const holder = holderOf(cli, session, flags)
+    const target = await resolveThisTree(holder, name)
     const targetType = typeOf(target, flags['type'])
     const body = {
       targetType,
@@ -112,8 +114,15 @@ const defineAdd = (command: Command, cli: Cli): void => {
       (await client.call<{ hold: HoldView }>('POST', '/v1/holds', { body: { ...body, targetID } })).body.hold
     const hold = await add(target).catch(async (error: unknown) => {
       if (targetType !== 'lease') throw error
+      const elsewhere = error instanceof ApiError && error.status === 404 && otherModeText(holder, target)
+      if (elsewhere) throw new CliError(elsewhere, exitCodes.notFound)
       return add((await claimedLease(error, client, target, keepClaims(cli, session).store)).id)
     })
+    const elsewhere = hold.targetType === 'resource' && otherModeText(holder, hold.targetID)
+    if (elsewhere) {
+      await client.call('DELETE', `/v1/holds/${segment(hold.id)}`)
+      throw new CliError(`no hold was added, because ${elsewhere}`, exitCodes.notFound)
+    }
     for (const warning of holdWarnings(session)) cli.warn(warning)
     if (hold.warning !== undefined) cli.warn(hold.warning)
     cli.show(

@@ -60,7 +60,7 @@ const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<Mach
   { title: 'BACKEND', cell: (one) => one.backend },
   { title: 'AGE', cell: (one) => briefDuration(Math.max(0, nowMs - Date.parse(one.createdAt))) },
   { title: 'COST/H', cell: (one) => hourlyCell(one.price) ?? 'unknown', align: 'right' },
-  { title: 'ENDED BY', cell: (one) => one.endedBy ?? machineEnds[one.kind] },
+  { title: 'WILL END BY', cell: (one) => one.endedBy ?? machineEnds[one.kind] },
 ]
 
 export const define = (command: Command, cli: Cli): void => {

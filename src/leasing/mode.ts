@@ -1,6 +1,7 @@
 /** What a caller is told about its mode, so that commands need not ask which one it is. */
 import { hasEnded } from '../client/leases.ts'
 import { isDirectClaim } from '../model/direct/claim-file.ts'
+import { boxOfPartName } from '../model/explain/resource-name.ts'
 import { unlistedBoxesText } from '../model/installation/stop.ts'
 import { isPastExpiry } from '../model/lease/clocks.ts'
 import type { LeaseView, StatusView } from '../model/wire/index.ts'
@@ -32,6 +33,16 @@ export const listReminder = async (holder: Holder): Promise<string | null> => {
   if (!direct) return claims.list().claims.some(isDirectClaim) ? 'this machine also has direct leases: "leasehold list --direct"' : null
   const expired = await direct.countExpired(autoCleanupMs(holder))
   return expired > 0 ? 'some leases have expired; delete them with "leasehold cleanup"' : null
+}
+
+/** Null unless this computer has a lease of the other mode with this id or slug, or with a box of this name or key. */
+export const otherModeText = ({ direct, claims }: Holder, key: string): string | null => {
+  const name = key.slice(key.lastIndexOf('/') + 1)
+  const others = claims.list().claims.filter((claim) => isDirectClaim(claim) !== (direct !== undefined))
+  const claim = others.find(({ leaseID, slug, cloudID }) => [leaseID, slug, cloudID].includes(boxOfPartName(name) ?? name))
+  if (claim === undefined) return null
+  if (direct) return `"${name}" belongs to a coordinator's lease, ${claim.leaseID}, unknown in direct mode: use --url ${claim.coordinator}`
+  return `"${name}" belongs to a direct lease, ${claim.leaseID}, unknown to the coordinator: add --direct`
 }
 
 export type Collector = 'coordinator' | 'cleanup'

@@ -26,7 +26,7 @@ export const noticeText = (notice: Notice): string => {
     case 'slug_taken':
       return `the slug ${JSON.stringify(notice.wanted)} is in use; using ${JSON.stringify(notice.given)}`
     case 'expired_boxes':
-      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "leasehold cleanup --url none"`
+      return `${counted(notice.count, 'expired lease')} still ${notice.count === 1 ? 'has' : 'have'} resources; delete them with "leasehold cleanup --direct"`
     case 'box_restarted':
       return restartText(notice.lease.id, notice.outcome)
     case 'box_replaced':

@@ -220,9 +220,9 @@ describe('cleanup', { timeout: 90_000 * patience }, () => {
     writeFileSync(join(world.elsewhere, 'leasehold.yml'), `url: ${url}\n`)
     expect(await world.run('machine cleanup --config leasehold.yml', { folder: world.elsewhere })).toEqual(refused('leasehold.yml'))
     writeFileSync(join(world.data, 'admin.token'), 'secret\n')
-    expect(await world.run('cleanup --direct')).toEqual(refused('admin.token'))
+    expect(await world.run('cleanup')).toEqual(refused('admin.token'))
     expect(world.machines()).toEqual([lease.cloudID])
-    expect([(await world.cleanup('--url none')).status, world.machines()]).toEqual([0, []])
+    expect([(await world.cleanup('--direct')).status, world.machines()]).toEqual([0, []])
   })
 
   it('can be limited to one provider, and refuses an unknown one', async () => {

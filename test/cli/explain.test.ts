@@ -143,10 +143,11 @@ eachStore('the short answer', (open) => {
     const view = await ask(w, await arrange(w))
     const text = explanationText(cli, view, false)
     expect([...text.matchAll(/^(?:Result|Then): +(.*)/gm)].map(([, line]) => line).join(' ')).toMatch(result)
-    const steps = /^Next:(.*)^Evidence:/ms.exec(text)?.[1] ?? ''
+    expect(text).toMatch(/^Next:.*\nEvidence:/m)
+    const steps = /^Next:(.*)^Changes with:/ms.exec(explanationText(cli, view, true))?.[1] ?? ''
     expect(steps).toMatch(next)
     expect(steps).not.toContain('#')
-    expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(12)
+    expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(10)
     const coordinator = await startCoordinator()
     const box = sandbox(coordinator.url)
     onTestFinished(async () => {

@@ -81,7 +81,7 @@ describe('a forecast', () => {
     [null, 'keep the resource; otherwise no action is needed'],
   ])('says that no action is needed only if no approval is (plan: %j)', (plan, text) => {
     const input = { mode: 'delete', graceMs: minute, now, target: 'm', verdict: { kind: 'orphan' }, quarantine: null, plan }
-    expect(verdictOutlook(input, [], []).next.at(-1).text).toBe(text)
+    expect(verdictOutlook(input, [], []).next.find(({ holds }) => holds).text).toBe(text)
   })
 })
 
@@ -131,8 +131,14 @@ describe('without a coordinator', () => {
   ])('foresees %s', (_, facts, ends) => expect(ask(facts)).toEqual(ends))
 })
 
-it('names each end behind one hold', () => {
+it('gives one line to the cleanups behind one hold', () => {
   const causes = ['cleanup-run', 'next-box'].map((condition) => ({ condition, dueAt: 1000 }))
   const forecast = forecastOf({ causes, blocks: [{ kind: 'hold', what: 'a hold', until: 9000 }], next: [] })
-  expect(forecastText(forecast, 0).join(' ')).toMatch(/when the hold expires.*"leasehold cleanup".*automatic cleanup/)
+  expect(forecastText(forecast, 0)).toEqual([expect.stringMatching(/when the hold expires.*automatic cleanup/)])
+})
+
+it('does not threaten a missing machine with its backstop, which stays in the JSON', () => {
+  const backstop = { at: 9000, onlyStops: false, moves: true, isPostponed: false }
+  const forecast = forecastOf({ causes: [{ condition: 'machine-missing', dueAt: 0 }], backstop, next: [] })
+  expect([forecast.ends.length, forecastText(forecast, 0)]).toEqual([2, [expect.stringContaining('probably gone')]])
 })

@@ -37,6 +37,14 @@ const wrongCoordinator = async () => {
   return { LEASEHOLD_URL: url, LEASEHOLD_TOKEN: 'unused' }
 }
 
+/** The short answer of `explain` has only its first step. */
+const withEveryStep = async (cli, line) => {
+  const result = await cli(line)
+  if (!/^explain \S+$/.test(line)) return result
+  const [, steps = ''] = /^(Next:.*)^Changes with:/ms.exec((await cli(`${line} --verbose`)).out) ?? []
+  return { ...result, out: result.out.replace(/^Next:.*\n/m, steps) }
+}
+
 /** @param choice which of the message's final commands to run */
 const play = async (setting, situation, choice = 0) => {
   const { mode, provider, isFlagged } = setting
@@ -47,10 +55,10 @@ const play = async (setting, situation, choice = 0) => {
   }
   await perform(steps.slice(0, -1))
   const variables = isFlagged ? await wrongCoordinator() : {}
-  const flagged = (line) => `${line === 'cleanup' ? '--url none' : '--direct'} ${line}`
+  const flagged = (line) => `--direct ${line}`
   const cli = (line, _, more = variables) => computer.cli(isFlagged ? flagged(line) : line, from, more)
   const last = steps.at(-1)
-  const { out = '', err } = await (typeof last === 'string' ? cli(last) : last({ ...computer, cli }))
+  const { out = '', err } = await (typeof last === 'string' ? withEveryStep(cli, last) : last({ ...computer, cli }))
   printed.push(out + err)
   const commands = commandsIn(out + err)
   expect(commands.map((line) => line.split(' ')[0]).join(' '), out + err).toBe(suggested[mode] ?? suggested)

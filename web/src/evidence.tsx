@@ -26,14 +26,15 @@ const Facts = ({ nodes }: { nodes: ExplanationNodeView[] }): JSX.Element => (
 
 const answerSources = new Set(['result', 'then', 'next', 'event'])
 
-const Explanation = ({ explanation: { tree, heldBack, forecast } }: { explanation: ExplanationView }): JSX.Element => {
+const Explanation = ({ explanation: { tree, heldBack, forecast, files } }: { explanation: ExplanationView }): JSX.Element => {
   const evidence = tree.children.filter(({ source }) => !answerSources.has(source))
+  const [result, ...details] = [...(forecast?.summary ?? []), ...(files ? [files] : []), tree.fact]
   const plan = forecast?.ends.flatMap(({ blockedBy }) => blockedBy).find(({ kind }) => kind === 'approval')?.id
   return (
     <>
       <div class="body">
-        <p class="verdict">{sentence(tree.fact)}</p>
-        {forecast?.summary.map((text) => (
+        <p class="verdict">{sentence(result)}</p>
+        {details.map((text) => (
           <p>{sentence(text)}</p>
         ))}
         {heldBack.map(({ what, until }) => (

@@ -188,6 +188,7 @@ export const Explanation = component(
     why: may(text({ description: 'The reason for the verdict, in words. Older coordinators do not send it.' })),
     at: time({ description: "When this explanation was generated, by the database's clock." }),
     forecast: may(described(ref(Forecast), 'Missing for subjects that are never deleted, such as a sweep.')),
+    files: may(text({ description: "What becomes of the box's files and its services' data, in words." })),
     tree: Node,
     heldBack: Type.Array(ref(HeldBack)),
     change: text({ description: 'What would change this verdict.' }),

@@ -5,7 +5,6 @@ import { createHolder, type Holder } from '../../leasing/holder.ts'
 import { type Notice, noticeText } from '../../leasing/notices.ts'
 import type { Capped } from '../../model/wire/index.ts'
 import { printable } from '../output/text.ts'
-import { adviseDirect } from '../support/advice.ts'
 import type { Cli, Flags } from '../support/cli.ts'
 import type { Session } from '../../leasing/session.ts'
 
@@ -23,7 +22,7 @@ const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
   warn(text, about) {
     // Under the GitHub Action, this becomes an annotation of the job.
     const isAnnotation = about === 'transfer' && cli.io.environment[workspaceVariable] !== undefined
-    if (isAnnotation) cli.io.err(`::warning::${printable(cli.needsDirectFlag ? adviseDirect(text) : text).replaceAll('%', '%25')}\n`)
+    if (isAnnotation) cli.io.err(`::warning::${printable(cli.advise(text)).replaceAll('%', '%25')}\n`)
     else cli.warn(text)
   },
   during: (step, work) => cli.waiting(flags, stepNames[step], work),

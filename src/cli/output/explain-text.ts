@@ -1,4 +1,4 @@
-/** An explanation as text: the result, the reason and the next commands; with --verbose also the evidence. */
+/** An explanation as text: the result, the reason and one next step; with --verbose also the other steps and the evidence. */
 import { advice, stepLine, type Step } from '../../model/explain/next-step.ts'
 import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
@@ -32,9 +32,10 @@ export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: Explan
   const fields = [
     ...labelled('Result:', sentences.slice(0, 1)),
     ...labelled('Then:', sentences.slice(1)),
+    ...labelled('Files:', view.files === undefined ? [] : [view.files]),
     ...labelled(sentences.length > 0 ? 'Reason:' : 'Status:', [why]),
     ...labelled('Blocked by:', more > 0 ? [...blockers, `and ${more} more`] : blockers),
-    ...labelled('Next:', next.map(stepLine)),
+    ...labelled('Next:', (verbose ? next : next.slice(0, 1)).map(stepLine)),
     ...labelled('Changes with:', verbose || next.length === 0 ? [change] : []),
     ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose`]),
   ]

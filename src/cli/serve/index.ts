@@ -90,7 +90,7 @@ const warnOfDirect = (data: string, log: Logger): void => {
   if (leases.length === 0) return
   log.warn(
     { leases },
-    'this data folder has direct leases, which the coordinator does not manage: see "leasehold list --direct" and "leasehold cleanup --url none"',
+    'this data folder has direct leases, which the coordinator does not manage: see "leasehold list --direct" and "leasehold cleanup --direct"',
   )
 }
 

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { Caller } from '../../leasing/caller.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { DirectSession } from '../../leasing/direct/types.ts'
-import { adviseDirect, withDirectSteps } from './advice.ts'
+import { type AdviceFlags, advise as withFlags, withAdvisedSteps } from './advice.ts'
 import { usageError } from './errors.ts'
 import type { Io } from './io.ts'
 import { createProgress, type Progress } from '../output/progress.ts'
@@ -39,8 +39,8 @@ export interface Cli extends Caller {
   list<Row>(flags: Flags, rows: readonly Row[], columns: readonly Column<Row>[], empty: string): void
   fields(fields: Parameters<typeof renderFields>[0]): string
   table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string
-  /** Only a flag selected direct mode, so a suggested command needs it too. */
-  needsDirectFlag: boolean
+  /** Adds the user's `--direct`, `--url`, `--data` and `--config` to the commands that a text suggests. */
+  advise(text: string): string
   /** A line for people, on stderr. */
   say(text: string): void
   waiting: Progress['during']
@@ -87,7 +87,8 @@ const settingFlags = (flags: Flags): SettingFlags => {
 
 export const createCli = (io: Io): Cli => {
   const progress = createProgress(io)
-  const advise = (text: string): string => (cli.needsDirectFlag ? adviseDirect(text) : text)
+  const given: AdviceFlags = {}
+  const advise = (text: string): string => withFlags(text, given)
   const say = (text: string): void => {
     progress.clear()
     io.err(`leasehold: ${printable(advise(text))}\n`)
@@ -97,12 +98,15 @@ export const createCli = (io: Io): Cli => {
     io,
     exitCode: 0,
     worksDirect: false,
-    needsDirectFlag: false,
+    advise,
     atEnd: [],
     // Loaded when first needed: the help of a command needs neither files nor network.
     settings: async (flags) => {
       const { loadSettings } = await import('../../leasing/settings/load.ts')
-      return loadSettings(cli, settingFlags(flags), flags.unapproved ?? (flags['trust'] ? 'use' : 'ask'))
+      const chosen = settingFlags(flags)
+      const settings = await loadSettings(cli, chosen, flags.unapproved ?? (flags['trust'] ? 'use' : 'ask'))
+      Object.assign(given, { url: chosen.url, data: chosen.data, config: chosen.config })
+      return settings
     },
     session: async (flags) => {
       const { connect, findCoordinator } = await import('../../leasing/session.ts')
@@ -118,11 +122,13 @@ export const createCli = (io: Io): Cli => {
         import('../../leasing/session.ts'),
         import('../../leasing/direct/open.ts'),
       ])
-      cli.needsDirectFlag = settings.url.from === 'flag' || findCoordinator(settings) !== null
+      given.direct = settings.url.from === 'flag' || findCoordinator(settings) !== null
       const session = await openDirect(cli, settings)
-      if (!cli.needsDirectFlag) return session
       const { direct } = session
-      return { ...session, direct: { ...direct, explain: async (key, graceMs) => withDirectSteps(await direct.explain(key, graceMs)) } }
+      return {
+        ...session,
+        direct: { ...direct, explain: async (key, graceMs) => withAdvisedSteps(await direct.explain(key, graceMs), given) },
+      }
     },
     show: (flags, value, forPeople) => io.out(flags.json ? jsonText(value, 2) : advise(forPeople(value))),
     list: (flags, rows, columns, empty) => {

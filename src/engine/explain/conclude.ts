@@ -2,7 +2,7 @@
 import { iso } from '../../lib/iso-time.ts'
 import { stuckAt } from '../../model/sweep/evidence.ts'
 import { withBlocks, withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
-import { advice, step, stopStep } from '../../model/explain/next-step.ts'
+import { advice, holdStep, step, stopStep } from '../../model/explain/next-step.ts'
 import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { isLive } from '../../model/lease/index.ts'
@@ -53,8 +53,8 @@ export const liveOutlook = (lease: LeaseRow, provider: Scene['provider']): Outlo
   return {
     causes: [expiryOf(lease)],
     next: [
-      renewable ? step(`heartbeat ${lease.id}`, 'renew the lease') : step(`hold add ${lease.id} --reason TEXT`, 'block the deletion'),
-      ...(!renewable && canExtend(lease, provider) ? [step(`extend ${lease.id} --by 1h`, 'or extend the TTL')] : []),
+      renewable ? step(`heartbeat ${lease.id}`, 'renew the lease') : holdStep(lease.id, 'block the deletion'),
+      ...(!renewable && canExtend(lease, provider) ? [step(`extend ${lease.id} --by 1h`, 'extend the TTL')] : []),
       stopStep(lease.id, 'delete the box now'),
       ...(lease.keep === 1 ? [step(`stop ${lease.id} --retain`, 'keep the box indefinitely; --keep does not prevent expiry')] : []),
     ],
@@ -264,7 +264,8 @@ export const concludeOwner = (scene: Scene): Conclusion => {
     case 'provisioning':
     case 'idle':
     case 'busy': {
-      const booting = lease?.state === 'provisioning' && lease.progress !== null ? { text: `The box is booting: ${lease.progress}.` } : {}
+      const booting =
+        instance.state === 'provisioning' ? { text: `The box is booting${lease?.progress ? `: ${lease.progress}` : ''}.` } : {}
       return withAbsence(scene, withObstacles(scene, { ...concludeActive(scene), ...booting }))
     }
     case 'terminating':

@@ -5,7 +5,7 @@
  */
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { forecastOf } from '../../model/explain/forecast.ts'
-import { forecastView } from '../../model/explain/forecast-text.ts'
+import { type Contents, filesText, forecastView } from '../../model/explain/forecast-text.ts'
 import { stepText } from '../../model/explain/next-step.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
@@ -14,6 +14,7 @@ import { identitiesOf } from '../../model/removal/record.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { ExplanationNodeView, ExplanationView, ForecastView } from '../../model/wire/index.ts'
+import { servicesOf } from '../../store/instances.ts'
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
@@ -49,7 +50,9 @@ const answerNodes = ({ summary, next }: ForecastView, now: number): ExplanationN
 
 export const explanationView = (key: string, explained: Explained, now: number): ExplanationView => {
   const { tree, outlook } = explained
-  const forecast = outlook && forecastView(forecastOf(outlook), now)
+  const future = outlook && forecastOf(outlook)
+  const forecast = future && forecastView(future, now)
+  const files = future && filesText(future, explained.contents ?? 'files')
   return {
     key,
     type: explained.type,
@@ -60,6 +63,7 @@ export const explanationView = (key: string, explained: Explained, now: number):
     why: tree.why ?? tree.fact,
     at: iso(now),
     ...(forecast ? { forecast } : {}),
+    ...(files ? { files } : {}),
     tree: nodeView({ ...tree, children: [...tree.children, ...(forecast ? answerNodes(forecast, now) : [])] }),
     heldBack: explained.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
     change: explained.change,
@@ -96,6 +100,11 @@ const conclude = (named: OfOwner, scene: Scene): Conclusion => {
   return concluded.verdict === 'gone' ? withUnswept(concluded, scene, blocksOfAttempt(scene, boundAttemptOf(owner))) : concluded
 }
 
+const contentsOf = ({ instance }: Owner): Contents => {
+  if (instance?.provider === 'process') return 'shared'
+  return instance && Object.keys(servicesOf(instance) ?? {}).length > 0 ? 'services' : 'files'
+}
+
 const explainOwner = async (session: Session, context: EngineContext, named: OfOwner, now: number): Promise<Explained | undefined> => {
   const owner = await loadOwner(session, named.ref, now)
   if (!owner) return undefined
@@ -112,6 +121,7 @@ const explainOwner = async (session: Session, context: EngineContext, named: OfO
   const seen = await ownerSeenNode(session, context, owner)
   return {
     ...concluded,
+    contents: contentsOf(owner),
     tree: conclusionNode(concluded, now, [...ownerNodes(owner), ...(seen === null ? [] : [seen])]),
     type: named.type,
     subject: named.subject,

@@ -14,11 +14,12 @@ import { existingBearers } from '../../store/slugs.ts'
 import { requireFull, type Actor } from '../actor.ts'
 import type { EngineContext } from '../context.ts'
 import { loadWatched, type Watched } from '../groups/watched.ts'
+import { hasCode } from '../leases/named-boxes.ts'
 import { requireKnown } from '../reports/validate-filters.ts'
 import { liveOutlook } from './conclude.ts'
 import { explainNamed } from './index.ts'
 import { resolveKey } from './resolve.ts'
-import { backstopOf } from './scene.ts'
+import { backstopOf, hasAccountProblem } from './scene.ts'
 import { sharingReads } from './shared-reads.ts'
 
 /** The ids of the live leases whose slug no other machine has had, so that every command resolves it to them. */
@@ -45,10 +46,19 @@ const plainOutlooks = async (context: EngineContext, rows: readonly MachineRow[]
   const { holds, frozenScopes } = await context.store.read((session) => readObstacles(session, now))
   const leased = rows.filter(({ kind }) => kind === 'lease')
   const outlooks = new Map<string, Outlook>()
+  const unseen = await context.store.read(({ db }) =>
+    db.selectFrom('findings').select('ref').where('state', '=', 'open').where('code', '=', 'not-seen').execute(),
+  )
+  const unseenRefs = new Set(unseen.map(({ ref }) => ref))
+  const troubled = new Map<string, boolean>()
   for (const machine of await loadMachines(context, leased, now)) {
     const { attempt, instance, lease, provider, target } = machine
     if (!lease || !isLive(lease.state) || instance?.state !== 'busy' || instance.not_found_since !== null) continue
-    if (blockedBy(target, holds, frozenScopes) !== null) continue
+    if (blockedBy(target, holds, frozenScopes) !== null || unseenRefs.has(attempt.ref)) continue
+    const account = `${attempt.project}/${attempt.backend} ${attempt.scope}`
+    if (!troubled.has(account))
+      troubled.set(account, await context.store.read((session) => hasAccountProblem(session, provider.name, attempt, now)))
+    if (troubled.get(account)) continue
     const backstop = backstopOf(provider, machine, now)
     outlooks.set(attempt.id, { ...liveOutlook(lease, provider), backstop: backstop && { ...backstop, isPostponed: false } })
   }
@@ -61,7 +71,11 @@ const forecastsOf = async (context: EngineContext, actor: Actor, rows: readonly 
   return context.store.read(async (own) => {
     const session = sharingReads(own)
     const explainedOutlook = async (row: MachineRow): Promise<Outlook | undefined> => {
-      const named = await resolveKey(session, actor, row.attempt_id, now)
+      const named = await resolveKey(session, actor, row.stray_key ?? row.subject, now).catch((error: unknown) => {
+        // Two accounts have a machine of that name.
+        if (hasCode(error, 'bad_request')) return resolveKey(session, actor, row.attempt_id, now)
+        throw error
+      })
       return (await explainNamed(session, context, actor, named, now))?.outlook
     }
     const forecasts: ForecastView[] = []

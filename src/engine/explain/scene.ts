@@ -3,6 +3,7 @@ import { iso } from '../../lib/iso-time.ts'
 import type { Backstop, Blocker, Cause } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
 import { idleLifeMs } from '../../model/fleet/index.ts'
+import type { Ref } from '../../model/ids.ts'
 import { blockedBy, type RemovalTarget } from '../../model/removal/blocks.ts'
 import { resourceKey } from '../../model/removal/identity.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
@@ -96,6 +97,11 @@ const otherFailureIn = async ({ db }: Session, { project, scope, ref }: AttemptR
     .executeTakeFirst()
   return row ? { what: `account problem: the deletion of ${row.name} is failing: ${row.error}`, until: null, lift: checkAccount } : null
 }
+
+/** Whether a deletion in the attempt's account may fail, which takes the latest time from a forecast. */
+export const hasAccountProblem = async (session: Session, provider: string, attempt: AttemptRow, now: number): Promise<boolean> =>
+  (await accountProblems(session, provider, attempt, now)).length > 0 ||
+  (await otherFailureIn(session, { ...attempt, ref: '' as Ref })) !== null
 
 export const providerNameOf = ({ instance, lease, compacted, removals, findings }: Owner): string =>
   (instance ?? lease ?? compacted ?? removals[0])?.provider ?? findings[0]?.target_id.split('/')[0] ?? ''

@@ -1,4 +1,5 @@
 /** The internal form of an explanation, and shared helpers. Times are in ms. */
+import type { Contents } from '../../model/explain/forecast-text.ts'
 import type { Outlook } from '../../model/explain/forecast.ts'
 import type { Explanation, ExplanationNode, Blocker } from '../../model/explain/index.ts'
 
@@ -10,6 +11,8 @@ export interface Explained extends Explanation {
   verdict: string
   /** The reason code of the verdict, if it has one. */
   reason: string | null
+  /** Default: `files`. */
+  contents?: Contents
 }
 
 /** A conclusion drawn from the database records. */

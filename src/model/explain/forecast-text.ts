@@ -27,7 +27,7 @@ const when = ({ dueAt, latest }: End, now: number): string => {
 const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
   'not-renewed': ({ dueAt }) => `will be deleted when the lease expires at ${iso(dueAt)}`,
   'create-fails': () => 'is still being created, and will be deleted if that fails',
-  'machine-missing': () => 'is probably gone already; once another check confirms that, its remaining resources are cleaned up',
+  'machine-missing': () => 'will be cleaned up after one more check, because its machine is probably gone already',
   ordered: (end, now) => `will be deleted ${when(end, now)}`,
   'under-way': () => 'is being deleted now',
   'call-sent': () => 'may be deleted despite any block: its delete call was already sent',
@@ -69,8 +69,8 @@ const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
   'box-expired': (end, now) =>
     `${end.dueAt > now ? 'will be' : 'has expired, and is'} ${ended(end)} by its guard ${end.dueAt > now ? 'at' : 'as of'} ${iso(end.dueAt)}`,
   'next-box': ({ dueAt }, now) =>
-    `will be deleted by automatic cleanup, when a command next asks its backend for a box${dueAt > now ? ` after ${iso(dueAt)}` : ''}`,
-  'cleanup-run': ({ dueAt }, now) => `will be deleted if you run "leasehold cleanup"${dueAt > now ? ` after ${iso(dueAt)}` : ''}`,
+    `will be deleted by automatic cleanup${dueAt > now ? ` at ${iso(dueAt)} at the earliest` : ''}, when a command next asks its backend for a box`,
+  'cleanup-run': ({ dueAt }, now) => `will be deleted if you run "leasehold cleanup"${dueAt > now ? ` at ${iso(dueAt)} or later` : ''}`,
 }
 
 const standingTexts: Record<Standing, string> = {
@@ -123,7 +123,9 @@ const endTexts = (end: WordedEnd, now: number): string[] => {
     return [own, ...(renewableUntil === null ? [] : [renewal]), ...(blockedBy.length > 0 ? ['The hold expires earlier.'] : [])]
   }
   if (earliest !== null) {
-    const after = latest === null ? `it ${predicates[end.condition]({ ...end, dueAt: earliest }, now)}` : 'deletion resumes within a minute'
+    // The first sentence has the time.
+    const after =
+      latest === null ? `it ${predicates[end.condition]({ ...end, dueAt: earliest }, earliest)}` : 'deletion resumes within a minute'
     const assumption = end.by === 'expiry' ? [`This assumes that the lease expires at ${iso(dueAt)}.`] : []
     return [`will not be deleted before ${iso(earliest)}, when the hold expires`, `After that, ${after}.`, ...assumption]
   }
@@ -136,6 +138,8 @@ const endTexts = (end: WordedEnd, now: number): string[] => {
 
 /** How a sentence about a later end begins. */
 const leadIn = (end: End | null, first: End | null): string => {
+  if (first?.condition === 'machine-missing') return 'If the machine still exists, it'
+  if (end?.by === 'cleanup' && first?.by === 'auto-cleanup') return 'Before that, it'
   if (end?.by === 'backstop') return 'If it still runs, it'
   if (first?.by === 'guard') return first.action === 'stop' ? 'The stopped box' : 'What remains of it'
   if (first?.by !== 'backstop') return 'Otherwise it'
@@ -143,10 +147,22 @@ const leadIn = (end: End | null, first: End | null): string => {
   return first.action === 'stop' || end?.earliest == null ? 'Apart from its backstop, it' : 'If it still exists, it'
 }
 
-/** Sentences, of which the first gives the first end, or says why there is none. */
+/** The ends that are worth a line, in the order of the lines. The JSON has them all. */
+const toldEnds = (ends: readonly End[]): End[] => {
+  const isMissing = ends.some(({ condition }) => condition === 'machine-missing')
+  const isTold = (end: End): boolean => {
+    if (end.by !== 'backstop') return true
+    const isRepeated = ends.some(({ condition, dueAt }) => condition === 'block-ended' && dueAt <= end.dueAt)
+    return !isMissing && !(end.condition === 'coordinator-down' && isRepeated)
+  }
+  // A typed cleanup may come sooner, but only if someone acts.
+  return ends.filter(isTold).toSorted((a, b) => Number(a.by === 'cleanup') - Number(b.by === 'cleanup'))
+}
+
+/** A line for each end, the first end first, or one that says why there is none. Any notes share one more line. */
 export const forecastText = (forecast: Forecast, now: number): string[] => {
   const { standing, goneAt, blockedBy, remaining, stays, readAt, notes } = forecast
-  const ends = forecast.ends.map((end) => ({ ...end, sparesMembers: stays.length > 0 }))
+  const ends = toldEnds(forecast.ends).map((end) => ({ ...end, sparesMembers: stays.length > 0 }))
   const lasting = blockedBy.find(({ until }) => until === null)
   const own = standing === null ? [] : [standingTexts[standing]]
   const standingPart = lasting && standing === 'retained' ? [blockText(lasting, undefined), `After that, it ${own.join()}.`] : own
@@ -155,24 +171,41 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
     ...(standingPart.length > 0 ? [{ end: null, texts: standingPart }] : []),
   ]
   const subject = remaining.length > 0 ? `The box's own machine is gone, and what remains (${remaining.join(', ')}) ` : ''
-  const sentences = parts.flatMap(({ end, texts: [predicate = '', ...more] }, at) => {
+  const lines = parts.map(({ end, texts: [predicate = '', ...more] }, at) => {
     // Two ends behind the same block differ only in what follows it.
     const earlier = parts.slice(0, at).flatMap(({ texts }) => texts)
-    if (earlier.includes(predicate)) return more.filter((text) => !earlier.includes(text))
+    if (earlier.includes(predicate)) return end?.by === 'cleanup' ? [] : more.filter((text) => !earlier.includes(text))
     return [at === 0 ? capital(`${subject}${predicate}.`) : `${leadIn(end, parts[0]?.end ?? null)} ${predicate}.`, ...more]
   })
   const unattended = ends.filter(({ condition }) => condition === 'coordinator-down')
-  return [
-    ...sentences,
+  const fallbacks = unattended.map((end) => {
+    const condition = end.latest === null ? 'Without a running coordinator' : 'If that fails or no coordinator runs'
+    return [`${condition}, it ${predicates[end.condition](end, now)}.`]
+  })
+  const remarks = [
     ...(goneAt === null ? [] : [`Deletion was verified at ${iso(goneAt)}.`]),
     ...notes,
     ...(readAt === null ? [] : [`This is based on a read of the provider at ${iso(readAt)}.`]),
-    ...unattended.map(
-      (end) =>
-        `${end.latest === null ? 'Without a running coordinator' : 'If that fails or no coordinator runs'}, it ${predicates[end.condition](end, now)}.`,
-    ),
     ...(stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []),
   ]
+  // A fleet has only notes, one for each box.
+  if (lines.length === 0) return [...remarks, ...fallbacks.flat()]
+  return [...lines, remarks, ...fallbacks].map((sentences) => sentences.join(' ')).filter((line) => line !== '')
+}
+
+/** What a box contains. `shared`: its commands work in the user's own folder. */
+export type Contents = 'files' | 'services' | 'shared'
+
+/** What becomes of a box's files. Null if the forecast is not about a box that exists. */
+export const filesText = ({ ends, standing, remaining, stays }: Forecast, contents: Contents): string | null => {
+  const [first] = ends
+  const lasts = standing === 'kept' || standing === 'retained'
+  if ((!first && !lasts) || remaining.length > 0 || first?.condition === 'machine-missing' || first?.by === 'host-release') return null
+  if (contents === 'shared') return 'Its commands work in your own folder, and those files stay.'
+  const subject = contents === 'services' ? "Its files and its services' data" : 'Its files'
+  if (first?.condition === 'wipe-fails') return `${subject} are being deleted.`
+  const end = `are deleted with the box${stays.length > 0 ? ', except on a disk that stays' : ''}`
+  return first?.action === 'stop' && !lasts ? `${subject} outlast the stop, and ${end}.` : `${subject} ${end}.`
 }
 
 const standingBriefs: Partial<Record<Standing, string>> = {
@@ -196,7 +229,7 @@ const enderNames: Record<End['by'], string> = {
 
 /** The first end in a few words, for a table. */
 const briefText = ({ ends, standing, blockedBy }: Forecast, now: number): string => {
-  const end = ends.find(({ condition }) => condition !== 'coordinator-down')
+  const end = toldEnds(ends).find(({ condition }) => condition !== 'coordinator-down')
   const blocks = (end?.blockedBy ?? blockedBy).filter(({ until }) => until === null).map(({ kind }) => kind)
   const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? 'manual deletion'}${blocked}`

@@ -5,7 +5,7 @@
 import type { FleetRemovalCause } from '../fleet/index.ts'
 import { firesWithinMs, restoredDeadline } from '../keeping/backstop.ts'
 import { blockedRecheckMs } from '../removal/retry.ts'
-import { advice, step, type Step } from './next-step.ts'
+import { advice, holdStep, type Step } from './next-step.ts'
 
 export const blockKinds = ['hold', 'freeze', 'stop', 'sign', 'mode', 'approval', 'review', 'account', 'pause'] as const
 
@@ -214,17 +214,19 @@ const isUnlikely = ({ condition }: End): boolean => condition === 'refusal-ends'
 
 const nextOf = (outlook: Outlook, ends: readonly End[]): Step[] => {
   const first = ends.find((end) => !isUnlikely(end))
-  const { blocks = [], next, backstop } = outlook
+  const { blocks = [], backstop } = outlook
+  const isHeld = blocks.some(({ kind }) => kind === 'hold')
+  const next = outlook.next.filter((one) => !(isHeld && one.holds))
   const lifts = blocks.flatMap(({ lift }) => lift ?? [])
   const unblocked = next.filter((one) => !one.deletes)
-  const isDelayed = first === undefined || first.by === 'backstop' || first.earliest !== first.dueAt
+  const isDelayed = first === undefined || first.by === 'backstop' || first.earliest !== first.dueAt || (isHeld && first.by === 'sweep')
   // A box without a deletion time, such as a retained one, must also be stopped.
   const afterLifts = outlook.causes?.length ? [] : next
   const blocked = first?.by === 'guard' ? [...unblocked, ...lifts] : isDelayed && lifts.length > 0 ? [...lifts, ...afterLifts] : unblocked
   const own = blocks.length === 0 ? next : blocked
   const rescue =
-    backstop?.moves && backstop.holdTarget
-      ? step(`hold add ${backstop.holdTarget} --reason TEXT`, 'keep the machine and postpone its backstop')
+    backstop?.moves && backstop.holdTarget && !isHeld
+      ? holdStep(backstop.holdTarget, 'keep the machine and postpone its backstop')
       : advice('Copy any data that you need before then: the backstop is not being postponed.')
   const all = first?.condition === 'still-running' && first.action === 'delete' ? [rescue, ...own] : own
   return all.filter((one, at) => all.findIndex((other) => (other.command ?? other.text) === (one.command ?? one.text)) === at)

@@ -5,11 +5,15 @@ export interface Step {
   text: string
   /** The command deletes the box now, so a hold or a freeze would block it. */
   deletes?: true
+  /** The command adds a hold, so it is no use under one. */
+  holds?: true
 }
 
 export const step = (words: string, text: string): Step => ({ command: `leasehold ${words}`, text })
 export const advice = (text: string): Step => ({ command: null, text })
 export const stopStep = (leaseId: string, text: string): Step => ({ ...step(`stop ${leaseId}`, text), deletes: true })
+
+export const holdStep = (target: string, text: string): Step => ({ ...step(`hold add ${target} --reason TEXT`, text), holds: true })
 
 export const enableDeleteMode: Step = {
   command: 'LEASEHOLD_ORPHAN_CLEANUP_MODE=delete leasehold serve',

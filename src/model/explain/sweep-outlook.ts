@@ -8,7 +8,7 @@ import { advance, eligibleAt, isEligible, type Quarantine } from '../sweep/quara
 import type { Verdict } from '../sweep/verdict-case.ts'
 import { reasonOf } from '../sweep/verdict-reasons.ts'
 import { endOfBlocks, withBlocks, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
-import { advice, enableDeleteMode, step, type Step } from './next-step.ts'
+import { advice, enableDeleteMode, holdStep, step, type Step } from './next-step.ts'
 
 export interface SweepFacts {
   mode: SweepMode
@@ -78,7 +78,7 @@ export const approvalOutlook = (planId: string, dueAt: number): Outlook => {
   }
 }
 
-const keep = (target: string): Step => step(`hold add ${target} --reason TEXT`, 'keep the resource; otherwise no action is needed')
+const keep = (target: string): Step => holdStep(target, 'keep the resource; otherwise no action is needed')
 
 const fixListing = (problems: readonly Blocker[]): Step[] => [
   ...problems.flatMap(({ lift }) => lift ?? []),
@@ -113,7 +113,7 @@ const orphanOutlook = (input: ExplainInput, quarantine: Quarantine | null, from:
       notes: ['That needs a complete sweep, after the problem below is fixed.'],
       next: fixListing(sweeps.problems),
     }
-  const next = quarantine === null || cause.dueAt <= now ? [step('sweep', 'sweep now'), keep(target)] : [keep(target)]
+  const next = quarantine === null || cause.dueAt <= now ? [keep(target), step('sweep', 'sweep now')] : [keep(target)]
   const notes = sweeps?.nextAt == null ? [] : [`The next sweep is scheduled for ${iso(sweeps.nextAt)}.`]
   if (exceedsLimits)
     return {

@@ -189,6 +189,8 @@ export interface ExplanationView {
   at: string
   /** Missing for subjects that are never deleted, such as a sweep. */
   forecast?: ForecastView
+  /** What becomes of the box's files and its services' data, in words. */
+  files?: string
   /** A fact with its source, its time and its supporting evidence as nested nodes. */
   tree: ExplanationNodeView
   heldBack: HeldBackView[]

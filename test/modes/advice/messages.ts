@@ -14,9 +14,9 @@ const suggestionsIn = (node) => {
   if (node === null || typeof node !== 'object') return []
   const called = node.callee?.name ?? node.callee?.property?.name
   if (helpCalls.has(called)) return suggestionsIn(node.callee)
-  if (['step', 'stopStep'].includes(called) && node.arguments.length === 2) {
+  if (['step', 'stopStep', 'holdStep'].includes(called) && node.arguments.length === 2) {
     const [words, purpose] = node.arguments.map(textOf)
-    return [`${purpose}:  leasehold ${called === 'step' ? '' : 'stop '}${words}`]
+    return [`${purpose}:  leasehold ${{ step: '', stopStep: 'stop ', holdStep: 'hold add ' }[called]}${words}`]
   }
   const own = /(?<![\w-])leasehold [a-z…]/.test(textOf(node)) ? [textOf(node).trim()] : []
   return [...own, ...Object.values(node).flatMap(suggestionsIn)]

@@ -119,7 +119,7 @@ withEachEngine('services beside a box', () => {
       const [parts, service] = [await leftOf(id), await serviceOf(id)]
       const name = (await docker('inspect', '--format', '{{.Name}}', service)).slice(1)
       const { ends } = (await world.json('explain', id)).forecast
-      expect((await world.json('explain', name)).forecast.ends).toEqual(ends)
+      expect(await world.json('explain', name)).toMatchObject({ forecast: { ends }, files: expect.stringContaining("services' data") })
       const holds = []
       for (const target of [service.slice(0, 12), parts.at(-1), parts.at(-2)])
         holds.push(await world.json('hold', 'add', target, '--reason', 'data'))

@@ -3,6 +3,7 @@
  * coordinator. Nothing may end before its earliest time, and what was promised to go must be gone.
  */
 import { explainKey } from '../../../src/engine/explain/index.ts'
+import { listMachines } from '../../../src/engine/explain/machines.ts'
 import type { ForecastEndView, ForecastView } from '../../../src/model/wire/index.ts'
 import { root } from '../../support/engine.ts'
 import { providerName, type LyingCloud } from './cloud.ts'
@@ -74,6 +75,14 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     if (view?.forecast) promises.set(thing, { ...view.forecast, reason: view.reason ?? view.verdict, mayFail: hasHiddenLock(thing) })
   }
 
+  for (const { name, forecast } of await listMachines(context, root, { sort: 'name', order: 'asc', limit: 500, offset: 0 })) {
+    const answer = await explainKey(context, root, name, new AbortController().signal, { recordsOnly: true })
+    const [listed, explained] = [forecast, answer.forecast].map((one) => JSON.stringify([one?.brief, one?.standing, one?.ends]))
+    if (listed !== explained)
+      watch.violations.push({ invariant: 'explain', what: `machines has ${listed} for ${name}, and explain ${explained}` })
+    count('listed')
+  }
+
   const askedAt = now()
   const isAttended = chance.chance(70)
   if (!isAttended) crew.end()
@@ -111,5 +120,5 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     if (kind !== ownerKind) count('forecast: member')
     if (!isAttended) count('forecast: coordinator down')
   }
-  if (isAttended) await checkReplacement({ crew, database, watch, count }, () => attend(10 * minute))
+  if (isAttended) await checkReplacement({ cloud, crew, database, watch, count }, () => attend(2 * minute))
 }

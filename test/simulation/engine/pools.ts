@@ -36,10 +36,15 @@ export const makePool = (chance: Chance, crew: Crew): (() => void) => {
 }
 
 /** A replaced box is deleted "once its fleet has a replacement ready". That has no time, so it is checked by counting the ready boxes. */
-export const checkReplacement = async ({ crew, database, watch, count }, attend) => {
+export const checkReplacement = async ({ cloud, crew, database, watch, count }, attend) => {
   const [fleet] = database.rows('select size from fleets where name = ?', name)
   const [box] = database.rows(`select id from instances where state = 'idle' and replace_cause is null`)
   if (!fleet || !box) return
+  // The replacement boots for longer than the fleet takes to decide again.
+  const { create, read } = cloud.provider
+  cloud.provider.create = async (...given) => ({ ...(await create(...given)), ready: false })
+  cloud.provider.read = async (resource, config, call) =>
+    call.bootAgeMs < 45_000 ? { kind: 'unknown', error: 'booting' } : read(resource, config, call)
   crew.ask(
     ({ engine }) => replaceFleetBox(engine.context, root, name, box.id),
     () => {},

@@ -29,7 +29,7 @@ export const machineColumns: Columns<MachineView> = {
   ),
   Cost: (machine) => <Hourly of={machine} />,
   Created: ({ createdAt }) => <Time at={createdAt} />,
-  'Ended by': ({ kind, endedBy }) => readable(endedBy ?? machineEnds[kind]),
+  'Will end by': ({ kind, endedBy }) => readable(endedBy ?? machineEnds[kind]),
 }
 
 const sorts: Record<string, MachineSort> = {
