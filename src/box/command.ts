@@ -19,6 +19,8 @@ export interface CommandOptions {
   stdio: Stdio | 'inherit'
   /** The command starts with these ignored, as under `nohup`. */
   ignoredSignals?: readonly NodeJS.Signals[]
+  /** From the run's sync, whose session then follows the command. */
+  processFile?: string | undefined
   /** Terminates the command after this time. */
   timeoutMs?: number | undefined
   /** Terminates the command. */
@@ -125,7 +127,7 @@ export const startCommand = (connection: Connection, options: CommandOptions): C
   const { words, variables = {}, subfolder = '', stdio, ignoredSignals = [], timeoutMs, signal } = options
   signal?.throwIfAborted()
   const ownGroup = timeoutMs !== undefined || stdio !== 'inherit'
-  const command = connection.start({ words, ignoredSignals, variables, subfolder, stdio, ownGroup })
+  const command = connection.start({ words, ignoredSignals, variables, subfolder, stdio, ownGroup, processFile: options.processFile })
   const cut = Promise.withResolvers<'timeout' | 'abort'>()
   const abort = (): void => cut.resolve('abort')
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => cut.resolve('timeout'), Math.min(timeoutMs, mostMs))

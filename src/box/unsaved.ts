@@ -6,9 +6,15 @@ import { leftAfterCopy } from '../model/repo/unsaved.ts'
 import type { Access, LeaseView } from '../model/wire/index.ts'
 import type { ClaimStore } from '../store/claims.ts'
 import { type UnsavedRecord, unsavedRecord } from '../store/unsaved.ts'
+import type { Connection } from './connection.ts'
 import type { BoxContext } from './context.ts'
+import { restoreIdleTimeout } from './idle-timeout.ts'
 import { isWithin } from './transfer/paths.ts'
 import { isProcessBox } from './transport.ts'
+import { hasOrphanedCommand } from './tree/running.ts'
+
+/** A stopped box has no connection. */
+export type CopiedBox = Connection | { lease: LeaseView; access: Access }
 
 /** Cleanup compares an entry's time with the lease's clock, which may be ahead of this machine's. */
 export const unsavedOf = ({ claims }: BoxContext, lease: LeaseView): UnsavedRecord =>
@@ -29,21 +35,19 @@ const dropEarlierLabel = async (claims: ClaimStore, leaseID: string): Promise<vo
  * Never throws, because the copy has succeeded.
  * @param sources the paths or patterns that arrived whole: absolute, or relative to the box's working folder
  */
-export const noteFetched = async (
-  context: BoxContext,
-  { lease, access }: { lease: LeaseView; access: Access },
-  sources: readonly string[],
-): Promise<void> => {
+export const noteFetched = async (context: BoxContext, box: CopiedBox, sources: readonly string[]): Promise<void> => {
+  const { lease, access } = box
   const remoteFolder = 'folder' in access ? access.folder : ''
   const absolute = (path: string): string => posix.resolve('/', isProcessBox(access) ? context.folder : remoteFolder, path)
   const wasCopied = (path: string): boolean =>
     sources.map(absolute).some((source) => isWithin(absolute(path), source) || posix.matchesGlob(absolute(path), source))
   try {
     const record = unsavedOf(context, lease)
-    for (const entry of await record.abandoned()) {
-      const left = leftAfterCopy(entry.result, wasCopied)
-      if (left !== entry.result) record.update(entry, left)
-    }
+    const fetched = (await record.abandoned()).filter(({ result }) => leftAfterCopy(result, wasCopied) !== result)
+    if (fetched.length > 0 && 'shell' in box && (await hasOrphanedCommand(box)))
+      return context.reporter.warn(`the command of an earlier run is still running in ${lease.id}, so its results still count as unsaved`)
+    for (const entry of fetched) record.update(entry, leftAfterCopy(entry.result, wasCopied))
+    if (fetched.length > 0) await restoreIdleTimeout(context, lease)
     if (wasCopied('.')) await dropEarlierLabel(context.claims, lease.id)
   } catch (error) {
     context.reporter.warn(`could not update the unsaved results of ${lease.id}: ${messageOf(error)}`)

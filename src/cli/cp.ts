@@ -6,9 +6,9 @@ import type { BoxContext } from '../box/context.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
 import { isProcessBox } from '../box/transport.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
-import { noteFetched } from '../box/unsaved.ts'
+import { type CopiedBox, noteFetched } from '../box/unsaved.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
-import type { Access, LeaseView } from '../model/wire/index.ts'
+import type { Access } from '../model/wire/index.ts'
 import { useBox, type UsedBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
@@ -58,11 +58,7 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
   if (missing) throw usageError(`${missing.path}: no such file or folder on this machine`)
   const intoFolder = sources.length > 1 || destination.path.endsWith('/')
   const target = resolve(cli.io.folder, destination.path)
-  const copyEach = async (
-    context: BoxContext,
-    box: { lease: LeaseView; access: Access },
-    copyOne: (path: string) => Promise<Copied>,
-  ): Promise<void> => {
+  const copyEach = async (context: BoxContext, box: CopiedBox, copyOne: (path: string) => Promise<Copied>): Promise<void> => {
     let files = 0
     for (const { path } of sources) {
       const copied = await cli.waiting(flags, 'Copying', copyOne(path)).catch((error: unknown) => {

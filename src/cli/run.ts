@@ -169,7 +169,7 @@ const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> =
   await leaveIdle(handle)
   reportSyncBack(context, { syncedBack, lease: handle.lease })
   if (syncedBack.state !== 'saved') return exitCodes.runFailed
-  if (handle.lease.reuse === undefined)
+  if (handle.lease.reuse === undefined && syncedBack.edits === 'saved')
     handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${handle.lease.id}"`)
   return exitCodes.ok
 }

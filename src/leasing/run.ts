@@ -1,33 +1,43 @@
 /** One command in a lease's box: connect, sync, run, sync back, download. The lease is renewed throughout, and never released here. */
-import { posix } from 'node:path'
 import { type Command, type CommandOptions, type CommandResult, gitVariables, startCommand } from '../box/command.ts'
 import type { Connection } from '../box/connection.ts'
-import type { BoxContext } from '../box/context.ts'
 import { replaceDetached } from '../box/detached/index.ts'
 import { type BoxError, hasCode } from '../box/errors.ts'
+import { raiseIdleTimeout, restoreIdleTimeout } from '../box/idle-timeout.ts'
 import { explainEnd } from '../box/lease/explain-end.ts'
 import { checkAccess, getLease, isGone } from '../box/lease/get.ts'
 import { programName, recordRun } from '../box/lease/record-run.ts'
 import { ensureServices, warnOfStoppedServices } from '../box/services.ts'
-import type { Confinement } from '../box/transfer/confine.ts'
-import { download, hideFromGit } from '../box/transfer/download.ts'
-import { replacedWarning, reportTransfer } from '../box/transfer/report.ts'
-import { fileTimeNow, staleWarning } from '../box/transfer/stale.ts'
+import { replacedWarning } from '../box/transfer/report.ts'
+import { fileTimeNow } from '../box/transfer/stale.ts'
 import type { SyncOptions } from '../box/transfer/sync-options.ts'
-import { isProcessBox } from '../box/transport.ts'
-import { syncBack, takeTree, type Tree } from '../box/tree/index.ts'
-import { protectionOf } from '../box/tree/pairing.ts'
-import { noteFetched, unsavedOf } from '../box/unsaved.ts'
+import { takeTree, type Tree } from '../box/tree/index.ts'
+import type { Returned } from '../box/tree/return-files.ts'
+import { notePlainCommand } from '../box/tree/running.ts'
+import { unsavedOf } from '../box/unsaved.ts'
 import { messageOf } from '../client/errors.ts'
 import { hasEnded } from '../client/leases.ts'
 import { usesTerminal } from '../lib/remote/relay.ts'
 import { notesOf } from '../model/direct/auto-cleanup.ts'
 import { keepsFiles } from '../model/lease/stopped.ts'
+import { isTreeName } from '../model/lease/tree-name.ts'
 import type { Install } from '../model/repo/defaults.ts'
 import type { Unsaved } from '../model/repo/unsaved.ts'
 import type { OpenEntry } from '../store/unsaved.ts'
 import type { LeaseHandle } from './handle.ts'
 import { isOverdue } from './mode.ts'
+import {
+  below,
+  type Downloaded,
+  downloadLeft,
+  type DownloadOptions,
+  editsLeft,
+  noteLostCommand,
+  returnEdits,
+  saveResults,
+  type SyncedBack,
+} from './results.ts'
+import { isCi } from './settings/load.ts'
 import { warnBeforeTtl } from './ttl-warning.ts'
 import type { UseOptions } from './use.ts'
 
@@ -41,32 +51,11 @@ export interface PrepareOptions extends Omit<UseOptions, 'as'> {
   install?: Install | undefined
 }
 
-export interface DownloadOptions {
-  /** Paths or patterns below the command's folder. */
-  paths: string[]
-  to: string
-  /** The folder is new and this run's own, so git should ignore it. */
-  isNewFolder: boolean
-  confinement?: Confinement | undefined
-  missing: 'fail' | 'skip'
-}
-
 export interface RunOptions extends PrepareOptions, Pick<CommandOptions, 'stdio' | 'ignoredSignals' | 'timeoutMs'> {
   download?: DownloadOptions | null
   /** Waits for the command in place of `runInBox`, for example to pass signals on. */
   supervise?: (command: Command) => Promise<CommandResult>
 }
-
-export type Downloaded =
-  | { state: 'saved' | 'not-wanted' }
-  | { state: 'skipped'; why: 'box-gone' | 'command-running' }
-  /** `missing`: the requested paths that the box does not have. */
-  | { state: 'failed'; error: unknown; missing: string[] }
-
-export type SyncedBack =
-  | { state: 'saved' | 'not-wanted' }
-  /** The edits are still in the box. After `refused`, a retry would not help. After a conflict, `savedTo` has a copy of them. */
-  | { state: 'failed' | 'refused'; why: string; savedTo?: string | null }
 
 export interface RunResult extends CommandResult {
   /** Where the command started, below the box's working folder. */
@@ -90,18 +79,14 @@ const syncOrCheck = async (handle: LeaseHandle, connection: Connection, options:
         if (options.failedSetup !== 'warn' || signal.aborted) throw error
         handle.holder.reporter.warn(messageOf(error))
       })
+    // Only on a Unix socket does a closed session prove that its client has gone.
+    const endsWithClient = isTreeName(handle.lease.reuse ?? '') && connection.shell(signal).isLocal
+    const run = { program: programName(options.words), withoutClient: endsWithClient ? 'end' : 'continue' } as const
+    const earlierEdits = handle.isNew ? 'stay' : 'return'
     const tree = sync
-      ? await takeTree(handle.holder, connection, {
-          ...sharingOf(handle),
-          sync,
-          install,
-          variables,
-          isRun: true,
-          program: programName(options.words),
-          signal,
-        })
+      ? await takeTree(handle.holder, connection, { ...sharingOf(handle), sync, install, variables, run, earlierEdits, signal })
       : undefined
-    return { subfolder: tree?.subfolder ?? '', variables, tree }
+    return { subfolder: tree?.subfolder ?? '', variables, tree, processFile: tree?.processFile }
   } finally {
     clearTimeout(preparing)
   }
@@ -112,93 +97,6 @@ export const sharingOf = ({ isNew, reused, lease }: LeaseHandle): { isUnused: bo
   isUnused: isNew && !reused && lease.fleet === null,
   waits: isNew && lease.reuse !== undefined,
 })
-
-const returnEdits = async (
-  { holder }: LeaseHandle,
-  connection: Connection,
-  options: Parameters<typeof syncBack>[2],
-): Promise<SyncedBack> => {
-  try {
-    const returned = await syncBack(holder, connection, options)
-    if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
-    if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary, savedTo: returned.savedTo }
-    if (returned.written.length + returned.deleted.length === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
-    return { state: 'saved' }
-  } catch (error) {
-    return { state: 'failed', why: options.signal.aborted ? 'it was interrupted' : messageOf(error) }
-  }
-}
-
-const below = (subfolder: string, paths: readonly string[]): string[] => paths.map((path) => posix.join(subfolder, path))
-
-const editsLeft = (back: SyncedBack): 'saved' | 'unfinished' | 'conflict' => {
-  if (!('why' in back)) return 'saved'
-  return back.savedTo ? 'conflict' : 'unfinished'
-}
-
-const downloadLeft = (downloaded: Downloaded, subfolder: string, wanted: readonly string[]): Unsaved | null => {
-  if (downloaded.state === 'saved' || downloaded.state === 'not-wanted') return null
-  const paths = downloaded.state === 'failed' && downloaded.missing.length > 0 ? downloaded.missing : wanted
-  return { kind: 'download', paths: below(subfolder, paths) }
-}
-
-/** After a lost connection, the box may have results even if the run named none. Never throws, so that the command's status is kept. */
-const noteLostCommand = ({ holder, lease }: LeaseHandle, end: CommandResult): void => {
-  if (end.state !== 'unknown' || end.endedBy === 'interrupt' || isGone(end.lease) || hasCode(end.failure, 'lease_ended')) return
-  try {
-    if (holder.claims.read(lease.id).kind === 'claim') unsavedOf(holder, lease).add({ kind: 'unknown' })
-  } catch (error) {
-    holder.reporter.warn(`could not record the unsaved results of ${lease.id}: ${messageOf(error)}`)
-  }
-}
-
-const downloadResults = async (
-  context: BoxContext,
-  connection: Connection,
-  { paths, to, isNewFolder, confinement, missing: ifMissing }: DownloadOptions,
-  { subfolder, since, signal }: { subfolder: string; since: string | null; signal: AbortSignal },
-): Promise<Downloaded> => {
-  const { reporter } = context
-  try {
-    const downloading = download(connection.shell(signal, subfolder), paths, to, {
-      sharesFiles: isProcessBox(connection.access),
-      confinement,
-      protection: isNewFolder ? undefined : protectionOf(context, connection.lease),
-    })
-    const result = await reporter.during('download', downloading)
-    if (since !== null) result.warnings.push(...(await staleWarning(connection.shell(signal, subfolder), result.paths, since)))
-    if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
-    const fetched = paths.filter((path) => ifMissing === 'skip' || !result.unsaved.includes(path))
-    if (result.isWhole) await noteFetched(context, connection, below(subfolder, fetched))
-    if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }
-    return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved }
-  } catch (error) {
-    return { state: 'failed', error, missing: [] }
-  } finally {
-    if (isNewFolder) hideFromGit(to, (text) => reporter.warn(text))
-  }
-}
-
-const saveResults = async (
-  handle: LeaseHandle,
-  connection: Connection,
-  { sync, download: wanted, signal }: RunOptions,
-  { end, tree, ...place }: { end: CommandResult; subfolder: string; since: string | null; tree: Tree | undefined },
-): Promise<Pick<RunResult, 'downloaded' | 'syncedBack'>> => {
-  const none = { state: 'not-wanted' } as const
-  const back = sync?.back && tree?.record ? { sync, signal, base: tree.record, wasAlone: handle.isNew } : null
-  const skip = (downloaded: Downloaded, why: string) => ({
-    downloaded: wanted ? downloaded : none,
-    syncedBack: back ? ({ state: 'failed', why } as const) : none,
-  })
-  if (end.state === 'not-started') return { downloaded: none, syncedBack: none }
-  // An interrupted run has no result to download, but its edits may be wanted.
-  if ((end.endedBy === 'interrupt' || end.endedBy === 'abort') && end.status !== 0) return skip(none, 'the command was interrupted')
-  if (isGone(end.lease)) return skip({ state: 'skipped', why: 'box-gone' }, 'the box is gone')
-  if (end.state === 'unknown') return skip({ state: 'skipped', why: 'command-running' }, 'the command may still be running')
-  const syncedBack = back ? await returnEdits(handle, connection, back) : none
-  return { syncedBack, downloaded: wanted ? await downloadResults(handle.holder, connection, wanted, { ...place, signal }) : none }
-}
 
 /** Reports at most once that the lease has ended. */
 const endReporter = ({ holder, lease }: LeaseHandle) => {
@@ -240,6 +138,13 @@ const noticeExtension = async (handle: LeaseHandle): Promise<void> => {
   }
 }
 
+/** Direct mode has a grace period instead, and in CI no client comes back for the edits. */
+const outlastPauses = async (handle: LeaseHandle, { renewal }: RunOptions): Promise<void> => {
+  const { holder } = handle
+  if (holder.direct || isCi(holder.environment) || renewal?.idleTimeoutSeconds !== undefined) return
+  handle.lease = await raiseIdleTimeout(holder, handle.lease)
+}
+
 /** @throws only before the command starts: a BoxError, or the reason of `signal` */
 export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promise<RunResult> => {
   const { holder } = handle
@@ -250,7 +155,8 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
   const wanted = options.download?.paths ?? []
   let tree: Tree | undefined
   let downloadEntry: OpenEntry | undefined
-  let left: { edits: ReturnType<typeof editsLeft>; download: Unsaved | null } = { edits: 'saved', download: null }
+  let endPlainCommand: (() => void) | undefined
+  let left: { edits: Returned['state']; download: Unsaved | null } = { edits: 'saved', download: null }
   try {
     const { subfolder, since, command } = await use.call(options.signal, async (signal) => {
       const preparing = syncOrCheck(handle, connection, { ...options, signal })
@@ -263,6 +169,8 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
       handle.checkTimeout(options.timeoutMs)
       const toDownload: Unsaved = { kind: 'download', paths: below(prepared.subfolder, wanted) }
       if (options.download) downloadEntry = await unsavedOf(holder, lease).open(toDownload)
+      if (tree?.ownRun) await outlastPauses(handle, options)
+      else if (!handle.isOwn) endPlainCommand = await notePlainCommand(holder, lease.id)
       signal.throwIfAborted()
       const started = startCommand(connection, { ...options, ...prepared })
       left = { edits: 'unfinished', download: toDownload }
@@ -301,7 +209,9 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     downloadEntry?.close(left.download)
     void tree?.release(left.edits)
     tree?.abandon()
+    endPlainCommand?.()
     await use.end()
+    if (left.edits === 'saved') handle.lease = await restoreIdleTimeout(holder, handle.lease)
   }
 }
 
@@ -312,6 +222,7 @@ export const syncBackOnly = async (handle: LeaseHandle, options: PrepareOptions 
     return await returnEdits(handle, use.connection, { sync: options.sync, signal: options.signal })
   } finally {
     await use.end()
+    handle.lease = await restoreIdleTimeout(handle.holder, handle.lease)
   }
 }
 

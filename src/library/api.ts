@@ -103,7 +103,7 @@ export interface SyncBackResult {
   deleted: string[]
   /** Paths that changed on both sides, or changed their type. If there are any, nothing was written or deleted. */
   conflicts: string[]
-  /** After a conflict: a new folder with the box's files in `changed`, and its deletions in `deleted.txt`. */
+  /** After a conflict: a folder, kept for a week, with the box's files in `changed`, and its deletions in `deleted.txt`. */
   savedTo: string | null
 }
 

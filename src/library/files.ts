@@ -3,6 +3,7 @@ import { existsSync, statSync } from 'node:fs'
 import { isAbsolute, posix, resolve } from 'node:path'
 import { gitVariables } from '../box/command.ts'
 import { BoxError, invalidInput } from '../box/errors.ts'
+import { restoreIdleTimeout } from '../box/idle-timeout.ts'
 import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts'
 import { readBoxFile } from '../box/transfer/read-file.ts'
 import { writeBoxFile } from '../box/transfer/write-file.ts'
@@ -68,7 +69,6 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
       variables: { ...use.variables, ...variables },
       isUnused: isUnused && use.calls === 1,
       waits,
-      isRun: false,
       signal,
     })
     use.subfolder = isLocal ? folder : subfolder
@@ -92,6 +92,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
       })
       if ('refusal' in returned)
         throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. Use download() instead`)
+      await restoreIdleTimeout(use.context, use.connection.lease)
       const { written, deleted, conflicts, savedTo } = returned
       return { written, deleted, conflicts, savedTo }
     })

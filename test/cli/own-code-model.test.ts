@@ -1,4 +1,4 @@
-/** Random edits in two checkouts and a box, between syncs, returns and downloads, some of which are cut off. */
+/** Random runs of two checkouts in one box, between edits, commits, installs and new ignore rules. Some overlap, and some are cut off. */
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Transform } from 'node:stream'
@@ -6,8 +6,10 @@ import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
 import { tier } from '../support/tiers.ts'
-import { checkoutAt, filesIn, sh } from './boxes/checkout.ts'
+import { patience } from '../support/until.ts'
+import { filesIn, sh } from './boxes/checkout.ts'
 import { busyBox, localBox } from './boxes/local.ts'
+import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
 
 /** Ends the input of each script after this many bytes. */
 const cutOff = (box, limit) => ({
@@ -28,71 +30,176 @@ const cutOff = (box, limit) => ({
   },
 })
 
+const path = fc.constantFrom('a', 'a', 'src/b c', 'src/deep/d', 'notes.log')
+const change = fc.record({ path, deletes: fc.constantFrom(false, false, false, true) })
 const step = fc.record({
-  action: fc.constantFrom('edit', 'edit', 'delete', 'box edit', 'box edit', 'box delete', 'sync', 'sync', 'back', 'back', 'download'),
-  switches: fc.constantFrom(false, false, false, false, false, true),
-  path: fc.constantFrom('a', 'b', 'src/c', 'src/d e', 'src/deep/f'),
-  cut: fc.constantFrom(null, null, null, null, null, null, 150, 300, 500),
+  switches: fc.constantFrom(false, false, false, true),
+  first: fc.constantFrom('nothing', 'edit', 'edit', 'edit', 'commit', 'commit', 'lockfile', 'ignore'),
+  action: fc.constantFrom('run', 'run', 'run', 'back', 'back', 'back', 'back', 'fetch', 'fetch', 'download'),
+  meanwhile: fc.constantFrom('nothing', 'nothing', 'edit', 'edit', 'run', 'back', 'interrupt'),
+  atHome: change,
+  inBox: fc.tuple(change, change),
+  cut: fc.constantFrom(...Array.from({ length: 20 }, () => null), 150, 300, 600),
 })
-const seeds = Array.from({ length: Number(process.env.LEASEHOLD_SYNC_RUNS ?? (tier === 'release' ? 8 : 1)) }, (_, at) => at + 1)
+const firstSeed = Number(process.env.LEASEHOLD_SYNC_SEED ?? 1)
+const seeds = Array.from({ length: Number(process.env.LEASEHOLD_SYNC_RUNS ?? (tier === 'release' ? 8 : 1)) }, (_, at) => firstSeed + at)
 
-it.each(seeds)("the box gets the caller's tree, and no edit vanishes without a warning and a copy (seed %i)", async (seed) => {
+const install = { run: 'cat lock >> patched; mkdir -p deps; cp lock deps', files: ['lock'] }
+const differing = (a, b) => Object.keys({ ...a, ...b }).filter((name) => a[name] !== b[name])
+
+const openWorld = (seed) => {
   const { folder: root, remove } = scratchFolder()
   onTestFinished(remove)
   const there = join(root, 'there')
-  const whole = seed % 2 === 0 && fs.existsSync('/bin/busybox') ? busyBox(there, root) : localBox(there)
-  let box = whole
-  const checkouts = ['one', 'two'].map((name) => checkoutAt(root, name, () => box))
-  for (const checkout of checkouts) checkout.sh('echo same > README')
-  await checkouts[0].sync()
-  let lastSynced = checkouts[0]
-  let sentPaths = []
-  /** Each content is unique. This has those that were written in the box and never delivered, with the checkout that had synced last. */
-  const madeInBox = new Map()
-  const isSaved = (content) => sh(root, `grep -rlF ${content} backups there/.leasehold-tree || :`) !== ''
-
-  for (const [at, { action, switches, path, cut }] of fc.sample(step, { seed, numRuns: 60, unbiased: true }).entries()) {
-    if (switches) checkouts.reverse()
-    const [checkout] = checkouts
-    const file = join(action.startsWith('box') ? there : checkout.folder, path)
-    const content = `content-${1000 + at}`
-    if (action.endsWith('delete')) fs.rmSync(file, { force: true })
-    if (action.endsWith('edit')) {
+  fs.mkdirSync(there)
+  const whole =
+    seed % 2 === 0 && fs.existsSync('/bin/busybox') ? busyBox(there, root) : localBox(there, { PATH: process.env.PATH, HOME: root })
+  const lease = standInLease()
+  let count = 1000
+  const world = {
+    there,
+    cut: null,
+    /** The checkout that synced last, and the paths that commands have deleted since. */
+    lastSynced: null,
+    deleted: new Set(),
+    /** Each content is unique. This has those that a command wrote and that never came home, with the command's checkout. */
+    madeInBox: new Map(),
+    /** Contents that came home without joining the box's list: by a download, or before a cut. */
+    unlisted: new Set(),
+    change(folder, { path: name, deletes }) {
+      const file = join(folder, name)
+      if (deletes) return fs.rmSync(file, { force: true })
+      count += 1
       fs.mkdirSync(dirname(file), { recursive: true })
-      fs.writeFileSync(file, content)
+      fs.writeFileSync(file, `content-${count}`)
       // The kernel's clock may not have ticked since the last write.
-      fs.utimesSync(file, at, at)
-    }
-    if (action === 'box edit') madeInBox.set(content, lastSynced)
-    if (!['sync', 'back', 'download'].includes(action)) continue
-
-    const before = { home: checkout.files(), box: filesIn(there) }
-    box = cut === null ? whole : cutOff(whole, cut)
-    const result = await checkout[action]().catch((error) => (cut === null ? Promise.reject(error) : null))
-    const after = { home: checkout.files(), box: filesIn(there) }
-    const vanished = (side) => Object.entries(before[side]).filter(([name, text]) => after[side][name] !== text)
-    const edits = [...vanished('home'), ...vanished('box').filter(([, text]) => madeInBox.has(text))]
-    const arrived = Object.entries(after.home).filter(([name, text]) => before.home[name] !== text)
-    const hasSynced = action === 'sync' && result !== null
-    expect({
-      step: `${at}: ${action}`,
-      unsaved: edits.filter(([, text]) => !isSaved(text)),
-      unreported: edits.filter(
-        ([name]) =>
-          result !== null &&
-          !result.warnings
-            .join()
-            .split(/[,.:] |of | is /)
-            .includes(name),
-      ),
-      outdated: hasSynced ? [...sentPaths, ...Object.keys(after.home)].filter((name) => after.box[name] !== after.home[name]) : [],
-      foreign: action === 'back' ? arrived.filter(([, text]) => madeInBox.has(text) && madeInBox.get(text) !== checkout) : [],
-      despiteConflict: result?.conflicts?.length ? [...arrived, ...vanished('home')] : [],
-    }).toEqual({ step: `${at}: ${action}`, unsaved: [], unreported: [], outdated: [], foreign: [], despiteConflict: [] })
-    for (const [, text] of arrived) madeInBox.delete(text)
-    if (action === 'back') sentPaths = sentPaths.filter((name) => name in after.box)
-    if (!hasSynced) continue
-    lastSynced = checkout
-    sentPaths = Object.keys(after.home)
+      fs.utimesSync(file, count, count)
+    },
+    has: (folder, content) => sh(root, `grep -rlF ${content} ${folder} || :`) !== '',
+    checkouts: ['one', 'two'].map((name) => {
+      sh(root, `git init -qb main ${name}; cd ${name}; echo deps > .gitignore; echo same | tee lock patched a; git add .; git commit -qm 1`)
+      const folder = join(root, name)
+      const ignores = (file) => file.startsWith('deps/') || (file.endsWith('.log') && sh(folder, `git check-ignore ${file} || :`) !== '')
+      return { folder, ignores, ...runnerAt(folder, lease, whole, () => (world.cut === null ? whole : cutOff(whole, world.cut))) }
+    }),
   }
-})
+  return world
+}
+
+/** Whatever a transfer replaced at home is in git's index, or in a backup that it named. */
+const checkBackups = (world, { folder, backups }, before, said) => {
+  const after = filesIn(folder)
+  for (const name of differing(before, after)) {
+    world.madeInBox.delete(after[name])
+    if (world.cut !== null || said.includes('downloaded')) world.unlisted.add(after[name])
+    if (!(name in before) || name.startsWith('deps/') || sh(folder, `git show ':${name}' || :`) === before[name]) continue
+    expect([world.has(backups, before[name].trim()), said], `the backup of ${name}`).toEqual([true, expect.stringContaining(backups)])
+  }
+}
+
+/** @returns the edits that the sync replaced */
+const checkSync = (world, checkout, before) => {
+  const [home, box] = [filesIn(checkout.folder), filesIn(world.there)]
+  expect(home, 'a sync changes nothing at home').toEqual(before.home)
+  const sent = Object.fromEntries(Object.entries(home).filter(([name]) => !checkout.ignores(name)))
+  const wanted = { ...sent, patched: home.patched + home.lock, 'deps/lock': home.lock }
+  const mayStay = (name) => !(name in wanted) && (world.madeInBox.has(box[name]) || world.unlisted.has(box[name]))
+  expect(
+    differing(wanted, box).filter((name) => !mayStay(name)),
+    'outdated files',
+  ).toEqual([])
+  const replaced = differing(before.box, box).filter((name) => world.madeInBox.has(before.box[name]))
+  expect(
+    replaced.filter((name) => !world.has('there/.leasehold-tree', before.box[name])),
+    'edits without an archive',
+  ).toEqual([])
+  world.lastSynced = checkout
+  world.deleted.clear()
+  return replaced
+}
+
+const fetchAll = async (world, checkout) => {
+  const before = filesIn(checkout.folder)
+  const { state, said } = await checkout.fetch()
+  const after = filesIn(checkout.folder)
+  const isOwn = (name) =>
+    name in after ? world.madeInBox.get(after[name]) === checkout || world.unlisted.has(after[name]) : world.deleted.has(name)
+  const isAsked = (name) => state === 'saved' && world.lastSynced === checkout && isOwn(name)
+  expect(
+    differing(before, after).filter((name) => !isAsked(name)),
+    'files that a fetch must leave',
+  ).toEqual([])
+  checkBackups(world, checkout, before, said)
+}
+
+/** Starts a second run, which must wait, and gives up once it does. */
+const overlap = async (checkout, action) => {
+  const giveUp = new AbortController()
+  const onSaid = (text) => text.includes('waiting for the running --sync-back') && giveUp.abort(new Error('it waited'))
+  await expect(checkout[action](':', { install, onSaid, signal: giveUp.signal })).rejects.toThrow('it waited')
+}
+
+const runCommand = async (world, checkout, { action, meanwhile, atHome, inBox }) => {
+  const { folder } = checkout
+  const before = { home: filesIn(folder), box: filesIn(world.there) }
+  const seen = { replaced: [], edited: [], home: before.home, box: before.box }
+  const failures = []
+  const command = async () => {
+    seen.replaced = checkSync(world, checkout, before)
+    const synced = filesIn(world.there)
+    for (const one of inBox) world.change(world.there, one)
+    seen.box = filesIn(world.there)
+    for (const name of differing(synced, seen.box)) {
+      if (name in seen.box) world.madeInBox.set(seen.box[name], checkout)
+      else world.deleted.add(name)
+      if (!checkout.ignores(name) && (name in seen.box || name in before.home)) seen.edited.push(name)
+    }
+    if (meanwhile === 'edit') world.change(folder, atHome)
+    seen.home = filesIn(folder)
+    const mustWait = meanwhile === 'back' || (meanwhile === 'run' && seen.edited.some((name) => name in before.home))
+    if (action === 'back' && mustWait && world.cut === null) await overlap(checkout, meanwhile)
+    return meanwhile === 'interrupt' ? interrupted : {}
+  }
+  const download = action === 'download' ? { paths: ['.'], to: folder, missing: 'fail' } : null
+  const during = () => command().catch((error) => void failures.push(error))
+  const running = checkout.run(':', { install, download, during, sync: { back: action === 'back' } })
+  const ran = await running.catch((error) => (world.cut === null ? Promise.reject(error) : { said: '' }))
+  if (failures.length > 0) throw failures[0]
+
+  const conflicts = seen.edited.filter((name) => ![before.home[name], seen.box[name]].includes(seen.home[name]))
+  const returns = action === 'back' && meanwhile !== 'interrupt' && conflicts.length === 0
+  const hasReturned = ran.syncedBack?.state === 'saved'
+  expect(hasReturned, ran.said).toBe(returns && (world.cut === null || hasReturned))
+  const wanted = { ...seen.home, ...Object.fromEntries((hasReturned ? seen.edited : []).map((name) => [name, seen.box[name]])) }
+  const after = filesIn(folder)
+  const wasDownloaded = (name) => download && name in after && after[name] === seen.box[name] && after[name] !== before.home[name]
+  expect(
+    differing(wanted, after).filter((name) => !wasDownloaded(name)),
+    'wrong files at home',
+  ).toEqual([])
+  expect(
+    seen.replaced.filter((name) => !/made in the box: (.*)\. Get/.exec(ran.said)?.[1].split(', ').includes(name)),
+    'unnamed edits',
+  ).toEqual([])
+  checkBackups(world, checkout, seen.home, ran.said)
+}
+
+it.each(seeds)(
+  'a run changes at home only what it was asked to, and loses no edit (seed %i)',
+  { timeout: 120_000 * patience },
+  async (seed) => {
+    const world = openWorld(seed)
+    for (const [at, next] of fc.sample(step, { seed, numRuns: 30, unbiased: true }).entries()) {
+      if (next.switches) world.checkouts.reverse()
+      const [checkout] = world.checkouts
+      const { folder } = checkout
+      if (next.first === 'commit') sh(folder, 'git add .; git commit -qm more --allow-empty')
+      if (next.first === 'edit' || next.first === 'commit') world.change(folder, next.atHome)
+      if (next.first === 'lockfile') world.change(folder, { path: 'lock' })
+      if (next.first === 'ignore') sh(folder, `if grep log .gitignore; then echo deps > .gitignore; else echo '*.log' >> .gitignore; fi`)
+      world.cut = next.cut
+      const playing = next.action === 'fetch' ? fetchAll(world, checkout) : runCommand(world, checkout, next)
+      await expect(playing, `step ${at}: ${JSON.stringify(next)}`).resolves.toBeUndefined()
+    }
+  },
+)

@@ -2,6 +2,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { copyOut } from '../../src/box/transfer/copy.ts'
 import { newEdits } from '../../src/box/tree/unsaved-edits.ts'
 import { archivesToDelete } from '../../src/model/repo/archives.ts'
 import { runToWaitFor, wereReplacedSince } from '../../src/model/repo/sharing.ts'
@@ -119,6 +120,12 @@ describe('a sync', () => {
     expect(filesIn(there)).toEqual({ ...home.files(), 'out/built': 'old\n', 'video.mp4': 'old\n' })
   })
 
+  it.each([false, true])("warns of the image's .git, unless it sends its own: %s", async (git) => {
+    sh(root, 'git init -q there')
+    box = localBox(there, { ...process.env, LEASEHOLD_WORKDIR: there })
+    expect((await warningsOf(home.sync({ isUnused: true, git }))).includes("the image's .git")).toBe(!git)
+  })
+
   it('warns of a copy of the project in the image, but not of its manifests', async () => {
     sh(root, 'mkdir -p app/src; touch app/package.json app/src/new home/package.json')
     box = localBox(there, { ...process.env, LEASEHOLD_IMAGE_WORKDIR: join(root, 'app') })
@@ -218,15 +225,18 @@ describe('--sync-back', () => {
   })
 
   it('makes a parallel sync wait that would replace its edits', async () => {
-    const { record, session, unlockReturn } = await home.sync({ run: { kind: 'returning', label: 'home' } })
+    const { record, session, returning } = await home.sync({ run: { kind: 'returning', label: 'home' } })
     inBox('echo edited > a; rm src/b')
     const waiting = Promise.withResolvers()
     home.pairing.info = waiting.resolve
     const syncing = home.sync()
     expect(await Promise.race([waiting.promise, syncing])).toContain('waiting for the running --sync-back')
-    expect(await home.back({ base: record })).toMatchObject({ written: ['a'], deleted: ['src/b'] })
+    expect(await home.back({ base: record, run: { ...returning, hadCompany: () => false } })).toMatchObject({
+      written: ['a'],
+      deleted: ['src/b'],
+    })
     await session.release()
-    unlockReturn()
+    returning.unlock()
     expect((await syncing).warnings).toEqual([])
   })
 
@@ -266,6 +276,15 @@ describe('--sync-back', () => {
     cause()
     await expect(home.back()).rejects.toThrow(why)
     expect(home.sh('git status --short --ignored')).toBe('')
+  })
+
+  it("succeeds and names its backup if the box's disk fills after the edits have arrived", async () => {
+    home.sh('echo draft > a')
+    await home.sync()
+    inBox('echo edit > a')
+    wrap('tar', `! mkdir ${root}/once 2> /dev/null || { echo No space left >&2; exit 2; }`)
+    expect(await warningsOf(home.back())).toMatch(/previous content of a .*No space left/s)
+    expect([home.sh('cat a'), await warningsOf(home.sync())]).toEqual(['edit\n', ''])
   })
 
   it("never brings the files of another checkout's runs", async () => {
@@ -314,6 +333,19 @@ describe('a download over the checkout', () => {
     const warning = await warningsOf(home.download())
     expect(home.sh('test -h link; test ! -e gone; test ! -e .leasehold-tree; cat a src/b out/report')).toBe('box\nlocal\nbox\n')
     expect(filesIn(/week in (\S+)/.exec(warning)[1])).toEqual({ a: 'local\n', '.env': 'local\n' })
+  })
+
+  it.each(['a', 'src/b'])('saves the content that a copy to the file %s replaces', async (path) => {
+    await home.sync()
+    home.sh(`echo draft > ${path}`)
+    await copyOut({ box, protection: home.protection }, 'a', join(home.folder, path))
+    expect(home.sh(`cat ${path} ../backups/*/${path}`)).toBe('a\ndraft\n')
+  })
+
+  it('says after a failure what it had changed, and where the backup is', async () => {
+    await home.sync()
+    home.sh('rm -r src; echo draft | tee a src')
+    await expect(home.download(['a', 'src'])).rejects.toThrow(/not a folder.*Already changed here: a; your previous content of a/)
   })
 
   it('delivers a path that is named, also inside .git', async () => {

@@ -39,8 +39,20 @@ it("compares any commits and the remote's default branch by name, and fails alou
   }
   expectSame('full', 'git diff --name-only origin/trunk...; git log -1 -- src/first')
   expect(() => sh('box', 'git diff HEAD~')).toThrow('not-sent-by-leasehold')
-  expect(sh('box', 'git cat-file --batch-all-objects --batch; cat .git/config')).not.toMatch(/content (draft|24)|lh-sync-git/)
+  expect(sh('box', 'git cat-file --batch-all-objects --batch; cat .git/config')).not.toMatch(/content (draft|23)|lh-sync-git/)
   sh('box', 'commit c 1; git gc -q; git fsck')
+})
+
+it('finds the changed files with default flags, against the local and the remote default branch', async () => {
+  sh(
+    '',
+    'git clone -q remote changed; cd changed; commit local 1; git checkout -qb topic HEAD~3; git rm -q src/first; commit a edit; commit new 2x',
+  )
+  sh('changed', 'echo uncommitted >> src/a')
+  await send('changed')
+  for (const base of ['trunk', 'origin/trunk'])
+    for (const range of [`${base}...HEAD`, base, `$(git merge-base ${base} HEAD)`]) expectSame('changed', `git diff --name-only ${range}`)
+  expect(sh('box', 'git cat-file --batch-all-objects --batch')).not.toMatch(/content (0|1|23)\n/)
 })
 
 it('leaves out the history that exceeds the limit, the oldest first, and says so', async () => {
@@ -63,6 +75,9 @@ it('follows a clone that is deepened, and fetches nothing into a partial one', a
   expectSame('shallow', 'git log --name-only')
   expect((await send('treeless')).warnings).toEqual([expect.stringContaining('partial clone')])
   sh('treeless', 'git fetch --refetch --filter=blob:none')
+  expect((await send('treeless')).warnings).toEqual([])
+  sh('treeless', 'git update-ref refs/remotes/origin/trunk HEAD~5')
+  sh('treeless', `${/run "(.*)"/.exec((await send('treeless')).warnings[0])[1]}; git update-ref refs/remotes/origin/trunk HEAD~5`)
   expect((await send('treeless')).warnings).toEqual([])
 })
 

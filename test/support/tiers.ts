@@ -57,6 +57,7 @@ const partlyRelease = [
   'test/system/{install,kubernetes,runners-real}.test.ts',
   'test/system/{coordinator,kill}.test.ts',
   'test/cli/own-code-model.test.ts',
+  'test/modes/own-run.test.ts',
   'test/cli/any-name.test.ts',
   'test/prune/oracle.test.ts',
   'test/compat/requests.test.ts',

@@ -9,7 +9,7 @@ import { counted } from '../../lib/counted.ts'
 import { hex } from '../../lib/ids.ts'
 import { BoxError } from '../errors.ts'
 import { runScript, type Shell } from '../script.ts'
-import type { Protection } from '../tree/protect.ts'
+import { protectDestination, type Protection } from '../tree/protect.ts'
 import { batched, endOfArchive, fileEntry, folderEntry, textEntry } from './archive.ts'
 import { chooseCompression, compressionFunctions, compressor, listCompressors } from './compression.ts'
 import { download, isSame } from './download.ts'
@@ -166,7 +166,7 @@ export const copyOut = async ({ box, sharesFiles, intoFolder, protection }: Copy
   const fetchInto = async (folder: string): Promise<Copied> => {
     const { files, missing, warnings, hasMatch, isWhole } = await download({ ...box, folder: parent.path }, [name], folder, {
       caller: 'cp',
-      protection,
+      protection: folder === destination ? protection : undefined,
     })
     if (missing.length > 0) throw new BoxError(hasMatch ? 'transfer_failed' : 'file_not_found', [...missing, ...warnings].join('; '))
     return { files, summary: `copied ${counted(files, 'file')} to ${target}`, warnings, isWhole }
@@ -176,8 +176,15 @@ export const copyOut = async ({ box, sharesFiles, intoFolder, protection }: Copy
   mkdirSync(dirname(real), { recursive: true })
   return withStage(dirname(real), async (stage) => {
     const copied = await fetchInto(stage)
-    const [whole, mode] = [join(stage, name), fileMode(real)]
-    if (mode !== null && statSync(whole).isFile()) chmodSync(whole, mode)
+    const path = basename(real)
+    const [whole, mode] = [join(stage, path), fileMode(real)]
+    renameSync(join(stage, name), whole)
+    if (mode !== null && statSync(whole).isFile()) {
+      const delivery = { stage, folder: dirname(real), files: new Set([path]), folders: new Set<string>(), links: new Set<string>() }
+      copied.warnings.push(...(await protectDestination({ ...delivery, requested: [{ request: path, path }] }, protection)))
+      if (delivery.files.size === 0) return { ...copied, files: 0, summary: `copied 0 files to ${target}`, isWhole: false }
+      chmodSync(whole, mode)
+    }
     renameSync(whole, real)
     return copied
   })

@@ -10,7 +10,7 @@ import type { Shell } from '../script.ts'
 import { type Delivery, protectDestination, type Protection } from '../tree/protect.ts'
 import { isStaged } from './merge.ts'
 import { isWithin, relativePath } from './paths.ts'
-import { someOf, type Transferred } from './report.ts'
+import { afterChanges, someOf, type Transferred } from './report.ts'
 import { moveIntoPlace, nameChecker, withStage } from './stage.ts'
 import { type Unpacked, unpackInto } from './unpack.ts'
 
@@ -90,7 +90,12 @@ const extractInto = async (
   await unpackInto(stage, input, choose)
   const arrived = [...folders, ...files]
   await saved.protect({ stage, files, folders })
-  moveIntoPlace(stage, folder, { files, folders, isWholeStage: files.size + folders.size === arrived.length })
+  try {
+    moveIntoPlace(stage, folder, { files, folders, isWholeStage: files.size + folders.size === arrived.length })
+  } catch (error) {
+    for (const path of files) if (!existsSync(join(stage, path))) saved.files.add(path)
+    throw error
+  }
   for (const path of files) saved.files.add(path)
   // A path that was spared on purpose is not missing.
   for (const path of arrived) if (!files.has(path)) saved.folders.add(path)
@@ -129,6 +134,9 @@ export const download = async (
     for (const text of await protectDestination({ ...staged, folder, requested, links: followed }, protection)) warnings.add(text)
   }
   const saved: Saved = { files: new Set(), folders: new Set(), skipped: new Map(), checkName: nameChecker(folder), protect }
+  const fail = (error: unknown): never => {
+    throw protection ? afterChanges(error, [...saved.files], warnings) : error
+  }
   const packed: string[] = []
   let wasChanging = false
   if (confinement) checkDestination(folder, confinement)
@@ -164,7 +172,7 @@ export const download = async (
           for (const link of await extractInto({ folder, stage, isConfined: confinement !== undefined }, input, tops, saved))
             links.push(link)
         })
-      for (const [name, why] of paths.length === 0 ? [] : await withStage(folder, fetch)) {
+      for (const [name, why] of paths.length === 0 ? [] : await withStage(folder, fetch).catch(fail)) {
         const path = relativePath(name) ?? name
         wasChanging ||= saved.files.has(path)
         if (!saved.folders.has(path) && !isStaged(path)) saved.skipped.set(path, why)
@@ -172,7 +180,7 @@ export const download = async (
     }
     const unseen = links.filter((path) => !files.has(path) && !folders.has(path))
     for (const path of unseen) saved.skipped.set(path, 'deleted while it was read')
-    next = checked((await findOnBox(box, unseen)).found, unseen).filter(({ path, request }) => path === request)
+    next = checked((await findOnBox(box, unseen).catch(fail)).found, unseen).filter(({ path, request }) => path === request)
     for (const { path } of next) {
       saved.skipped.delete(path)
       followed.add(path)

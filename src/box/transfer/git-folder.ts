@@ -1,12 +1,12 @@
 /**
- * `--sync-git`: builds a partial clone for the box, with the commits, trees and tags that lead to HEAD, the remote's default branch, the
- * files of HEAD and the index. Nothing is copied from the real `.git`, so no URL, credential, hook, setting, stash, other branch or older
- * file content can leave this machine.
+ * `--sync-git`: builds a partial clone for the box, with the commits, trees and tags that lead to HEAD, the files of HEAD and the index,
+ * and the default branch with its versions of the sent files. Nothing is copied from the real `.git`, so no URL, credential, hook,
+ * setting, stash, other branch or other file content can leave this machine.
  */
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { Environment } from '../context.ts'
-import { historyFiles, readDefaultBranch } from './git-history.ts'
+import { historyFiles, readDefaultBranch, readLocalDefault } from './git-history.ts'
 import { fields, type GitFile, packFiles, packNewObjects, readIfExists } from './git-packs.ts'
 import { type Git, gitIn } from './git.ts'
 import { localFile, type WorkTree } from './work-tree.ts'
@@ -20,9 +20,12 @@ const plainIndex = ['core.splitIndex', 'core.fsmonitor', 'core.untrackedCache', 
 /** Git asks this remote for absent objects, and quotes its path when that fails. The name `origin` stays free for the box's own use. */
 const promisor = '[remote "leasehold"]\npromisor = true\nskipFetchAll = true\nurl = /dev/null/not-sent-by-leasehold\n'
 
+/** Detecting a rename between commits needs the content of deleted files, which is not sent. */
+const renames = '[diff]\nrenames = false\n[status]\nrenames = true\n'
+
 const config = (objectFormat: string): string => {
   const format = objectFormat === 'sha256' ? '1\n[extensions]\nobjectformat = sha256' : '0'
-  return `[core]\nrepositoryformatversion = ${format}\n[gc]\nauto = 0\n${promisor}`
+  return `[core]\nrepositoryformatversion = ${format}\n[gc]\nauto = 0\n${renames}${promisor}`
 }
 
 const readHistory = async (git: Git, head: string): Promise<{ objects: string[]; tags: string; files: string[] }> => {
@@ -109,7 +112,12 @@ export const addGitFolder = async (tree: WorkTree, folder: string, environment: 
       refs.push(store(`refs/remotes/${upstream.remote}/HEAD`, `ref: ${upstream.ref}\n`, 'remote-head'))
       refs.push(store(upstream.ref, `${upstream.commit}\n`, 'remote-branch'))
     }
-    const history = await historyFiles({ git: packingGit, folder, tips, shallow }, refs, roomBytes)
+    const local = await readLocalDefault(git, upstream)
+    if (local && local.ref !== branch) {
+      tips.push(local.commit)
+      refs.push(store(local.ref, `${local.commit}\n`, 'local-branch'))
+    }
+    const history = await historyFiles({ git: packingGit, folder, tips, shallow, sent: tree.files }, refs, roomBytes)
     history.files.forEach(add)
     return history.warnings
   } finally {

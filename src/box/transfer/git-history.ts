@@ -1,4 +1,4 @@
-/** The part of the box's `.git` that is sent only if it fits: the remote's default branch, and the trees of earlier commits. */
+/** The part of the box's `.git` that is sent only if it fits: the default branch, and the trees of earlier commits. */
 import { statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { sha256 } from '../../lib/sha256.ts'
@@ -21,14 +21,30 @@ export const readDefaultBranch = async (git: Git): Promise<DefaultBranch | undef
   return found.find(({ remote }) => remote === 'origin') ?? found[0]
 }
 
+/** The local branch with the name of the remote's default, or else `main` or `master`. */
+export const readLocalDefault = async (
+  git: Git,
+  upstream: DefaultBranch | undefined,
+): Promise<{ ref: string; commit: string } | undefined> => {
+  const names = upstream ? [upstream.ref.split('/').slice(3).join('/')] : []
+  const refs = [...names, 'main', 'master'].map((name) => `refs/heads/${name}`)
+  const found = fields(await git(['for-each-ref', '--format=%(objectname) %(refname)', ...refs]), '\n').map((line) => {
+    const [commit = '', ref = ''] = line.split(' ')
+    return { ref, commit }
+  })
+  return refs.flatMap((ref) => found.filter((one) => one.ref === ref))[0]
+}
+
 export interface History {
   git: Git
   /** Has the packs that are always sent. */
   folder: string
-  /** HEAD, and the default branch if there is one. */
+  /** HEAD, then the remote and the local default branch. */
   tips: string[]
   /** The content of `.git/shallow`. */
   shallow: string
+  /** The paths that the sync sends. */
+  sent: ReadonlyMap<string, unknown>
 }
 
 /** A partial clone lists what it lacks with a `?`, instead of fetching it. */
@@ -37,11 +53,35 @@ const listTrees = async (git: Git, ...revisions: string[]): Promise<string[]> =>
 
 const recentCommits = 20
 
+const mergeBases = async (git: Git, [head = '', ...others]: string[]): Promise<string[]> => {
+  const bases = await Promise.all(others.map((tip) => git(['merge-base', head, tip]).catch(() => '')))
+  return fields(bases.join(''), '\n')
+}
+
 const listRecent = async ({ git, tips }: History): Promise<string[]> => {
-  const base = tips.length > 1 ? await git(['merge-base', ...tips]).catch(() => '') : ''
+  const bases = await mergeBases(git, tips)
   const commits = fields(await git(['rev-list', ...tips, '--']), '\n')
-  const trees = await Promise.all([...tips, ...fields(base, '\n')].map((tip) => listTrees(git, `--max-count=${recentCommits}`, tip)))
+  const trees = await Promise.all([...tips, ...bases].map((tip) => listTrees(git, `--max-count=${recentCommits}`, tip)))
   return [...commits, ...trees.flat()]
+}
+
+/**
+ * The default branch's versions of the sent files, at its tips and where HEAD left it. Git reads them to compare the work tree with
+ * such a commit, even if it prints only names.
+ */
+const listBaseFiles = async ({ git, tips, sent }: History): Promise<string[]> => {
+  const commits = [...new Set([...tips, ...(await mergeBases(git, tips))])].slice(1)
+  if (commits.length === 0) return []
+  const listing = await git(['rev-list', '--objects', '--missing=print', '--no-walk', ...commits, '--'])
+  const missing = new Set(listing.match(/(?<=^\?)\w+/gm))
+  // A partial clone would fetch an absent tree.
+  const trees = await listTrees(git, '--no-walk', ...commits)
+  if (trees.some((line) => line.startsWith('?'))) return trees
+  const entries = await Promise.all(commits.map((commit) => git(['ls-tree', '-r', '-z', '--full-tree', commit])))
+  return fields(entries.join('')).flatMap((entry) => {
+    const [, id = '', path = ''] = /^\d+ blob (\w+)\t(.*)$/s.exec(entry) ?? []
+    return sent.has(path) ? [`${missing.has(id) ? '?' : ''}${id}`] : []
+  })
 }
 
 /** Packs what `list` finds, unless the tips are those of its last complete run. @returns whether this clone has all of it */
@@ -53,7 +93,7 @@ const packPart = async (
 ): Promise<boolean> => {
   const note = join(part, `tips-${sha256(history.shallow)}`)
   const done = fields(readIfExists(note), '\n')
-  if (history.tips.every((tip) => done.includes(tip))) return true
+  if (history.tips.join() === done.join()) return true
   const objects = await list(done)
   const present = objects.filter((line) => !line.startsWith('?'))
   await packNewObjects(history.git, present, part, others)
@@ -67,6 +107,8 @@ const sizeOf = (files: GitFile[]): number => files.reduce((sum, { source }) => s
 const leftOut = (what: string): string =>
   `the box's .git lacks ${what}, which would exceed the size limit, so git commands that need them fail; raise --sync-limit or syncLimit`
 
+const notInClone = (what: string, command: string): string => `the box's .git lacks ${what} that this partial clone lacks; run "${command}"`
+
 /** @param refs the files that name the default branch, which are sent only with its commits */
 export const historyFiles = async (
   history: History,
@@ -78,10 +120,15 @@ export const historyFiles = async (
   await packPart(history, recent, [folder], () => listRecent(history))
   const first = [...packFiles(recent), ...refs]
   if (sizeOf(first) > roomBytes)
-    return { files: [], warnings: [leftOut(`${refs.length > 0 ? "the remote's default branch and " : ''}the trees of earlier commits`)] }
-  const isComplete = await packPart(history, older, [folder, recent], (done) => listTrees(git, ...tips, '--not', ...done))
-  const files = [...first, ...packFiles(older)]
-  if (sizeOf(files) > roomBytes) return { files: first, warnings: [leftOut(`the trees before the last ${recentCommits} commits`)] }
-  const partial = `the box's .git lacks the trees that this partial clone lacks; run "git fetch --refetch --filter=blob:none"`
-  return { files, warnings: isComplete ? [] : [partial] }
+    return { files: [], warnings: [leftOut(`${refs.length > 0 ? 'the default branch and ' : ''}the trees of earlier commits`)] }
+  const bases = join(folder, 'bases')
+  const hasBases = await packPart(history, bases, [folder, recent], () => listBaseFiles(history))
+  const second = [...first, ...packFiles(bases)]
+  const olderTrees = `the trees before the last ${recentCommits} commits`
+  if (sizeOf(second) > roomBytes) return { files: first, warnings: [leftOut(`the default branch's files and ${olderTrees}`)] }
+  const hasTrees = await packPart(history, older, [folder, recent], (done) => listTrees(git, ...tips, '--not', ...done))
+  const files = [...second, ...packFiles(older)]
+  if (sizeOf(files) > roomBytes) return { files: second, warnings: [leftOut(olderTrees)] }
+  if (!hasTrees) return { files, warnings: [notInClone('the trees', 'git fetch --refetch --filter=blob:none')] }
+  return { files, warnings: hasBases ? [] : [notInClone("the default branch's files", 'git fetch --refetch --no-filter')] }
 }

@@ -1,4 +1,5 @@
 /** What a transfer reports. */
+import { counted } from '../../lib/counted.ts'
 import type { Reporter } from '../context.ts'
 
 export interface Transferred {
@@ -19,3 +20,16 @@ const named = 10
 /** The first few names, and how many more there are. */
 export const someOf = (names: readonly string[]): string =>
   names.slice(0, named).join(', ') + (names.length > named ? ` and ${names.length - named} more` : '')
+
+/** Null if nothing returned. */
+export const returnedText = ({ written, deleted }: { written: string[]; deleted: string[] }, noun: string): string | null => {
+  const names = [...written, ...deleted.map((path) => `${path} (deleted)`)]
+  return names.length === 0 ? null : `synced back ${counted(names.length, noun)}: ${someOf(names)}`
+}
+
+/** Adds to a failure which files here had changed by then, and where their backups are. */
+export const afterChanges = (error: unknown, changed: readonly string[], warnings: Iterable<string>): unknown => {
+  if (changed.length > 0 && error instanceof Error && !(error instanceof DOMException))
+    error.message = [`${error.message}. Already changed here: ${someOf(changed)}`, ...warnings].join('; ')
+  return error
+}

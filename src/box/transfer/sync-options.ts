@@ -8,7 +8,7 @@ import { checkSize, readWorkTree, type WorkTree } from './work-tree.ts'
 export interface SyncOptions {
   /** Also builds a `.git` in the box. */
   git: boolean
-  /** Brings the box's edits back: earlier ones before the sync, and the command's after it. */
+  /** Brings the command's edits back. */
   back?: boolean
   /** In each direction. */
   limitBytes?: number | undefined

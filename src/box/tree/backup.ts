@@ -8,9 +8,9 @@ import { someOf } from '../transfer/report.ts'
 
 /** Where work is saved on this machine. */
 export interface Keeping {
-  /** For replaced local files. */
+  /** For replaced local files, and the box's files that did not return. */
   backups: string
-  /** Creates a download folder that git ignores, for what the box has. */
+  /** Creates a download folder that git ignores, for the box's commits. */
   newFolder: () => string
 }
 
@@ -22,27 +22,34 @@ const isBlob = (file: string, id: string): boolean => {
   return hash.update(`blob ${content.length}\0`).update(content).digest('hex') === id
 }
 
-/**
- * The copies are outside the checkout, where no test runner finds them. Each new backup deletes those older than a week.
- * @param paths existing files and links. @returns a message that says where the copies are, unless git's index has all the content
- */
-export const backUp = async (
-  { root, environment }: { root: string; environment: Environment },
-  paths: readonly string[],
-  backups: string,
-): Promise<string[]> => {
+interface Checkout {
+  root: string
+  environment: Environment
+}
+
+/** Those of the paths whose content in `folder` is not what the checkout's index has. Without a readable index, that is all. */
+export const notInIndex = async ({ root, environment }: Checkout, paths: readonly string[], folder = root): Promise<string[]> => {
   if (paths.length === 0) return []
-  // Without a readable index, every file is copied.
   const index = await gitIn(root, environment)(['ls-files', '-z', '--stage']).catch(() => '')
   const ids = new Map(Array.from(index.matchAll(/\d+ (\w+) \d\t([^\0]+)\0/g), ([, id = '', path]) => [path, id]))
-  const unique = paths.filter((path) => !ids.has(path) || !isBlob(join(root, path), ids.get(path) ?? ''))
-  if (unique.length === 0) return []
+  return paths.filter((path) => !ids.has(path) || !isBlob(join(folder, path), ids.get(path) ?? ''))
+}
+
+/** It is outside the checkout, where no test runner finds it. Each new folder deletes those older than a week. */
+export const newBackupFolder = (backups: string): string => {
   mkdirSync(backups, { recursive: true, mode: 0o700 })
   const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
   for (const name of readdirSync(backups))
     if (/^\d{4}-\d\d-\d\d-\w{6}$/.test(name) && name < day(Date.now() - weekMs))
       rmSync(join(backups, name), { recursive: true, force: true })
-  const folder = mkdtempSync(join(backups, `${day(Date.now())}-`))
-  for (const path of unique) cpSync(join(root, path), join(folder, path), { verbatimSymlinks: true })
+  return mkdtempSync(join(backups, `${day(Date.now())}-`))
+}
+
+/** @param paths existing files and links. @returns a message that says where the copies are, unless git's index has all the content */
+export const backUp = async (checkout: Checkout, paths: readonly string[], backups: string): Promise<string[]> => {
+  const unique = await notInIndex(checkout, paths)
+  if (unique.length === 0) return []
+  const folder = newBackupFolder(backups)
+  for (const path of unique) cpSync(join(checkout.root, path), join(folder, path), { verbatimSymlinks: true })
   return [`your previous content of ${someOf(unique)} is saved for a week in ${folder}`]
 }

@@ -28,7 +28,7 @@ export const parseStat = (text: string): Map<string, Signature> => {
 }
 
 /** It has no NUL, and no part that is empty, `.` or `..`. */
-const isTreePath = (path: string): boolean => !path.includes('\0') && !/(^|\/)\.{0,2}(\/|$)/.test(path)
+export const isTreePath = (path: string): boolean => !path.includes('\0') && !/(^|\/)\.{0,2}(\/|$)/.test(path)
 
 /** A row with only a path deletes it from the list. */
 export const listEntry = (paths: Iterable<string>, sent: ReadonlyMap<string, Sent>): Buffer => {

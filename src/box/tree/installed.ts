@@ -3,13 +3,15 @@ import { isSameFile } from '../../model/repo/compare.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { runScript, type Shell } from '../script.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
+import { addInstall } from './baseline.ts'
 import { readFiles } from './read-box.ts'
-import { type SyncRecord, writeRecord } from './record.ts'
-import { inTurn, type Pairing } from './sync.ts'
+import { writeRecord } from './record.ts'
+import type { Synced } from './sync.ts'
+import { inTurn, type Pairing } from './turn.ts'
 import { readList, recordChanges } from './update.ts'
 
-/** @param base the record of the sync before the install, which this advances */
-export const recordInstall = async (shell: Shell, pairing: Pairing, base: SyncRecord): Promise<void> => {
+/** Advances the record and the baseline of the sync before the install. */
+export const recordInstall = async (shell: Shell, pairing: Pairing, { record: base, returning }: Synced): Promise<void> => {
   await inTurn(shell, pairing, undefined, async (session, record) => {
     const listed = await readList(session, record)
     const onBox = new Map<string, Signature | null>()
@@ -30,6 +32,7 @@ export const recordInstall = async (shell: Shell, pairing: Pairing, base: SyncRe
       const hash = hashes.get(path) ?? ''
       rows.set(path, { ...sent, signature, installed: isSameFile(hash, sent.hash) ? undefined : hash })
     }
+    if (returning) await addInstall(session, returning.tree, returning.baseline)
     await recordChanges(session, record, listed, rows)
     rows.forEach((row, path) => base.sent.set(path, row))
     if (rows.size > 0) writeRecord(pairing.record, record)

@@ -12,7 +12,7 @@ import { placesOf } from '../detached/index.ts'
 import { unsavedOf } from '../unsaved.ts'
 import type { Protection } from './protect.ts'
 import { readRecord } from './record.ts'
-import type { Pairing } from './sync.ts'
+import type { Pairing } from './turn.ts'
 import { abandonedEdits } from './unsaved-edits.ts'
 
 const checkoutName = (root: string): string => sha256(root).slice(0, 16)
@@ -37,6 +37,8 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
     slug: lease.slug,
     createdMs: Date.parse(lease.createdAt),
     isUnused,
+    keeping: protectionOf(context, lease),
+    warn: (text) => context.reporter.warn(text, 'transfer'),
     info: (text) => context.reporter.info(text),
   }
 }

@@ -10,6 +10,9 @@ import type { SyncSession } from './session.ts'
 
 const batchBytes = 16e6
 
+/** The content of a link is its target. */
+export type OnFile = (path: string, content: Buffer, mode: number | 'link') => void
+
 /**
  * Hashes regular files and links. Each is checked against its signature after it was read.
  * @returns no hash for a file that changed or could not be read, and the reason as `problem`
@@ -17,7 +20,7 @@ const batchBytes = 16e6
 export const readFiles = async (
   session: SyncSession,
   files: Iterable<[string, Signature]>,
-  onFile: (path: string, content: Buffer, mode: number) => void = () => {},
+  onFile: OnFile = () => {},
 ): Promise<{ hashes: Map<string, string>; problem: string | null }> => {
   const hashes = new Map<string, string>()
   let problem: string | null = null
@@ -43,11 +46,38 @@ export const readFiles = async (
     for (const [path, signature] of batch) {
       const content = read.output.subarray(at, at + sizeOf(signature))
       at += content.length + lineBreak
-      hashes.set(path, hashContent(key === 'links' ? 'link' : modeOf(signature), content))
-      if (key !== 'links') onFile(path, content, modeOf(signature))
+      const mode = key === 'links' ? 'link' : modeOf(signature)
+      hashes.set(path, hashContent(mode, content))
+      onFile(path, content, mode)
     }
   }
   return { hashes, problem }
+}
+
+const mostRereads = 3
+
+/** Like `readFiles`, but files that changed meanwhile are read again, apart from the others. Updates their signatures in `files`. */
+export const readLatest = async (
+  session: SyncSession,
+  files: Map<string, Signature>,
+  onFile: OnFile,
+): Promise<{ hashes: Map<string, string>; unread: string[]; problem: string | null }> => {
+  const result = await readFiles(session, files, onFile)
+  const readable = [...files].filter(([, signature]) => isRegular(signature) || isLink(signature)).map(([path]) => path)
+  const unread = (): string[] => readable.filter((path) => !result.hashes.has(path))
+  for (let tries = 0; tries < mostRereads && unread().length > 0; tries += 1) {
+    const latest = new Map<string, Signature | null>()
+    await session.list(unread(), new Map(), latest)
+    const existing = [...latest].filter((entry): entry is [string, Signature] => entry[1] !== null)
+    for (const group of Map.groupBy(existing, ([path, signature]) => signature === files.get(path)).values()) {
+      const { hashes } = await readFiles(session, group, onFile)
+      for (const [path, hash] of hashes) {
+        result.hashes.set(path, hash)
+        files.set(path, latest.get(path) ?? '')
+      }
+    }
+  }
+  return { ...result, unread: unread() }
 }
 
 /** A file that vanishes fails a listing, so that is retried. */
@@ -68,17 +98,31 @@ export const listFolders = async (
 export interface BoxTree {
   /** The known paths that exist, and the other files and links that a sync would send if they were in the checkout. */
   files: Map<string, Signature>
+  /** Unignored special files, and files in a part of the tree that is not checked out here. */
+  unreturnable: Map<string, Signature>
+  /** The ignored and excluded files and folders at which the listing stopped. */
+  ignored: Set<string>
   folders: Set<string>
   /** The `.git` folders. Nothing inside them is listed. */
   repositories: string[]
   /** Why the listing is incomplete, so that a missing path may exist. */
   problem: string | null
+  /** The folders of the known paths were listed completely. */
+  hasKnownFolders: boolean
 }
 
 /** Lists the folders of the known paths, and descends only into new folders that are not ignored. */
 export const listTree = async (session: SyncSession, tree: WorkTree, known: ReadonlyMap<string, unknown>): Promise<BoxTree> => {
   const { root, environment, excludes, absent } = tree
-  const result: BoxTree = { files: new Map(), folders: new Set(), repositories: [], problem: null }
+  const result: BoxTree = {
+    files: new Map(),
+    unreturnable: new Map(),
+    ignored: new Set(),
+    folders: new Set(),
+    repositories: [],
+    problem: null,
+    hasKnownFolders: false,
+  }
   const knownFolders = new Set([...foldersOf(known.keys())].filter((path) => !isInGitFolder(path)))
   const spared = new Set([...absent.sparse, ...absent.submodules])
   const excludeFile = new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]])
@@ -86,15 +130,16 @@ export const listTree = async (session: SyncSession, tree: WorkTree, known: Read
   const newIgnoreFiles = new Map<string, string>()
   for (let next = ['', ...knownFolders]; next.length > 0;) {
     const { found, problem } = await listFolders(session, next)
+    if (next[0] === '') result.hasKnownFolders = problem === null
     const unknown: [string, Signature][] = []
     for (const [path, signature] of found) {
       if (isFolder(signature)) result.folders.add(path)
-      if (isFolder(signature) && posix.basename(path) === '.git') result.repositories.push(path)
+      if (isFolder(signature) && posix.basename(path) === '.git' && !isCovered(path, spared)) result.repositories.push(path)
       if (isInGitFolder(path) || (isFolder(signature) && knownFolders.has(path))) continue
       if (known.has(path)) result.files.set(path, signature)
-      else if (!isOwnPath(path) && !isCovered(path, spared)) unknown.push([path, signature])
+      else if (!isOwnPath(path)) unknown.push([path, signature])
     }
-    const ignoreFiles = unknown.filter(([path]) => posix.basename(path) === '.gitignore')
+    const ignoreFiles = unknown.filter(([path, signature]) => posix.basename(path) === '.gitignore' && isRegular(signature))
     const read = await readFiles(session, ignoreFiles, (path, content) => newIgnoreFiles.set(path, content.toString()))
     result.problem ??= problem ?? read.problem
     const names = unknown.map(([path, signature]) => (isFolder(signature) ? `${path}/` : path))
@@ -103,9 +148,12 @@ export const listTree = async (session: SyncSession, tree: WorkTree, known: Read
       ignoredBy(excludeFile, environment, names),
       ignoredBy(newIgnoreFiles, environment, names),
     ])
-    const ignored = new Set(matches.flat().map((name) => name.replace(/\/$/, '')))
-    const wanted = unknown.filter(([path]) => !ignored.has(path))
-    for (const [path, signature] of wanted) if (isRegular(signature) || isLink(signature)) result.files.set(path, signature)
+    for (const name of matches.flat()) result.ignored.add(name.replace(/\/$/, ''))
+    const wanted = unknown.filter(([path]) => !result.ignored.has(path))
+    for (const [path, signature] of wanted) {
+      if ((isRegular(signature) || isLink(signature)) && !isCovered(path, spared)) result.files.set(path, signature)
+      else if (!isFolder(signature)) result.unreturnable.set(path, signature)
+    }
     next = wanted.filter(([, signature]) => isFolder(signature)).map(([path]) => path)
   }
   return result

@@ -5,7 +5,7 @@ export TZ=UTC0
 for tool in tar stat find xargs head; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done
 
 mark=$1 state=.leasehold-tree
-{ read -r checkout kind label && read -r first_place && read -r second_place; } || exit
+{ read -r checkout kind without_client label && read -r first_place && read -r second_place; } || exit
 set -- "$first_place" "$second_place"
 . ../detached/locate.sh
 . ./users.sh
@@ -13,8 +13,10 @@ set -- "$first_place" "$second_place"
 # No path contains `//`, so that ends a signature even if a name has line breaks.
 if stat -c %s / > /dev/null 2>&1; then
   stat="stat -c '%f %s %y %n//'"
+  ctimes() { xargs -0 stat -c '%z %n//'; }
 else
   stat="stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//'"
+  ctimes() { xargs -0 stat -f '%Fc %N//'; }
 fi
 # These read names on stdin. Each batch of `signatures` begins with the working folder, which shows that stat works.
 signatures() { eval "xargs -0 $stat ." 2> /dev/null; }
@@ -32,7 +34,8 @@ checked() {
 answer() {
   case $request in
     list) signatures ;;
-    children) checked children ;;
+    children | ctimes) checked "$request" ;;
+    paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
     read) checked xargs -0 cat ;;
     readlink) checked xargs -0 -n 1 readlink ;;
   esac
@@ -116,15 +119,18 @@ apply() {
     cat "$stage/entry" "$stage/signatures" >> $state/list
   fi || return
   printf %s "$mark"
-  pack < "$stage/signatures" && merge "$stage/new" .
+  pack < "$stage/signatures" && merge "$stage/new" . || return
+  { true > $state/applied; } 2> /dev/null
+  return 0
 }
 
+await_ending_commands
 _lh_take_turn .leasehold-sync || exit
 stage=$_lh_turn installed=
 unset newer
 { echo '*' > "$stage/.gitignore"; } 2> /dev/null
 [ ! -f .leasehold-install/done ] || installed=yes
-printf '%s\0' "$(list_compressors)" "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR"
+printf '%s\0' "$(list_compressors)" "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR" "$run/command"
 print_users
 printf %s "$mark"
 while read -r request format size second moved archive || exit; do

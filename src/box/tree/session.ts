@@ -50,6 +50,8 @@ export interface TreeUse {
   history: SyncEvent[]
   /** The runs of other checkouts. */
   others: TreeUser[]
+  /** The commands of this checkout that are running, with or without a client. */
+  own: TreeUser['kind'][]
 }
 
 export interface BoxFacts extends TreeUse {
@@ -63,6 +65,8 @@ export interface BoxFacts extends TreeUse {
   isOverImage: boolean
   /** The image's own working folder, or empty. */
   imageFolder: string
+  /** Where the run's command notes its process. */
+  processFile: string
 }
 
 const parseUse = (text: string): TreeUse => {
@@ -71,11 +75,14 @@ const parseUse = (text: string): TreeUse => {
     const [, kind, label = ''] = /^(attached|returning|detached) ?(.*)/.exec(line) ?? []
     return kind === undefined ? [] : [{ kind: kind as TreeUser['kind'], label }]
   })
-  return { history: parseHistory(history), others }
+  const own = lines.filter((line) => line.startsWith('own ')).map((line) => line.slice(4) as TreeUser['kind'])
+  return { history: parseHistory(history), others, own }
 }
 
 const parseFacts = (reply: Buffer): BoxFacts => {
-  const [compressors = '', date = '', installed, folder = '', workdir, imageFolder = '', use = ''] = reply.toString().split('\0')
+  const [compressors = '', date = '', installed, folder = '', workdir, imageFolder = '', processFile = '', use = ''] = reply
+    .toString()
+    .split('\0')
   const [, second, time] = /^(\d+) ([\d :-]+)$/.exec(date) ?? []
   if (second === undefined || time === undefined) throw new Error('date printed nothing in the box')
   return {
@@ -86,14 +93,22 @@ const parseFacts = (reply: Buffer): BoxFacts => {
     folder,
     isOverImage: Boolean(workdir),
     imageFolder,
+    processFile,
     ...parseUse(use),
   }
+}
+
+export interface Run extends TreeUser {
+  /** Waiting syncs name it. */
+  program?: string
+  /** What the command does when its client has gone. Default: `continue`. */
+  withoutClient?: 'end' | 'continue'
 }
 
 export interface Caller {
   checkout: string
   /** Registers a run when the turn ends, until `release`. */
-  run?: TreeUser | undefined
+  run?: Run | undefined
   /** The two possible folders of the lease's detached command. */
   places: readonly string[]
 }
@@ -113,8 +128,11 @@ export interface SyncSession {
   facts: Promise<BoxFacts>
   /** Adds to `onBox` those of `others` that exist, and the `sent` paths that are not as they were left. */
   list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<void>
-  /** Lists folders, or reads files or links. `problem` is set if the output is incomplete. */
-  query(request: 'children' | 'read' | 'readlink', paths: readonly string[]): Promise<{ output: Buffer; problem: string | null }>
+  /** Lists folders, inode change times or the paths of all files, or reads files or links. `problem` is set if the output is incomplete. */
+  query(
+    request: 'children' | 'ctimes' | 'paths' | 'read' | 'readlink',
+    paths: readonly string[],
+  ): Promise<{ output: Buffer; problem: string | null }>
   /** Ends the turn. @returns null if a file changed after it was listed; nothing was then applied */
   apply(archive: Iterable<Buffer>, options: { waitsForNextSecond: boolean; saveAs: string }): Promise<Applied | null>
   /** Ends the turn without a change. `leave` registers no run, and allows `poll`. */
@@ -177,7 +195,7 @@ export const startSession = (shell: Shell): SyncSession => {
     facts,
     introduce({ checkout, run, places }) {
       hasRun = run !== undefined
-      input.write(`${checkout} ${run?.kind ?? 'none'} ${run?.label ?? ''}\n${places.join('\n')}\n`)
+      input.write(`${checkout} ${run?.kind ?? 'none'} ${run?.withoutClient ?? 'continue'} ${run?.label ?? ''}\n${places.join('\n')}\n`)
     },
     list: async (others, sent, onBox) => parseSignatures((await ask('list', [...others, ...sent.keys()])).toString(), others, sent, onBox),
     async query(request, paths) {

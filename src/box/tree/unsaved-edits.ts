@@ -20,15 +20,15 @@ export const abandonedEdits = async ({ unsaved, checkout }: CheckoutEdits): Prom
     (entry): entry is Entry<UnsavedEdits> => entry.result.kind === 'edits' && entry.result.checkout === checkout,
   )
 
+export const fetchCommandText = (slug: string): string => `Fetch them with "leasehold run --id ${slug} --sync-back"`
+
 /** A sync ends the entries whose edits a conflict saved at home, and reports the others once. @returns warnings */
 export const settleAfterSync = ({ unsaved }: CheckoutEdits, entries: readonly Entry<UnsavedEdits>[], slug: string): string[] => {
   for (const entry of entries) {
     if (entry.result.state === 'conflict') unsaved.update(entry, null)
-    if (entry.result.state === 'unfinished') unsaved.update(entry, { ...entry.result, state: 'reported', base: undefined })
+    if (entry.result.state === 'unfinished')
+      unsaved.update(entry, { ...entry.result, state: 'reported', base: undefined, branch: undefined })
   }
   if (!entries.some(({ result }) => result.state === 'unfinished')) return []
-  return [
-    'an earlier --sync-back did not finish, so any files that its command created are only in the box. ' +
-      `Fetch them with "leasehold run --id ${slug} --sync-back"`,
-  ]
+  return ['an earlier --sync-back did not finish, so any files that its command created are only in the box. ' + fetchCommandText(slug)]
 }

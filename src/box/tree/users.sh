@@ -2,13 +2,60 @@
 # Tracks the runs that use the tree. Their folders are outside it, where `git clean` does not reach them.
 run=$_lh_job-run.$$
 
+# $1: a line of /proc/PID/stat, or nothing on a system without it.
+parse_process() {
+  # shellcheck disable=SC2086
+  set -- ${1##*") "}
+  process_state=$1 process_group=$3 process_start=${20}
+}
+
+# $1: a run's folder, in which its command has noted its process. The start time tells that from a later process with its id.
+command_runs() {
+  [ -O "$1" ] && read -r process noted < "$1/command" && kill -0 "$process" || return
+  parse_process "$noted"
+  noted=$process_start current=''
+  read -r current < "/proc/$process/stat"
+  parse_process "$current"
+  [ "$process_start" = "$noted" ] && [ "$process_state" != Z ]
+} 2> /dev/null
+
+# Waits for up to $1 tenths of a second while a test succeeds.
+wait_while() {
+  tenths=$1
+  shift
+  while "$@"; do
+    [ "$tenths" -gt 0 ] || return
+    sleep 0.1 || { sleep 1; tenths=$((tenths - 9)); }
+    tenths=$((tenths - 1))
+  done
+} 2> /dev/null
+
+# The command may have been sent just before its client died.
+end_command() {
+  true > "$run/ending"
+  wait_while 2 test ! -s "$run/command"
+  command_runs "$run" && [ "$process_group" -gt 1 ] || return 0
+  kill -TERM "-$process_group"
+  wait_while 50 kill -0 "-$process_group" && return
+  kill -KILL "-$process_group"
+  wait_while 20 kill -0 "-$process_group"
+} 2> /dev/null
+
+await_ending_commands() {
+  for other in "$_lh_job"-run.[0-9]*/ending; do wait_while 80 test -O "$other" || rm -f "$other"; done
+}
+
+# A run's folder stays for as long as its command runs.
+forget_run() { [ ! -d "$1" ] || command_runs "$1" || rm -rf "$1"; }
+
 register_run() {
-  trap 'rm -rf "$stage" "$run"' EXIT
+  trap '[ ! -d "$stage" ] || rm -rf "$stage"; forget_run "$run"' EXIT
   [ -O "$run" ] || mkdir -m 700 "$run" || return 0
   echo "$(date +%s) $checkout $kind $label" 1<> "$run/about"
 } 2> /dev/null
 
-# Prints the history, then a line for each run of another checkout. A run whose client has been silent for a minute no longer counts.
+# Prints the history, a line for each run of another checkout, and one with `own` for each running command of this checkout.
+# Another checkout's run no longer counts when its client has been silent for a minute.
 # A detached command belongs to the checkout that synced last before it started.
 print_users() {
   latest='' history='' detached=''
@@ -16,25 +63,30 @@ print_users() {
   printf '%s\n' "$history"
   for other in "$_lh_job"-run.[0-9]*; do
     [ -O "$other" ] && read -r seen owner about < "$other/about" || continue
-    if ! kill -0 "${other##*.}"; then rm -rf "$other"
+    if [ "$owner" = "$checkout" ] && command_runs "$other"; then echo "own ${about%% *}"
+    elif ! kill -0 "${other##*.}"; then forget_run "$other"
     elif [ "$owner" != "$checkout" ] && [ "$seen" -gt $(($(date +%s) - 60)) ]; then printf '%s\n' "$about"; fi
   done
   [ ! -s "$_lh_job/status" ] && _lh_alive || return 0
   [ -f "$_lh_job/checkout" ] || echo "${latest:-$checkout}" > "$_lh_job/checkout"
-  read -r owner < "$_lh_job/checkout" && [ "$owner" != "$checkout" ] || return 0
+  read -r owner < "$_lh_job/checkout" || return 0
+  [ "$owner" != "$checkout" ] || { echo own detached; return; }
   detached=yes
   echo detached
 } 2> /dev/null
 
 # After its turn, a session only renews its run and reports on the others. A release also tells the wrapper that the client has
-# read the large answers.
+# read the large answers. The input ends when the client exits or dies, but not while it is suspended.
 follow_run() {
+  trap '' PIPE
   while read -r request wrapper; do
     case $request in
       renew) register_run; continue ;;
-      release) rm -rf "$run"; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
+      release) forget_run "$run"; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
     esac
     print_users
     printf %s "$mark"
   done
+  [ "$without_client" != end ] || [ ! -d "$run" ] || end_command
+  return 0
 }

@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isatty } from 'node:tty'
 import type { Command, CommandResult } from '../../box/command.ts'
 import type { Reporter } from '../../box/context.ts'
 import type { RunOptions } from '../../leasing/run.ts'
@@ -25,7 +26,10 @@ const startWitness = (): { wasSignalled: () => Promise<boolean> } => {
 /** How long the second interrupt may take to reach the command. */
 const lastSignalMs = 2000
 
-/** Every signal reaches the command once. The second interrupt ends the wait. */
+/** How long a command may take to exit after its terminal has closed. */
+const hangUpMs = 5000
+
+/** Every signal reaches the command once. The second interrupt ends the wait, and so does a closed terminal, which can send no second. */
 const passSignals = async (command: Command, interrupts: Interrupts, reporter: Reporter): Promise<CommandResult> => {
   let witness = command.signalAfterGroup ? startWitness() : null
   const pass = async (signal: NodeJS.Signals): Promise<void> => {
@@ -39,16 +43,21 @@ const passSignals = async (command: Command, interrupts: Interrupts, reporter: R
     interrupt.isAbandoned = true
     command.abandon()
   }
+  const terminals = [0, 1, 2].filter((descriptor) => isatty(descriptor))
+  let hangUp: NodeJS.Timeout | undefined
   let quiet = (): void => {}
   const stopPassing = interrupts.onOthers((signal) => void pass(signal))
   interrupts.handle((signal, count) => {
     interrupt.first ??= signal
     const passing = pass(signal)
+    if (signal === 'SIGHUP' && terminals.length > 0)
+      hangUp ??= setInterval(() => terminals.every((one) => isatty(one)) || abandon(), hangUpMs)
     if (count > 1) void Promise.race([passing, sleep(lastSignalMs, undefined, { ref: false })]).then(abandon)
     else
       quiet = inAMoment(() => reporter.info(`sent ${signal} to the command and waiting for it to exit; ${onceMore(signal)} stops waiting`))
   })
   const result = await command.result
+  clearInterval(hangUp)
   stopPassing()
   quiet()
   const last = witness

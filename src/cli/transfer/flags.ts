@@ -13,7 +13,10 @@ export const withTransferOptions = (command: Command): Command =>
   withEnv(command.optionsGroup('Files and variables:'))
     .option('--sync', "copy the git work tree's tracked and unignored files into the box first")
     .option('--sync-git', 'like --sync, and make git status, diff, describe and log work in the box')
-    .option('--sync-back', "like --sync, and apply the box's edits to your files afterwards; without a command, only fetch earlier edits")
+    .option(
+      '--sync-back',
+      "like --sync, and apply the command's edits to your files afterwards; without a command, only fetch earlier edits",
+    )
     .option('--no-sync-back', "ignore the job's syncBack")
     .option('--no-sync', 'copy nothing, whatever .leasehold.yml says')
     .option('--exclude <pattern>', 'do not sync these paths, written as in .gitignore; repeatable', (text, before?: string[]) =>

@@ -49,11 +49,14 @@ export interface Endpoint {
 const startScript = shellScript('./start-command.sh', import.meta.url)
 
 /** One line of shell text, which the start script evaluates. It never travels as an argument, which a service may log. */
-const commandText = ({ words, variables, folder, ignoredSignals = [] }: Relay, { boxVariables = ':' }: Endpoint): string => {
+const commandText = ({ words, variables, folder, ignoredSignals = [], processFile }: Relay, { boxVariables = ':' }: Endpoint): string => {
   const word = (text: string): string => quote(text).replaceAll('\n', `'"$_lh_newline"'`)
   const exports = Object.entries(variables).map(([name, value]) => `export ${name}=${word(value)}`)
   const steps = [boxVariables, ...exports, ignoreSignals(ignoredSignals)]
-  return `_lh_folder=${word(folder)}; _lh_prepare() { ${steps.join('; ')}; }; set -- ${words.map(word).join(' ')}`
+  const note = processFile
+    ? `{ read -r _lh_stat < /proc/$$/stat; printf '%s\\n' "$$ $_lh_stat" > ${word(processFile)}; } 2> /dev/null; `
+    : ''
+  return `${note}_lh_folder=${word(folder)}; _lh_prepare() { ${steps.join('; ')}; }; set -- ${words.map(word).join(' ')}`
 }
 
 const plainOpen =
@@ -114,11 +117,18 @@ const openTerminal = async (endpoint: Endpoint, text: string, signal: AbortSigna
 /** How long output that looks like the start of a mark is held back. */
 const holdMs = 2000
 
+/** A shell on a terminal moves itself and its jobs to other process groups, which a hangup must reach too. */
+const hangUpJobs = (session: number): string => `for file in /proc/[0-9]*/stat; do
+  read -r line < "$file" && set -- \${line##*") "} && [ "$4" = ${session} ] && [ "$3" != ${session} ] && kill -HUP "\${line%% *}"
+done 2> /dev/null
+`
+
 /** There is one `kill` and no fallback, because BusyBox can deliver a signal and still report a failure. */
 const signalsTo =
-  (endpoint: Endpoint, group: number): SendSignal =>
+  (endpoint: Endpoint, group: number, tty: boolean): SendSignal =>
   async (name, signal) => {
-    const script = `kill -${name === 0 ? 0 : name.slice(3)} -${group} 2> /dev/null; echo "_lh_answer=$?"`
+    const jobs = tty && name === 'SIGHUP' ? hangUpJobs(group) : ''
+    const script = `${jobs}kill -${name === 0 ? 0 : name.slice(3)} -${group} 2> /dev/null; echo "_lh_answer=$?"`
     return (await ask(endpoint.openAsRoot ?? plainOpen(endpoint), script, '', signal)) === '0'
   }
 
@@ -160,7 +170,7 @@ const cutLateOutput = 'the connection closed after the command exited, so the ou
 const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Session): Promise<CommandEnd> => {
   const [complete, closed] = [Promise.withResolvers<null>(), Promise.withResolvers<void>()]
   const onMark = (): void => {
-    if (marks.group !== null) relay.passSignals(signalsTo(endpoint, marks.group))
+    if (marks.group !== null) relay.passSignals(signalsTo(endpoint, marks.group, relay.tty))
     if (marks.open.size === 0 || marks.lostBytes > 0 || (relay.tty && marks.end)) complete.resolve(null)
     if (marks.writable.size === 0) closed.resolve()
   }

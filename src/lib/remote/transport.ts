@@ -63,6 +63,8 @@ export interface CommandSpec {
   stdio: Stdio | 'inherit'
   /** The command starts with these ignored, as under `nohup`. */
   ignoredSignals?: readonly NodeJS.Signals[]
+  /** A file in the box, which gets the command's pid and its line of /proc/PID/stat before it starts. */
+  processFile?: string | undefined
 }
 
 /** `unknown`: the command may still be running. */

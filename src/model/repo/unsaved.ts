@@ -1,6 +1,7 @@
 /** Results that a run was asked to bring home, and that may exist only in its box. */
 import { notesOf } from '../direct/auto-cleanup.ts'
 import type { Claim } from '../direct/claim-file.ts'
+import { capSeconds, defaultIdleSeconds } from '../lease/clocks.ts'
 
 export interface UnsavedEdits {
   kind: 'edits'
@@ -8,6 +9,8 @@ export interface UnsavedEdits {
   checkout: string
   /** The checkout's root. Version 0.4 did not record it. */
   root?: string
+  /** The branch from which the run synced, until a later sync. */
+  branch?: string | undefined
   /** `reported`: a later sync has warned of them. `conflict`: a copy of them all is at home, so the next sync ends the entry. */
   state: 'unfinished' | 'reported' | 'conflict'
   /** The sync record of a run of version 0.4, which let a parallel sync advance the checkout's own. */
@@ -29,6 +32,12 @@ const unsavedMs = 7 * 86_400_000
 /** Until when cleanup spares the box, in ms. Only a Docker or process box is spared, because a cloud would bill the week. */
 export const unsavedUntil = (claim: Claim, results: readonly UnsavedResult[]): number =>
   notesOf(claim).autoCleanup ? Math.max(...results.map(({ at }) => at)) + unsavedMs : -Infinity
+
+/** The idle timeout that lets a `--sync-back` outlast a pause; null to leave it. The cap itself stands for a detached command. */
+export const idleSecondsForEdits = (lease: { idleTimeoutSeconds: number; ttlSeconds: number }): number | null =>
+  lease.idleTimeoutSeconds === defaultIdleSeconds && lease.ttlSeconds > defaultIdleSeconds
+    ? Math.min(lease.ttlSeconds, capSeconds - 1)
+    : null
 
 /** What a copy out of the box leaves unsaved; null if nothing. */
 export const leftAfterCopy = (result: Unsaved, wasCopied: (path: string) => boolean): Unsaved | null => {

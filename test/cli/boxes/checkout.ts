@@ -40,9 +40,10 @@ export const checkoutAt = (root, name, getBox) => {
   return {
     folder,
     pairing,
+    protection,
     sh: (script) => sh(folder, script),
     files: () => filesIn(folder),
-    sync: ({ run, ...options } = {}) => syncTree(getBox(), () => readTree(options), { ...pairing, ...options }, run),
+    sync: ({ run, ...options } = {}) => syncTree(getBox(), () => readTree(options), { ...pairing, keeping: protection, ...options }, run),
     back: (more) =>
       syncBackTree(getBox(), pairing, { ...protection, limitBytes: 1e6, readTree: (excludes) => readTree({ excludes }), ...more }),
     download: (paths = ['.'], more = {}) => download(getBox(), paths, folder, { protection: { ...protection, ...more } }),

@@ -38,4 +38,5 @@ export const pairingAt = (root, name = 'record') => ({
   createdMs: Date.now(),
   isUnused: false,
   info() {},
+  warn() {},
 })

@@ -69,7 +69,7 @@ withDocker('checkouts and a Docker box', () => {
     one.write({ a: 'a', b: 'b', c: '', lock: '', more: '', '.leasehold.yml': `install: { run: '${run}', files: [lock, more] }` })
     const state = async (flags) => {
       const { status, out, err } = await reused(one, 'test ! -e c; cat a b /installs', flags)
-      return status === 0 && !err.includes('warning') ? out : err
+      return status === 0 && !/warning(?!.*written by the install)/.test(err) ? out : err
     }
     expect([await state(), await state('--sync-back'), read('a')]).toEqual(['a+b+i', 'a+b+i', 'a'])
     one.write({ a: 'A' })

@@ -342,6 +342,11 @@ const docker = [
     { direct: 'cp stop' },
   ],
   [
+    "a killed run's edits in a box that wakes",
+    [...checkout, killRun('.'), 'ssh . -- true', idleOut, 'stop --reuse .'],
+    { direct: 'run cp stop' },
+  ],
+  [
     "a killed run's edits in the grace period",
     [...checkout, killRun('dev'), idleOut, sql('update leases set idle_seconds = 1800'), reboot, 'stop --reuse dev'],
     { direct: 'run stop' },

@@ -1,0 +1,44 @@
+/** Which other commands use a box's tree, for the warnings of `--sync-back` and the record of unsaved results. */
+import { mkdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { shellScript } from '../../lib/shell-script.ts'
+import { hasLiveRun, lockRun } from '../../store/run-locks.ts'
+import type { Connection } from '../connection.ts'
+import type { BoxContext } from '../context.ts'
+import { placesOf } from '../detached/index.ts'
+import { runScript } from '../script.ts'
+
+/** Has a lock for each attached command without `--sync-back`, so its time changes whenever one starts or ends. */
+const commandsFolder = ({ claims }: BoxContext, leaseID: string): string => {
+  const folder = join(claims.privateFiles(leaseID).folder, 'commands')
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  return folder
+}
+
+/** It serves only a warning, so it never fails the command. @returns a function to call when the command has ended */
+export const notePlainCommand = async (context: BoxContext, leaseID: string): Promise<(() => void) | undefined> => {
+  try {
+    return context.claims.read(leaseID).kind === 'claim' ? await lockRun(commandsFolder(context, leaseID), leaseID) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** @returns a function that says whether such a command of this computer has run since */
+export const watchPlainCommands = async (context: BoxContext, leaseID: string): Promise<() => boolean> => {
+  const folder = commandsFolder(context, leaseID)
+  const changedAt = (): number | undefined => statSync(folder, { throwIfNoEntry: false })?.mtimeMs
+  const wasRunning = await hasLiveRun(folder, leaseID)
+  const before = changedAt()
+  return () => wasRunning || changedAt() !== before
+}
+
+const orphanScript = `${shellScript('../detached/locate.sh', import.meta.url)}
+${shellScript('./users.sh', import.meta.url)}
+for other in "$_lh_job"-run.[0-9]*; do
+  if command_runs "$other" && ! kill -0 "\${other##*.}" 2> /dev/null; then echo running; fi
+done`
+
+/** Whether the command of a run that synced has outlived its client. */
+export const hasOrphanedCommand = async (connection: Connection): Promise<boolean> =>
+  (await runScript(connection.shell(AbortSignal.timeout(30_000)), orphanScript, placesOf(connection))) !== ''

@@ -1,0 +1,42 @@
+/** Saves files of a box outside the checkout, where no test runner collects them. */
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { type Signature, sizeOf } from '../../model/repo/sync.ts'
+import { someOf } from '../transfer/report.ts'
+import { byteSize } from '../transfer/work-tree.ts'
+import { type OnFile, readLatest } from './read-box.ts'
+import type { SyncSession } from './session.ts'
+
+/** Files go into `changed`. Links are only listed, in `links.txt`, because they could lead anywhere on this machine. */
+export const writerInto =
+  (folder: string): OnFile =>
+  (path, content, mode) => {
+    if (mode === 'link') return appendFileSync(join(folder, 'links.txt'), `${path} -> ${content.toString()}\n`)
+    const file = join(folder, 'changed', path)
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, content, { mode: mode | 0o600 })
+  }
+
+export const saveDeletions = (folder: string, paths: readonly string[]): void =>
+  writeFileSync(join(folder, 'deleted.txt'), paths.map((path) => `${path}\n`).join(''))
+
+/** Saves the smallest files first. @returns a sentence that says where they are, and which are missing */
+export const saveFiles = async (
+  session: SyncSession,
+  files: ReadonlyMap<string, Signature>,
+  folder: string,
+  limitBytes: number,
+): Promise<string> => {
+  const fitting = new Map<string, Signature>()
+  let bytes = 0
+  for (const [path, signature] of [...files].toSorted(([, a], [, b]) => sizeOf(a) - sizeOf(b))) {
+    bytes += sizeOf(signature)
+    if (bytes <= limitBytes) fitting.set(path, signature)
+  }
+  const { hashes, problem } = await readLatest(session, fitting, writerInto(folder))
+  const whyNot = (path: string): string =>
+    fitting.has(path) ? (problem ?? 'not a regular file') : `above the limit of ${byteSize(limitBytes)}`
+  const missing = [...files.keys()].filter((path) => !hashes.has(path)).map((path) => `${path} (${whyNot(path)})`)
+  if (missing.length > 0 && hashes.size === 0) return `No copy was saved of ${someOf(missing)}`
+  return `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${someOf(missing)}`}`
+}

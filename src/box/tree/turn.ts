@@ -1,0 +1,61 @@
+/** One client at a time reads and changes a checkout's record and a box's tree. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { unlessAborted } from '../../lib/deadline.ts'
+import type { Shell } from '../script.ts'
+import type { Keeping } from './backup.ts'
+import { readRecord, type SyncRecord, withLock } from './record.ts'
+import { type Run, startSession, type SyncSession } from './session.ts'
+import type { CheckoutEdits } from './unsaved-edits.ts'
+
+/** A checkout and the box to which it syncs. */
+export interface Pairing extends CheckoutEdits {
+  /** The file of the `SyncRecord`, and that of versions up to 0.3. */
+  record: string
+  earlierRecord?: string
+  /** The two possible folders of the lease's detached command. */
+  places: readonly string[]
+  /** For suggested commands. */
+  slug: string
+  /** When the lease was created, and whether no command has run in its box. */
+  createdMs: number
+  isUnused: boolean
+  /** Whether a sync waits for the runs of other checkouts. */
+  waits?: boolean
+  /** For the edits of an unfinished `--sync-back`. */
+  keeping: Keeping
+  limitBytes?: number | undefined
+  warn: (text: string) => void
+  info: (text: string) => void
+}
+
+export interface Turn {
+  shell: Shell
+  session: SyncSession
+  record: SyncRecord
+  pairing: Pairing
+  run?: Run | undefined
+}
+
+/** Runs `work` in the checkout's turn and the box's. `work` must end the box's turn, unless it throws. */
+export const inTurn = <T>(
+  shell: Shell,
+  pairing: Pairing,
+  run: Run | undefined,
+  work: (session: SyncSession, record: SyncRecord) => Promise<T>,
+): Promise<T> => {
+  const onWait = (): void => pairing.info('waiting for another sync of this lease')
+  return withLock(pairing.record, shell.signal, onWait, async () => {
+    const opened = Promise.withResolvers<void>()
+    const session = startSession({ ...shell, open: (words) => shell.open(words).finally(opened.resolve) })
+    try {
+      // The session starts while the record and the work tree are read. A local Engine first needs a few quick requests.
+      await (shell.isLocal ? unlessAborted(opened.promise, shell.signal) : nextTurn())
+      const record = readRecord(pairing.record, pairing.earlierRecord)
+      session.introduce({ checkout: record.checkout, run, places: pairing.places })
+      return await work(session, record)
+    } catch (error) {
+      session.cancel()
+      throw error
+    }
+  })
+}

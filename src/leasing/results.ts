@@ -1,0 +1,129 @@
+/** Brings a run's edits and downloads home, and says what is still unsaved. */
+import { posix } from 'node:path'
+import type { CommandResult } from '../box/command.ts'
+import type { Connection } from '../box/connection.ts'
+import type { BoxContext } from '../box/context.ts'
+import { hasCode } from '../box/errors.ts'
+import { isGone } from '../box/lease/get.ts'
+import type { Confinement } from '../box/transfer/confine.ts'
+import { download, hideFromGit } from '../box/transfer/download.ts'
+import { reportTransfer } from '../box/transfer/report.ts'
+import { staleWarning } from '../box/transfer/stale.ts'
+import type { SyncOptions } from '../box/transfer/sync-options.ts'
+import { isProcessBox } from '../box/transport.ts'
+import { syncBack, type Tree } from '../box/tree/index.ts'
+import { protectionOf } from '../box/tree/pairing.ts'
+import type { Returned } from '../box/tree/return-files.ts'
+import { noteFetched, unsavedOf } from '../box/unsaved.ts'
+import { messageOf } from '../client/errors.ts'
+import type { Unsaved } from '../model/repo/unsaved.ts'
+import type { LeaseHandle } from './handle.ts'
+
+export interface DownloadOptions {
+  /** Paths or patterns below the command's folder. */
+  paths: string[]
+  to: string
+  /** The folder is new and this run's own, so git should ignore it. */
+  isNewFolder: boolean
+  confinement?: Confinement | undefined
+  missing: 'fail' | 'skip'
+}
+
+export type Downloaded =
+  | { state: 'saved' | 'not-wanted' }
+  | { state: 'skipped'; why: 'box-gone' | 'command-running' }
+  /** `missing`: the requested paths that the box does not have. */
+  | { state: 'failed'; error: unknown; missing: string[] }
+
+export type SyncedBack = (
+  | { state: 'saved' | 'not-wanted' }
+  /** The edits are still in the box. After `refused`, a retry would not help. */
+  | { state: 'failed' | 'refused'; why: string }
+) & {
+  /** Set if the box's edits were read. */
+  edits?: Returned['state']
+}
+
+export const returnEdits = async (
+  { holder }: LeaseHandle,
+  connection: Connection,
+  options: Parameters<typeof syncBack>[2],
+): Promise<SyncedBack> => {
+  try {
+    const returned = await syncBack(holder, connection, options)
+    if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
+    if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary, edits: returned.state }
+    if (returned.written.length + returned.deleted.length === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
+    return { state: 'saved', edits: returned.state }
+  } catch (error) {
+    return { state: 'failed', why: options.signal.aborted ? 'it was interrupted' : messageOf(error) }
+  }
+}
+
+export const below = (subfolder: string, paths: readonly string[]): string[] => paths.map((path) => posix.join(subfolder, path))
+
+export const editsLeft = (back: SyncedBack): Returned['state'] => back.edits ?? ('why' in back ? 'unfinished' : 'saved')
+
+export const downloadLeft = (downloaded: Downloaded, subfolder: string, wanted: readonly string[]): Unsaved | null => {
+  if (downloaded.state === 'saved' || downloaded.state === 'not-wanted') return null
+  const paths = downloaded.state === 'failed' && downloaded.missing.length > 0 ? downloaded.missing : wanted
+  return { kind: 'download', paths: below(subfolder, paths) }
+}
+
+/** After a lost connection, the box may have results even if the run named none. Never throws, so that the command's status is kept. */
+export const noteLostCommand = ({ holder, lease }: LeaseHandle, end: CommandResult): void => {
+  if (end.state !== 'unknown' || end.endedBy === 'interrupt' || isGone(end.lease) || hasCode(end.failure, 'lease_ended')) return
+  try {
+    if (holder.claims.read(lease.id).kind === 'claim') unsavedOf(holder, lease).add({ kind: 'unknown' })
+  } catch (error) {
+    holder.reporter.warn(`could not record the unsaved results of ${lease.id}: ${messageOf(error)}`)
+  }
+}
+
+const downloadResults = async (
+  context: BoxContext,
+  connection: Connection,
+  { paths, to, isNewFolder, confinement, missing: ifMissing }: DownloadOptions,
+  { subfolder, since, signal }: { subfolder: string; since: string | null; signal: AbortSignal },
+): Promise<Downloaded> => {
+  const { reporter } = context
+  try {
+    const downloading = download(connection.shell(signal, subfolder), paths, to, {
+      sharesFiles: isProcessBox(connection.access),
+      confinement,
+      protection: isNewFolder ? undefined : protectionOf(context, connection.lease),
+    })
+    const result = await reporter.during('download', downloading)
+    if (since !== null) result.warnings.push(...(await staleWarning(connection.shell(signal, subfolder), result.paths, since)))
+    if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
+    const fetched = paths.filter((path) => ifMissing === 'skip' || !result.unsaved.includes(path))
+    if (result.isWhole) await noteFetched(context, connection, below(subfolder, fetched))
+    if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }
+    return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved }
+  } catch (error) {
+    return { state: 'failed', error, missing: [] }
+  } finally {
+    if (isNewFolder) hideFromGit(to, (text) => reporter.warn(text))
+  }
+}
+
+export const saveResults = async (
+  handle: LeaseHandle,
+  connection: Connection,
+  { sync, download: wanted, signal }: { sync?: SyncOptions | null; download?: DownloadOptions | null; signal: AbortSignal },
+  { end, tree, ...place }: { end: CommandResult; subfolder: string; since: string | null; tree: Tree | undefined },
+): Promise<{ downloaded: Downloaded; syncedBack: SyncedBack }> => {
+  const none = { state: 'not-wanted' } as const
+  const back = sync?.back && tree?.record ? { sync, signal, base: tree.record, wasAlone: handle.isNew, run: tree.ownRun } : null
+  const skip = (downloaded: Downloaded, why: string) => ({
+    downloaded: wanted ? downloaded : none,
+    syncedBack: back ? ({ state: 'failed', why } as const) : none,
+  })
+  if (end.state === 'not-started') return { downloaded: none, syncedBack: none }
+  // An interrupted run has no result to download, but its edits may be wanted.
+  if ((end.endedBy === 'interrupt' || end.endedBy === 'abort') && end.status !== 0) return skip(none, 'the command was interrupted')
+  if (isGone(end.lease)) return skip({ state: 'skipped', why: 'box-gone' }, 'the box is gone')
+  if (end.state === 'unknown') return skip({ state: 'skipped', why: 'command-running' }, 'the command may still be running')
+  const syncedBack = back ? await returnEdits(handle, connection, back) : none
+  return { syncedBack, downloaded: wanted ? await downloadResults(handle.holder, connection, wanted, { ...place, signal }) : none }
+}

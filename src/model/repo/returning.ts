@@ -1,0 +1,34 @@
+/** Decides which of a box's files the command of a `--sync-back` wrote. */
+import { isCovered, modifiedMsOf, type Signature } from './sync.ts'
+
+/** The box just before the command. */
+export interface Baseline {
+  /** The unignored files that no sync sent, and those of them that this run's install wrote. */
+  earlier: Map<string, Signature>
+  installed: Set<string>
+  /** The ignored files and folders, whose content was not listed. */
+  ignored: ReadonlySet<string>
+  /** Why a folder that an earlier command made could not be listed. */
+  problem: string | null
+  /** By the box's clock, rounded down to the second. */
+  startMs: number
+}
+
+/**
+ * Who wrote a file that no sync sent. `unignored`: the command, at a path that was ignored when it started.
+ * @param baseline without one, every file counts as the command's
+ */
+export const writerOf = (
+  path: string,
+  signature: Signature,
+  baseline: Baseline | undefined,
+): 'command' | 'unignored' | 'install' | 'earlier' => {
+  if (!baseline) return 'command'
+  if (baseline.earlier.get(path) === signature) return baseline.installed.has(path) ? 'install' : 'earlier'
+  if (!isCovered(path, baseline.ignored)) return 'command'
+  return modifiedMsOf(signature) < baseline.startMs ? 'earlier' : 'unignored'
+}
+
+/** Whether an ignored file may be the deleted file of the same name, moved and perhaps edited. */
+export const mayBeMoved = (found: Signature, deleted: Signature, baseline: Baseline | undefined): boolean =>
+  found === deleted || modifiedMsOf(found) >= (baseline?.startMs ?? modifiedMsOf(deleted))

@@ -1,0 +1,74 @@
+/** Runs of a checkout in a reused box that is a folder of this machine. Only the lease is a stand-in. */
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { createLink } from '../../../src/box/link.ts'
+import { runInBox, syncBackOnly } from '../../../src/leasing/run.ts'
+import { hex } from '../../../src/lib/ids.ts'
+import { markedCommands } from '../../../src/lib/remote/marked.ts'
+import { openClaims } from '../../../src/store/claims.ts'
+
+export const standInLease = () => {
+  const now = new Date().toISOString()
+  const times = { createdAt: now, lastTouchedAt: now, expiresAt: '2999-01-01T00:00:00Z' }
+  return { ...times, id: `lh_${hex(6)}`, slug: 'box', reuse: 'dev', state: 'active', fleet: null, cleanup: { state: 'none' } }
+}
+
+/** `getBox` serves Leasehold's own scripts, and `box` the commands. The checkout's data folder is beside it. */
+export const runnerAt = (folder, lease, box, getBox = () => box) => {
+  const claims = openClaims(`${folder}.data`)
+  const enter = async (work, { isNew = true, onSaid, sync, ...options }) => {
+    const lines = []
+    const say = (text) => {
+      lines.push(text)
+      onSaid?.(text)
+    }
+    const transport = {
+      connect: async () => (words) => getBox().open(words),
+      commands: () => markedCommands({ name: 'session', where: 'here', mode: 'copy', open: box.open }, {}),
+    }
+    const link = createLink(transport, { kind: 'ssh', folder: box.folder }, {}, (why) => new Error(why))
+    const connection = { ...link, lease, check: async () => {}, retrying: (signal, step) => step(link.shell(signal)) }
+    const holder = {
+      folder,
+      claims,
+      direct: {},
+      client: { call: async () => ({ body: { lease } }), get: async () => ({ lease }) },
+      environment: { PATH: process.env.PATH, GIT_CONFIG_GLOBAL: '/dev/null' },
+      reporter: { info: say, notice: say, warn: say, during: (_step, promise) => promise },
+    }
+    const use = { connection, ended: new AbortController().signal, call: (signal, call) => call(signal), end: async () => link.close() }
+    const handle = {
+      holder,
+      lease,
+      isNew,
+      reused: true,
+      use: async () => use,
+      mark: async () => {},
+      checkTimeout() {},
+      endsAt: () => Infinity,
+    }
+    const result = await work(handle, { words: [], signal: new AbortController().signal, sync: { git: false, ...sync }, ...options })
+    return { ...result, said: [...lines, result.why ?? result.syncedBack?.why ?? ''].join('\n') }
+  }
+  /** The command stays after its script until `during` has ended, whose result is merged into the command's. */
+  const run = (script, { during, ...options } = {}) => {
+    const stdio = { stdin: new PassThrough(), stdout: new PassThrough(), stderr: new PassThrough() }
+    const supervise = async ({ result }) => {
+      await Promise.race([result, new Promise((resolve) => stdio.stdout.once('data', resolve))])
+      const more = await Promise.resolve()
+        .then(during)
+        .finally(() => stdio.stdin.end())
+      return { ...(await result), ...more }
+    }
+    return enter(runInBox, { ...options, words: ['sh', '-ec', `${script}\necho; read -r _ || :`], stdio, supervise })
+  }
+  return {
+    run,
+    back: (script, options = {}) => run(script, { ...options, sync: { back: true, ...options.sync } }),
+    fetch: (options = {}) => enter(syncBackOnly, options),
+    unsaved: () => claims.unsavedResults(lease.id),
+    backups: join(`${folder}.data`, 'replaced'),
+  }
+}
+
+export const interrupted = { endedBy: 'interrupt', status: 130 }
