@@ -1,20 +1,22 @@
 import { join } from 'node:path'
-import { defineConfig } from 'vitest/config'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { Sequencer } from './test/support/sequencer.ts'
-import { tier, tierFiles } from './test/support/tiers.ts'
+import { filesByWorker, tier, type Worker } from './test/support/tiers.ts'
 import { patience } from './test/support/until.ts'
 
 const lag = Boolean(process.env.LEASEHOLD_TEST_LAG)
 
-export default defineConfig({
+// For two cores: about a third of a file's time is spent waiting, and more with services.
+const maxWorkers = tier === 'quick' ? 3 : 4
+
+const projectOf = ([worker, include]: [Worker, string[]]): TestProjectInlineConfiguration => ({
   test: {
-    ...tierFiles(import.meta.dirname),
-    globalSetup: ['test/support/program.ts', 'test/support/services/global.ts'],
+    name: worker,
+    include,
     setupFiles: ['test/support/intervals.ts', 'test/support/package-alias.ts', ...(lag ? ['test/support/lag.ts'] : [])],
-    reporters: ['default', './test/support/reporter.ts'],
     pool: 'forks',
-    // A worker loads each module once for all its files. The lag setup mocks modules, which needs isolation.
-    isolate: lag,
+    // A shared worker loads each module once for all its files. The lag setup mocks modules, which needs isolation.
+    isolate: lag || worker !== 'shared',
     // Node.js loads and runs the files faster than Vite does. Version 22.13 cannot load TypeScript without a flag.
     experimental: { viteModuleRunner: lag || !process.features.typescript, nodeLoader: false },
     unstubEnvs: true,
@@ -28,13 +30,21 @@ export default defineConfig({
       AWS_EC2_METADATA_DISABLED: 'true',
       METADATA_SERVER_DETECTION: 'none',
     },
-    sequence: { sequencer: Sequencer },
-    // For two cores: about a third of a file's time is spent waiting, and more with services.
-    maxWorkers: tier === 'quick' ? 3 : 4,
+    ...(worker === 'alone' && { maxWorkers: 1, sequence: { groupOrder: 1 } }),
     testTimeout: 90_000 * patience,
     hookTimeout: 60_000 * patience,
     // As long as `until` waits; the default of one second is a claim about speed.
     expect: { poll: { timeout: 25_000 * patience } },
+  },
+})
+
+export default defineConfig({
+  test: {
+    projects: [...filesByWorker(import.meta.dirname)].map(projectOf),
+    globalSetup: ['test/support/program.ts', 'test/support/services/global.ts'],
+    reporters: ['default', './test/support/reporter.ts'],
+    sequence: { sequencer: Sequencer },
+    maxWorkers,
     teardownTimeout: 30_000,
   },
 })

@@ -90,9 +90,9 @@ export interface Engine {
   served: ServedBackends
   /**
    * Extends idle deadlines by the downtime, checks the database's location, and starts the background loops.
-   * @param mode `manual` starts no loops: a test calls `runDue` instead
+   * @param mode `manual` starts no loops: a test calls `runDue` instead. `pipelines` leaves only the backstop's loop to the test
    */
-  start(mode?: 'background' | 'manual'): Promise<void>
+  start(mode?: 'background' | 'pipelines' | 'manual'): Promise<void>
   /**
    * Runs one iteration of each pipeline, in order, and then of the backstop's loop.
    * @param what `all` first runs the periodic tasks that are due by the database's clock
@@ -178,7 +178,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
     served,
     async start(mode = 'background') {
       await liveness.start()
-      if (mode === 'background') await signalRelay.start()
+      if (mode !== 'manual') await signalRelay.start()
       // A database that was moved or restored must be detected before anything is deleted.
       await locationCheck.start()
       await store.write(recheckIdle)
@@ -189,7 +189,7 @@ export const createEngine = async (options: EngineOptions): Promise<Engine> => {
         for (const pipeline of pipelines) pipeline.start()
         leaseChecks.start()
         pricer.start()
-        backstops.start()
+        if (mode === 'background') backstops.start()
       }
       retention.start()
       sealer.start()

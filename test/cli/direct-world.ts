@@ -9,6 +9,7 @@ import type { LeaseView } from '../../src/model/wire/index.ts'
 import { openCloud } from '../../src/providers/simulated/cloud.ts'
 import type { FaultSpec } from '../../src/providers/simulated/faults.ts'
 import { openClaims } from '../../src/store/claims.ts'
+import { cleaningEnds } from '../support/leftovers.ts'
 import { sandbox } from './run-cli.ts'
 
 export const directWorld = () => {
@@ -32,6 +33,7 @@ export const directWorld = () => {
     database.close()
   }
   onTestFinished(async () => {
+    await cleaningEnds(data)
     for (const claim of claims.list().claims) if (claim.provider === 'process') await run(`stop ${claim.leaseID} --direct --reclaim`)
     cloud.close()
     box.remove()

@@ -8,9 +8,9 @@ import { makeBusybox } from '../library/world.ts'
 import { openWorkTree } from '../modes/work-tree-world.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
 import { scratchFolder } from '../support/git.ts'
-import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
+import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 
-withDocker('a box of an earlier version', () => {
+withOwnDocker('a box of an earlier version', () => {
   const cases = ['1adfa845', '19407c6b', 'b56a9557'].flatMap((commit) => [
     [commit, 'process'],
     [commit, 'docker'],

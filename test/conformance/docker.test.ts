@@ -48,12 +48,7 @@ const setup = (config: Record<string, unknown>) => async (): Promise<Conformance
       ['another location', { ...resource, location: 'local' }],
       ['nonsense', { ...resource, immutableId: 'none' }],
     ],
-    async kill(resource) {
-      const container = resource.facts['container'] as string
-      await boxes.call('POST', `/containers/${container}/kill`)
-      // The Engine can answer before it has updated its list of containers.
-      await until('it is listed as stopped', async () => !(await boxes.exists(container)))
-    },
+    kill: async (resource) => boxes.call('POST', `/containers/${resource.facts['container']}/kill`),
     copy: async (resource) => nativeId(await boxes.stranger({ Labels: await labelsOf(resource.facts['container'] as string) })),
     tagged: async (ref) => nativeId(await boxes.stranger({ Labels: { 'leasehold.ref': ref } })),
     breakListing: lieWith(/GET \S*\/networks\?/, 500, 'the store of networks is broken'),

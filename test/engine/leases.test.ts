@@ -10,7 +10,7 @@ import {
 } from '../../src/engine/leases/index.ts'
 import { hex } from '../../src/lib/ids.ts'
 import { LeaseholdError } from '../../src/model/errors.ts'
-import { drain, eventually } from '../support/drain.ts'
+import { drain, eventually, stepBackstops } from '../support/drain.ts'
 import { ann, leaseOn, leaseSettled, leaseWhen, root } from '../support/engine.ts'
 import { gate, scriptedProvider } from '../support/scripted-provider.ts'
 import { startedEngines, t0 } from '../support/lease-suite.ts'
@@ -293,7 +293,7 @@ eachStore('a lease', (open) => {
     await until(() => provider.count('create') === 1, 'the provider is called')
     await releaseLease(engine.context, ann, lease.id, { delete: false })
     hold.open()
-    await until(() => provider.count('rearm') > 0, 'the dead-man clock is re-armed')
+    await stepBackstops(engine, () => provider.count('rearm') > 0, 'the dead-man clock is re-armed')
     expect(provider.boxes.size).toBe(1)
     expect(await getLease(engine.context, ann, lease.id)).toMatchObject({ state: 'released', cleanup: { state: 'none' } })
   })

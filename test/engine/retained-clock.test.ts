@@ -4,7 +4,7 @@ import { createBackstopLoop } from '../../src/engine/backstop/watch.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { createLease, releaseLease } from '../../src/engine/leases/index.ts'
 import { retainSeconds } from '../../src/model/lease/clocks.ts'
-import { drain } from '../support/drain.ts'
+import { drain, stepBackstops } from '../support/drain.ts'
 import { ann, leaseOn } from '../support/engine.ts'
 import { fleetOf } from '../support/fleets.ts'
 import { startedEngines } from '../support/lease-suite.ts'
@@ -57,7 +57,7 @@ eachStore('extending the backstop of a retained box', (open) => {
     const { lease } = await createLease(engine.context, ann, { fleet: 'ci', ttlSeconds: 60 })
     const ofLease = await until(() => orders.get(360), 'the clock of its lease is on its way')
     await releaseLease(engine.context, ann, lease.id, { delete: false })
-    expect(await until(() => orders.get(retainSeconds), 'it is retained')).toBeGreaterThan(ofLease)
+    expect(await stepBackstops(engine, () => orders.get(retainSeconds), 'it is retained')).toBeGreaterThan(ofLease)
     slow.open()
   })
 })

@@ -100,7 +100,7 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     const { file, run } = runner(folder)
     file('a.test.ts', suite(`it('a', () => {})`))
     file('b.test.ts', needing(false))
-    file('c.test.ts', `${needing(true)}\nit.skip('matches ../shared/vendor', () => {})`)
+    file('c.test.ts', `${needing(true)}\nit.skip('matches LEASEHOLD_TEST_VENDOR', () => {})`)
     const quick = await run()
     expect(quick).toMatchObject({ code: 0 })
     expect(quick.lines.slice(-2)).toEqual([expect.stringContaining('CI=true'), '1 passed, 0 failed, 3 skipped'])
@@ -110,7 +110,7 @@ describe('a run of the tests', { timeout: 120_000 }, () => {
     expect(times).toEqual(Array(3).fill(expect.stringMatching(/\d s {2}test\/[abc]\.test\.ts$/)))
     expect(full.lines.slice(-6)).toEqual([
       ...times,
-      'Skipped for lack of ../shared/vendor (sources: CONTRIBUTING.md#vendor-files): tests in test/c.test.ts',
+      'Skipped for lack of LEASEHOLD_TEST_VENDOR (sources: CONTRIBUTING.md#vendor-files): tests in test/c.test.ts',
       expect.stringMatching(/^FAILED: test\/b.* frobs.*Frobnicator.*apt-get install frob$/),
       '2 passed, 1 failed, 1 skipped',
     ])

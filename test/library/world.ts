@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { boxAt } from '../cli/boxes/box.ts'
 import { startSshBox } from '../cli/boxes/sshd.ts'
-import { providerNames, providerRegistry } from '../../src/providers/registry.ts'
 import { freePort, startCoordinator } from '../support/coordinator.ts'
+import { cleaningEnds } from '../support/leftovers.ts'
 import { makeSshKey } from '../support/services/sshd.ts'
 
 /** @param prepare returns the `provider`, and optionally its `settings`, `env`, `close`, and faults such as `cut` */
@@ -31,7 +31,7 @@ export const openWorld = async (mode, prepare) => {
     json,
     options: { provider, environment },
     async close() {
-      await coordinator?.stop()
+      await (coordinator ? coordinator.stop() : cleaningEnds(root))
       await close?.()
       rmSync(root, { recursive: true, force: true })
     },
@@ -43,18 +43,12 @@ export const onProcess = () => ({ provider: 'process' })
 export const onSshd = (shape?) => async (root) => {
   const { access, cut, stall, close } = await startSshBox(root, '', shape)
   writeFileSync(join(root, 'address.json'), JSON.stringify(access))
-  const closeAndUnregister = () => {
-    // Later files of this worker expect only the built-in providers.
-    const at = providerNames.indexOf('sshd')
-    if (at !== -1) for (const list of [providerNames, providerRegistry]) list.splice(at, 1)
-    return close()
-  }
   return {
     provider: 'sshd',
     env: { LEASEHOLD_PROVIDER_PACKAGES: join(import.meta.dirname, 'sshd-provider.ts') },
     cut,
     stall,
-    close: closeAndUnregister,
+    close,
   }
 }
 

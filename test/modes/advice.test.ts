@@ -1,9 +1,8 @@
 /** Runs each command that a message about a lease suggests, where and when it was printed. */
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { makeBusybox } from '../library/world.ts'
 import { startGateway } from '../support/gateway.ts'
-import { startDocker } from '../support/services/docker.ts'
-import { withDocker } from '../support/services/docker-suite.ts'
+import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { exemptions, otherSubjects } from './advice/exemptions.ts'
 import { commandsIn, follow, isFinal } from './advice/follow.ts'
 import { findMessages, patternOf } from './advice/messages.ts'
@@ -13,21 +12,14 @@ import { openComputer, slow } from './world.ts'
 
 const printed = []
 let hasBusybox = false
-let ownEngine
 
 const open = async (mode, provider, env) => {
-  const engine = provider === 'docker' ? ownEngine : { provider }
+  const engine = provider === 'docker' ? await dockerEngine() : { provider }
   const computer = await openComputer(mode, engine, env)
   if (engine.host && !hasBusybox) {
     makeBusybox(computer.root, engine.host, busybox)
     hasBusybox = true
   }
-  if (provider === 'process')
-    onTestFinished(async () => {
-      await computer.settle()
-      await computer.cli('hold remove one', 'b')
-      for (const { id } of computer.sql('select id from leases')) await computer.cli(`stop ${String(id)} --reclaim`, 'b')
-    })
   return computer
 }
 
@@ -78,13 +70,7 @@ const ways = [
   ['with a coordinator', 'coordinator', false],
 ]
 
-withDocker('advice', () => {
-  // On a shared Engine, cleanup would also give advice about the boxes of other suites.
-  beforeAll(async () => {
-    ownEngine = await startDocker('own')
-  })
-  afterAll(() => ownEngine?.stop())
-
+withOwnDocker('advice', () => {
   for (const [provider, all] of Object.entries(situations))
     describe.each(ways.slice(provider === 'simulated' ? 0 : 1))(`on ${provider} %s`, slow, (_, mode, isFlagged) => {
       for (const situation of all.filter(([, , suggested]) => typeof suggested === 'string' || mode in suggested))

@@ -5,8 +5,9 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { startCleaning } from '../../src/leasing/direct/auto-cleanup.ts'
 import { checkoutsIn } from '../../src/store/unsaved.ts'
 import { directWorld } from '../cli/direct-world.ts'
+import { cleaningEnds } from '../support/leftovers.ts'
 import { until } from '../support/until.ts'
-import { cleaningEnds, slow } from './world.ts'
+import { slow } from './world.ts'
 
 it('deletes only a stopped, unprotected box of this version, an hour after its expiry', slow, async () => {
   const { json, run, sql, claims, cleanup, data, environment, elsewhere } = directWorld()

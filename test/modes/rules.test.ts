@@ -6,9 +6,10 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEngineQueue, engineSlots } from '../../src/engine/budget/engine-queue.ts'
 import { attachBox } from '../../src/library/index.ts'
 import { makeBusybox } from '../library/world.ts'
+import { cleaningEnds } from '../support/leftovers.ts'
 import { dockerEngine, withEachEngine } from '../support/services/docker-suite.ts'
 import { tier } from '../support/tiers.ts'
-import { cleaningEnds, modes, openComputer, slow } from './world.ts'
+import { modes, openComputer, slow } from './world.ts'
 
 withEachEngine('both modes', () =>
   describe.each(modes)('%s', slow, (mode) => {

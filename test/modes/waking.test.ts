@@ -1,9 +1,8 @@
 /** A work tree's expired box is started again by its next run. */
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { createEngineQueue, engineSlots } from '../../src/engine/budget/engine-queue.ts'
 import { sh } from '../cli/boxes/checkout.ts'
-import { withDocker, withEachEngine } from '../support/services/docker-suite.ts'
-import { startDocker } from '../support/services/docker.ts'
+import { dockerEngine, withOwnDocker, withEachEngine } from '../support/services/docker-suite.ts'
 import { openWorkTree } from './work-tree-world.ts'
 import { openComputer, slow } from './world.ts'
 
@@ -94,10 +93,9 @@ withEachEngine('waking', () =>
   }),
 )
 
-withDocker("another computer's cleanup --adopt-expired", () =>
+withOwnDocker("another computer's cleanup --adopt-expired", () =>
   it('leaves a box whose wake has begun since it ordered the removal', slow, async () => {
-    const engine = await startDocker('own')
-    onTestFinished(() => engine.stop())
+    const engine = await dockerEngine()
     const [mine, other] = [await openComputer('direct', engine), await openComputer('direct', engine)]
     sh(`${mine.root}/a`, 'git init -q')
     const warmup = (slug) => mine.json(`warmup --reuse . --slug ${slug}`)

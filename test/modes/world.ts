@@ -1,18 +1,20 @@
 /** One computer with two repositories and a real Engine, with or without a coordinator. Only its time is simulated. */
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { PassThrough, Readable } from 'node:stream'
-import { promisify } from 'node:util'
 import { expect, onTestFinished } from 'vitest'
 import { runCli } from '../../src/cli/main.ts'
 import { currentLabels } from '../../src/model/direct/guard-files.ts'
 import { decideDirect } from '../../src/model/direct/table.ts'
 import { openClaims } from '../../src/store/claims.ts'
 import { executable, freePort, startCoordinator } from '../support/coordinator.ts'
+import { cleaningEnds } from '../support/leftovers.ts'
+import { dockerAt, untilStopped } from '../support/services/docker-command.ts'
+import { isSharedEngine } from '../support/services/docker-suite.ts'
 import { patience, until } from '../support/until.ts'
 import { killProcessBoxes, skipProcessTime } from './process-boxes.ts'
 
@@ -23,20 +25,16 @@ export const slow = { timeout: 120_000 * patience }
 const skipTime = `cd /.leasehold-guard; { read -r word boot offset; echo $word $boot $((offset + $1)); cat; } < labels > later
   cat later; mv later labels`
 
-export const cleaningEnds = (data) =>
-  until(
-    async () => !(await promisify(execFile)('ps', ['-eww', '-o', 'args'], { maxBuffer: Infinity })).stdout.includes(`${data} --due`),
-    'automatic cleanup ends',
-  )
-
 /** Only the provider `docker` needs the Engine's `host` and `image`. `env` is the coordinator's. */
 export const openComputer = async (mode, { host, image, provider = 'docker' }, env = {}) => {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'lh-modes-')))
   for (const name of ['a', 'b']) mkdirSync(join(root, name, '.git'), { recursive: true })
   const environment = { PATH: process.env.PATH, HOME: root, LEASEHOLD_DATA: root }
   const coordinator = mode === 'direct' ? null : await startCoordinator({ data: root, port: await freePort(), env })
-  const docker = async (...words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
+  const docker = dockerAt(host)
   const sql = (text) => {
+    if (/_(at|until|since) = \d/.test(text))
+      throw new Error('a fixed time makes a test depend on the time of day: use a column of the record')
     const database = new DatabaseSync(join(root, coordinator ? '' : 'direct', 'leasehold.db'), { timeout: 10_000 })
     try {
       return database.prepare(text).all()
@@ -51,6 +49,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
     return [...words.split(' '), ...(script ? ['--', 'sh', '-c', script] : [])]
   }
   const cli = async (line, from = 'a', variables = {}, ask?) => {
+    if (line.startsWith('cleanup') && isSharedEngine(host)) throw new Error("cleanup would see other suites' boxes: use withOwnDocker")
     const said = { out: '', err: '' }
     const [out, err] = ['out', 'err'].map((name) => (text) => {
       said[name] += text
@@ -91,7 +90,7 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
       if (decideDirect(labels, Date.now() + offset).action === 'skip') continue
       // The guard may have woken by itself.
       await docker('kill', '--signal', 'HUP', id).catch(() => {})
-      await until(async () => !(await running()).includes(id), 'the guard stops its box')
+      await untilStopped(host, id)
     }
   }
   /** A jump of a coordinator's clock would count as downtime, so its leases are made older instead. */
@@ -134,7 +133,6 @@ export const openComputer = async (mode, { host, image, provider = 'docker' }, e
     /** Stops this computer's containers as a reboot would, and leaves the others of a shared Engine. */
     reboot: async () => {
       for (const id of await running()) await docker('kill', id)
-      await until(async () => (await running()).length === 0, 'the Engine lists them as stopped')
     },
     /** Starts a `run` in a process of its own. Its command waits until `end`. */
     begin: async (flags, from = 'a') => {

@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Actor } from '../../src/engine/actor.ts'
 import { requestSweep, type SweepInput } from '../../src/engine/admin/index.ts'
+import { createBackstopLoop } from '../../src/engine/backstop/watch.ts'
 import type { Engine } from '../../src/engine/engine.ts'
 import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
 import type { SweepView } from '../../src/model/wire/index.ts'
@@ -18,9 +19,12 @@ const enclosing = new AsyncLocalStorage<{ engine: Engine; nested?: Error }>()
 
 export const isManual = (engine: Engine): boolean => drains.has(engine)
 
-/** Starts the engine without background loops, unless the test is about concurrency and asks for `live`. */
+/**
+ * Starts the engine without background loops, unless the test is about concurrency and asks for `live`. Even then, the test steps the
+ * backstop's loop itself, with `stepBackstops`: under a frozen clock, that loop's overlapping claims look alike.
+ */
 export const startEngine = async (engine: Engine, { live = false } = {}): Promise<void> => {
-  if (live) return engine.start()
+  if (live) return engine.start('pipelines')
   await engine.start('manual')
   await enrolMissing(engine.context)
   drains.set(engine, Promise.resolve())
@@ -49,6 +53,10 @@ export const drain = async (engine: Engine): Promise<void> => {
   drains.set(engine, Promise.allSettled([current]))
   await current
 }
+
+/** Runs the backstop's loop of a live engine, one run after the other, until the probe holds. */
+export const stepBackstops = <T>(engine: Engine, probe: () => T, what: string): Promise<NonNullable<T>> =>
+  until(() => createBackstopLoop(engine.context).run().then(probe), what)
 
 /** For helpers that serve both kinds of engine: drains a manual one and probes once, or polls beside a live one. */
 export const eventually = async <T>(engine: Engine, what: string, probe: () => T | Promise<T>): Promise<NonNullable<T>> => {

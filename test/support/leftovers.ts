@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { listPids } from '../../src/lib/host.ts'
 import { tier } from './tiers.ts'
-import { patience } from './until.ts'
+import { patience, until } from './until.ts'
 
 const procFile = (pid: number, name: string): string => {
   try {
@@ -21,6 +21,10 @@ const procFile = (pid: number, name: string): string => {
 
 const processesUsing = (folder: string): number[] =>
   (listPids() ?? []).filter((pid) => pid !== process.pid && ['cmdline', 'environ'].some((name) => procFile(pid, name).includes(folder)))
+
+/** Automatic cleanup outlives the command that started it, so every teardown of a direct mode's data folder awaits this first. */
+export const cleaningEnds = (data: string): Promise<unknown> =>
+  until(() => (listPids() ?? []).every((pid) => !procFile(pid, 'cmdline').includes(`${data} --due`)), 'automatic cleanup ends')
 
 /** Memory saves the tests' many flushes. It must have room for the services, and allow programs; containers also need devices and setuid. */
 const scratchRoot = (): string => {

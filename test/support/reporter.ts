@@ -56,13 +56,13 @@ const timesOf = (modules: readonly TestModule[]): string[] =>
     .toSorted((a, b) => b.ms - a.ms)
     .map(({ file, ms }) => `${(ms / 1000).toFixed(1).padStart(7)} s  ${file}`)
 
-/** Files with tests that were skipped for lack of the vendors' schemas and recordings. Such a test names the folder in its title. */
+/** Files with tests that were skipped for lack of the vendors' schemas and recordings. Such a test names their variable in its title. */
 const withoutVendorFiles = (modules: readonly TestModule[]): string[] =>
   modules
-    .filter((module) => [...module.children.allTests('skipped')].some((test) => test.fullName.includes('../shared/vendor')))
+    .filter((module) => [...module.children.allTests('skipped')].some((test) => test.fullName.includes('LEASEHOLD_TEST_VENDOR')))
     .map((module) => module.relativeModuleId)
 
-const lacksVendorFiles = 'Skipped for lack of ../shared/vendor (sources: CONTRIBUTING.md#vendor-files)'
+const lacksVendorFiles = 'Skipped for lack of LEASEHOLD_TEST_VENDOR (sources: CONTRIBUTING.md#vendor-files)'
 
 const hints = {
   quick: [

@@ -2,8 +2,6 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 const startFirst = [
-  // These replace the global timers and randomness, so they get the workers while those are fresh.
-  /\/simulation\/engine\/(worlds|mutants|forecasts)/,
   // The longest files mostly wait, so CPU-bound files run beside them.
   /\/test\/(chaos\/chaos|prune\/sweep\/real-swarm|system\/(image|kubernetes))/,
   // These start the most processes, which is cheaper while a worker's memory is small.
@@ -16,7 +14,9 @@ const startFirst = [
 
 export class Sequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => startFirst.findIndex((pattern) => pattern.test(moduleId))
+    // A shared worker ends if the next file is an isolated one, so those come first.
+    const rank = ({ moduleId, project }: TestSpecification): number =>
+      project.name === 'isolated' ? -1 : startFirst.findIndex((pattern) => pattern.test(moduleId))
     return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b))
   }
 }

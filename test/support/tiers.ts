@@ -41,7 +41,7 @@ const releaseOnly = [
   'test/prune/apply/pairs.test.ts',
   'test/conformance/{aws,process}.test.ts',
   'test/dashboard/oidc.test.ts',
-  'test/house/{readme,run,team,tour}.test.ts',
+  'test/house/{run,team,tour}.test.ts',
   'test/modes/{advice,day,extension,week}.test.ts',
   'test/prune/chart/real-swarm.test.ts',
   'test/compat/boxes.test.ts',
@@ -59,6 +59,7 @@ const partlyRelease = [
   'test/cli/own-code-model.test.ts',
   'test/modes/own-run.test.ts',
   'test/cli/any-name.test.ts',
+  'test/house/readme.test.ts',
   'test/prune/oracle.test.ts',
   'test/compat/requests.test.ts',
   'test/deploy/files.test.ts',
@@ -86,7 +87,7 @@ const databaseSpecific = [
 /** The tier in which the `eachStore` suites of a file run on PostgreSQL. */
 export const postgresTier = (file: string): Tier => (databaseSpecific.some((pattern) => pattern.test(file)) ? 'merge' : 'release')
 
-export const tierFiles = (root: string): { include: string[]; exclude: string[] } => {
+const tierFiles = (root: string): { include: string[]; exclude: string[] } => {
   const all = ['test/**/*.test.ts', 'docs/examples/**/*.test.js']
   if (tier === 'quick') return { include: process.platform === 'linux' ? [...quick, ...quickOnLinux] : quick, exclude: [] }
   if (tier === 'merge') return { include: all, exclude: releaseOnly }
@@ -94,4 +95,22 @@ export const tierFiles = (root: string): { include: string[]; exclude: string[] 
     (file) => postgresTier(file) === 'release' && readFileSync(`${root}/${file}`, 'utf8').includes('eachStore('),
   )
   return { include: [...releaseOnly, ...partlyRelease, ...repeats], exclude: [] }
+}
+
+/** Their bursts would starve a neighbour, and their deadlines assume that none starves them. */
+const bursts = /test\/(system\/(busy-engine|direct-crowd|kubernetes)|cli\/boxes\/parallel)\.test/
+/** A file that replaces timers or registers a provider, itself or through these helpers. */
+const changesGlobals = /useFakeTimers|stubGlobal|globalThis\.\w+ =|PROVIDER_PACKAGES|providerPackages|\bonSshd\b|\bplayWorld\b|universe\.ts/
+
+export type Worker = 'isolated' | 'shared' | 'alone'
+
+/** The tier's files, by the kind of worker that they need. */
+export const filesByWorker = (root: string): Map<Worker, string[]> => {
+  const { include, exclude } = tierFiles(root)
+  const excluded = new Set(exclude.flatMap((pattern) => globSync(pattern, { cwd: root })))
+  const files = globSync(include, { cwd: root }).filter((file) => !excluded.has(file))
+  return Map.groupBy(new Set(files), (file) => {
+    if (tier === 'release' && bursts.test(file)) return 'alone'
+    return changesGlobals.test(readFileSync(`${root}/${file}`, 'utf8')) ? 'isolated' : 'shared'
+  })
 }

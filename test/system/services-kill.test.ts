@@ -4,10 +4,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import { openWorld } from '../library/world.ts'
 import { executable } from '../support/coordinator.ts'
 import { startDockerProxy } from '../support/docker-proxy.ts'
-import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
+import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { cache, clientImage, importServiceImages } from '../support/services/service-images.ts'
 
-withDocker('a client that is killed', () => {
+withOwnDocker('a client that is killed', () => {
   it('leaves nothing after cleanup, and foreign objects stay', { timeout: 1_800_000 }, async () => {
     const { host } = await dockerEngine()
     const docker = (line) => execFileSync('docker', ['--host', host, ...line.split(' ')], { encoding: 'utf8' }).trim()

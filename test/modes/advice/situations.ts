@@ -65,7 +65,7 @@ const simulated = [
   ['a retention that needs an operator', [forbidRetain, asUser(warm), hold, tryTo(stop), asUser(retain)], { coordinator: 'stop' }],
   [
     'an overdue retention',
-    [warm, retain, sql('update leases set retain_until = retained_at, due_at = 1'), shows('findings', 'retained'), 'events'],
+    [warm, retain, sql('update leases set retain_until = retained_at, due_at = retained_at'), shows('findings', 'retained'), 'events'],
     { coordinator: 'stop stop' },
   ],
   ['an unknown reuse name', [warm, 'stop --reuse other'], 'list'],

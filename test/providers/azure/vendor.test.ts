@@ -5,15 +5,16 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { context } from '../../../src/plugin/conformance/request.ts'
 import { subscription } from '../../support/azure/fake.ts'
+import { vendorPath } from '../../support/vendor.ts'
 import { azureWorld } from './support.ts'
 
-const vendor = join(import.meta.dirname, '../../../../shared/vendor/azure')
+const vendor = vendorPath('azure')
 const text = (...path) => readFileSync(join(vendor, ...path), 'utf8')
 
 /** The schemas accept unknown properties, which would hide a misspelt one. Their list of VM sizes ends at v3. */
 const closed = (_key, value) => (value?.type === 'object' && value.properties ? { additionalProperties: false, ...value } : value)
 
-describe.skipIf(!existsSync(vendor))('with ../shared/vendor (skipped where it is missing)', () => {
+describe.skipIf(!existsSync(vendor))('with LEASEHOLD_TEST_VENDOR (skipped where it is missing)', () => {
   it.each([{}, { spot: true, zones: '1', privateAddress: true }, { ephemeralDisk: true }])(
     'sends valid requests with %j',
     async (settings) => {

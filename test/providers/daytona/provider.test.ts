@@ -8,6 +8,7 @@ import { bornMs, directBoxes } from '../../../src/plugin/conformance/direct-boxe
 import { listAll } from '../../../src/plugin/conformance/listing.ts'
 import { context, createRequest, created, deleteFully, rearming } from '../../../src/plugin/conformance/request.ts'
 import { apiKey, refusal } from '../../support/daytona/fake.ts'
+import { vendorPath } from '../../support/vendor.ts'
 import { daytonaWorld } from './support.ts'
 
 let daytona, provider, config
@@ -251,9 +252,9 @@ describe('the API key', () => {
   })
 })
 
-const specFile = join(import.meta.dirname, '../../../../shared/vendor/daytona/openapi.json')
+const specFile = vendorPath('daytona/openapi.json')
 
-it.skipIf(!existsSync(specFile))("matches Daytona's specification (skipped without ../shared/vendor)", async () => {
+it.skipIf(!existsSync(specFile))("matches Daytona's specification (skipped without LEASEHOLD_TEST_VENDOR)", async () => {
   const resource = await make({ machine: { type: '2cpu-4gb' } })
   const direct = directBoxes({ provider, config })
   await direct.move(await direct.make(), { keep: true })

@@ -11,6 +11,7 @@ import { boxAt } from '../../cli/boxes/box.ts'
 import { executable, freePort, killCoordinators, startCoordinator } from '../../support/coordinator.ts'
 import { startDockerProxy } from '../../support/docker-proxy.ts'
 import { openOperator } from '../../support/operator.ts'
+import { dockerAt } from '../../support/services/docker-command.ts'
 import { dockerEngine, withDocker } from '../../support/services/docker-suite.ts'
 import { registryPassword, startLocalRegistry } from '../../support/services/registry.ts'
 import { until } from '../../support/until.ts'
@@ -119,7 +120,7 @@ withDocker('a Docker box without preparation', () => {
     expect((await box.cli(['status', 'k', '--wait'])).status).toBe(0)
     const { ended, printed } = box.start([executable, 'run', '--id', 'k', '--', 'sh', '-c', 'echo ready; sleep 600'])
     await printed('ready')
-    await docker('kill', cloudID)
+    await dockerAt(engine.host)('kill', cloudID)
     expect(await ended).toMatchObject({ status: 137, err: expect.stringContaining('its container was killed') })
     expect(await box.cli(['status', 'k', '--wait'])).toMatchObject({ status: 1, err: expect.stringContaining('its container was killed') })
     expect((await box.cli(['list'])).out).toContain('active (no access)')

@@ -1,8 +1,6 @@
 /** Services and work trees' boxes, with the real command, PostgreSQL and Redis. */
-import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createEngineClient } from '../../../src/lib/docker/client.ts'
 import { parseAddress } from '../../../src/lib/docker/address.ts'
@@ -11,19 +9,15 @@ import { serviceStartMs } from '../../../src/model/provision/services.ts'
 import { apiOf } from '../../../src/providers/docker/api.ts'
 import { checkServices } from '../../../src/providers/docker/services/state.ts'
 import { openWorld } from '../../library/world.ts'
+import { dockerAt } from '../../support/services/docker-command.ts'
 import { dockerEngine, withEachEngine } from '../../support/services/docker-suite.ts'
 import { cache, clientImage, db, importServiceImages } from '../../support/services/service-images.ts'
 import { tier } from '../../support/tiers.ts'
 
 withEachEngine('services beside a box', () => {
   let host
-  const docker = async (...words) => (await promisify(execFile)('docker', ['--host', host, ...words])).stdout.trim()
-  const untilStopped = (container) => expect.poll(() => docker('ps', '--quiet', '--filter', `id=${container}`)).toBe('')
-  /** The Engine can answer before it has updated its list of containers. */
-  const stop = async (container) => {
-    await docker('stop', container)
-    await untilStopped(container)
-  }
+  const docker = (...words) => dockerAt(host)(...words)
+  const stop = (container) => docker('stop', container)
   const partsOf = async (id, kind = 'container', ...labels) => {
     const filters = [`lease=${id}`, ...labels].flatMap((label) => ['--filter', `label=${label}`])
     return (await docker(kind, 'ls', '-q', ...(kind === 'container' ? ['--all', '--no-trunc'] : []), ...filters))
@@ -87,7 +81,6 @@ withEachEngine('services beside a box', () => {
       expect(await run('redis-cli get n')).toMatchObject({ id: first.id, out: '1\n', err: expect.stringContaining('starting it again') })
       const service = await serviceOf(first.id)
       await stop((await partsOf(first.id)).find((one) => one !== service))
-      await untilStopped(service)
       expect((await world.cli(['logs', first.id, '--service', 'cache'])).out).toContain('Ready to accept')
       expect(await run('redis-cli get n')).toMatchObject({ id: first.id, out: '1\n' })
       expect(await world.cli(['stop', '--reuse', '.'])).toMatchObject({ status: 0 })
@@ -97,10 +90,8 @@ withEachEngine('services beside a box', () => {
     it.runIf(runsAll)("are ready after a hard stop, even if a stale pid file names another service's process", async () => {
       configure({ reuse: true, services: { db: { ...db, ready: ['pg_isready'] }, cache } })
       const { id, cloudID } = await world.json('warmup')
-      const parts = await partsOf(id)
       const [[database], service] = [await partsOf(id, 'container', 'leasehold.service=db'), await serviceOf(id)]
       await docker('kill', cloudID)
-      for (const part of parts) await untilStopped(part)
       expect(await world.cli(['cp', '.leasehold.yml', `${id}:`])).toMatchObject({ status: 0 })
       expect(await world.cli(['status', id, '--wait'])).toMatchObject({ status: 1, err: expect.stringContaining('service cache') })
       await docker('start', service)

@@ -6,6 +6,7 @@ import type { CreateRequest, Provider, ResourceIdentity } from '../../../src/pro
 import { createDockerProvider } from '../../../src/providers/docker/index.ts'
 import { context, createRequest, created } from '../../../src/plugin/conformance/request.ts'
 import { type DockerProxy, madeBy, startDockerProxy } from '../../support/docker-proxy.ts'
+import { untilStopped } from '../../support/services/docker-command.ts'
 import type { DockerEngine } from '../../support/services/docker.ts'
 import { dockerEngine } from '../../support/services/docker-suite.ts'
 
@@ -47,6 +48,8 @@ export const byHand = (engine: DockerEngine): Hand => {
       signal: patience(),
     })
     if (method === 'POST') made.push(...madeBy(`POST ${before}`, JSON.stringify(answer.body)))
+    const [, stopped] = /^\/containers\/([^/]+)\/(stop|kill)$/.exec(before) ?? []
+    if (stopped) await untilStopped(engine.host, stopped)
     return answer.body
   }
   return {

@@ -8,6 +8,7 @@ import { context, created } from '../../../src/plugin/conformance/request.ts'
 import { directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
 import { project } from '../../support/gcp/compute.ts'
 import { isInsert, withGcloud } from '../../support/gcp/server.ts'
+import { vendorPath } from '../../support/vendor.ts'
 import { testWorld } from './support.ts'
 
 const zone = 'us-central1-a'
@@ -38,10 +39,10 @@ withGcloud('gcloud', () => {
   })
 })
 
-const vendor = join(import.meta.dirname, '../../../../shared/vendor/gcp')
+const vendor = vendorPath('gcp')
 const load = (name, change = (text) => text) => JSON.parse(change(readFileSync(join(vendor, `${name}.json`), 'utf8')))
 
-describe.skipIf(!existsSync(vendor))("Google's schemas and recordings (skipped without ../shared/vendor)", () => {
+describe.skipIf(!existsSync(vendor))("Google's schemas and recordings (skipped without LEASEHOLD_TEST_VENDOR)", () => {
   const problemsOf = (schemas, given, value, at) => {
     const schema = given.$ref ? schemas[given.$ref] : given
     const type = Array.isArray(value) ? 'array' : typeof value === 'number' ? 'integer' : typeof value

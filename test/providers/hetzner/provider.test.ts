@@ -1,5 +1,4 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { Ajv } from 'ajv'
 import { describe, expect, it, vi } from 'vitest'
 import { directBoxes } from '../../../src/plugin/conformance/direct-boxes.ts'
@@ -7,6 +6,7 @@ import { listAll } from '../../../src/plugin/conformance/listing.ts'
 import { context, createRequest, created, deleteFully } from '../../../src/plugin/conformance/request.ts'
 import { fakeProject, refusal } from '../../support/hetzner/fake.ts'
 import { isCreate, token, withHcloud } from '../../support/hetzner/server.ts'
+import { vendorPath } from '../../support/vendor.ts'
 import { hetznerWorld } from './support.ts'
 
 const makeMany = ({ make }, length) => Promise.all(Array.from({ length }, () => make()))
@@ -135,9 +135,9 @@ withHcloud('hcloud', () => {
   })
 })
 
-const specification = join(import.meta.dirname, '../../../../shared/vendor/hetzner/openapi.json')
+const specification = vendorPath('hetzner/openapi.json')
 
-describe.skipIf(!existsSync(specification))("Hetzner's specification (skipped without ../shared/vendor)", () => {
+describe.skipIf(!existsSync(specification))("Hetzner's specification (skipped without LEASEHOLD_TEST_VENDOR)", () => {
   it('admits every request of a lease, and the answers of the fake', async () => {
     const world = await hetznerWorld()
     const { provider, config } = world
