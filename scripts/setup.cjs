@@ -59,10 +59,13 @@ const bringNode = async () => {
 }
 
 const install = async (why) => {
-  say(`${why}: running npm ci`)
+  say(`${why}: running npm ci, which can take a minute`)
   // Deleted first, because this file marks a complete installation. npm writes it again at the end.
   fs.rmSync(path.join(root, 'node_modules', '.package-lock.json'), { force: true })
   const [command, ...first] = npmCommand()
+  const startedAt = Date.now()
+  // npm shows nothing until it has finished. The timer ends with this process.
+  setInterval(() => say(`still installing, after ${Math.round((Date.now() - startedAt) / 1000)} s`), 10_000).unref()
   await run(command, [...first, 'ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error', '--engine-strict=false'], root)
   await bringNode()
   const still = whyInstall(root)

@@ -1,62 +1,101 @@
-/** Runs the README's blocks as written, in a fresh copy of the checkout and with the machine's own Node.js. */
+/** Follows the README's opening in its order, in one shell and one home folder, with the machine's own Node.js. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { cleanEnvironment, freePort } from '../support/coordinator.ts'
 import { scratchFolder } from '../support/git.ts'
-import { dockerEngine, withDocker } from '../support/services/docker-suite.ts'
+import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { cache, clientImage, importServiceImages } from '../support/services/service-images.ts'
+import { tier } from '../support/tiers.ts'
 import { patience, until } from '../support/until.ts'
 
 const root = join(import.meta.dirname, '../..')
-const blocks = [...readFileSync(join(root, 'README.md'), 'utf8').matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, text]) => text)
+/** The blocks, and each mention of `npm start`. */
+const steps = [...readFileSync(join(root, 'README.md'), 'utf8').matchAll(/^```\w+\n(.*?)^```$|`npm start`/gms)].map(
+  ([all, text]) => text ?? all,
+)
 const { folder, remove } = scratchFolder()
-const clone = join(folder, 'clone')
-const plainPath = process.env.PATH.split(delimiter).filter((one) => !one.includes('node_modules'))
-const environment = (more) => cleanEnvironment({ PATH: plainPath.join(delimiter), XDG_STATE_HOME: folder, XDG_CACHE_HOME: folder, ...more })
-const sh = async (cwd, script, more = {}) => (await promisify(execFile)('sh', ['-ec', script], { cwd, env: environment(more) })).stdout
-const withCommand = { PATH: [join(clone, 'bin'), ...plainPath].join(delimiter) }
+const PATH = process.env.PATH.split(delimiter)
+  .filter((one) => !one.includes('node_modules'))
+  .join(delimiter)
+const environment = (more) => cleanEnvironment({ PATH, XDG_STATE_HOME: folder, XDG_CACHE_HOME: folder, CI: '', ...more })
+const sh = (cwd, script, more = {}) => promisify(execFile)('sh', ['-ec', script], { cwd, env: environment(more) })
 const slow = { timeout: 300_000 * patience }
 afterAll(remove)
 
-it('the first block installs what it needs, and runs a command in a box', slow, async () => {
+/** @returns a function that types lines into one shell, and gives their output. A failed command rejects it */
+const openShell = (env) => {
+  const shell = spawn('sh', ['-e'], { cwd: root, env, stdio: ['pipe', 'pipe', 'ignore'] })
+  onTestFinished(() => void shell.stdin.end())
+  const lines = createInterface(shell.stdout)[Symbol.asyncIterator]()
+  return async (script) => {
+    shell.stdin.write(`{\n${script}\n} < /dev/null 2>&1; echo typed\n`)
+    let output = ''
+    for (let line = await lines.next(); line.value !== 'typed'; line = await lines.next()) {
+      if (line.done) throw new Error(`this failed:\n${script}\n${output}`)
+      output += `${line.value}\n`
+    }
+    return output
+  }
+}
+
+/** The image's npm is a stand-in, whose test asks the database. */
+const makeApp = async (app, host) => {
+  const image = 'leasehold-readme:1'
+  importServiceImages(host)
+  mkdirSync(join(app, '.github/workflows'), { recursive: true })
+  const job = { container: image, services: { cache: { image: cache.image, ports: ['6379'] } }, steps: [{ run: 'npm test' }] }
+  writeFileSync(join(app, '.github/workflows/ci.yml'), JSON.stringify({ jobs: { test: job } }))
+  writeFileSync(join(app, 'package.json'), JSON.stringify({ scripts: { test: 'redis-cli ping' } }))
+  writeFileSync(join(folder, 'npm'), '#!/bin/sh\n[ "$1" != test ] || redis-cli ping\n', { mode: 0o755 })
+  const build = `id=$(docker create ${clientImage} true); docker cp ../npm $id:/bin/npm; docker commit $id ${image}; docker rm $id`
+  await sh(app, `git init -q; ${build}`, { DOCKER_HOST: host })
+}
+
+it.runIf(tier === 'release')('the first block installs what it needs in a fresh clone', slow, async () => {
+  const clone = join(folder, 'clone')
   await sh(root, `mkdir ${clone}; git ls-files -z | tar --null -T - -c | tar -x -C ${clone}`)
-  expect(await sh(clone, `${blocks[0]}\nleasehold list --json`)).toMatch(/^Linux .*"state": "gone"/s)
+  const { stdout, stderr } = await sh(clone, `${steps[0]}\nleasehold list --json`)
+  expect(stderr + stdout).toMatch(/^setup: .*^Linux .*"state": "gone"/ms)
 })
 
-withDocker('the second block', () => {
-  it("runs a repository's tests beside its database", slow, async () => {
-    const [{ host }, app, image] = [await dockerEngine(), join(folder, 'app'), 'leasehold-readme:1']
-    importServiceImages(host)
-    mkdirSync(join(app, '.github/workflows'), { recursive: true })
-    const job = { container: image, services: { cache: { image: cache.image, ports: ['6379'] } }, steps: [{ run: 'npm test' }] }
-    writeFileSync(join(app, '.github/workflows/ci.yml'), JSON.stringify({ jobs: { test: job } }))
-    writeFileSync(join(app, 'package.json'), '{}')
-    // The image's npm is a stand-in, whose test asks the database.
-    writeFileSync(join(folder, 'npm'), '#!/bin/sh\n[ "$1" != test ] || redis-cli ping\n', { mode: 0o755 })
-    const build = `id=$(docker create ${clientImage} true); docker cp ../npm $id:/bin/npm; docker commit $id ${image}; docker rm $id`
-    await sh(app, `git init -q; ${build}`, { DOCKER_HOST: host })
-    const settings = { ...withCommand, LEASEHOLD_DOCKER_HOST: host }
-    onTestFinished(() => sh(app, 'leasehold stop --reuse .', settings))
-    expect(await sh(app, blocks[1], settings)).toMatch(/^PONG$/m)
-  })
-})
+withOwnDocker('the opening', () =>
+  it.runIf(tier !== 'release')('works in its order, and again after the coordinator has stopped', slow, async () => {
+    const [local, docker, start, tour] = steps
+    const [{ host }, port] = [await dockerEngine(), await freePort()]
+    await makeApp(join(folder, 'my-app'), host)
+    const env = environment({
+      HOME: folder,
+      LEASEHOLD_DOCKER_HOST: host,
+      LEASEHOLD_PORT: String(port),
+      npm_config_update_notifier: 'false',
+    })
+    const type = openShell(env)
+    expect(await type(local + docker)).toMatch(/^Linux .*^PONG$/ms)
 
-it('the third block deletes a forgotten box and spares its clone', slow, async () => {
-  const settings = { ...withCommand, LEASEHOLD_PORT: String(await freePort()) }
-  const server = spawn('npm', ['start'], { cwd: clone, env: environment(settings), stdio: 'ignore', detached: true })
-  onTestFinished(async () => {
-    process.kill(-Number(server.pid))
-    await once(server, 'exit')
-  })
-  const isReady = async () => (await fetch(`http://127.0.0.1:${settings.LEASEHOLD_PORT}/v1/ready`).catch(() => null))?.ok
-  await until(isReady, 'the coordinator is ready')
-  const lines = blocks[2].trim().split('\n')
-  const commands = lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2))
-  const output = (await sh(clone, commands.join('\n'), settings)).replaceAll(/ +/g, ' ')
-  for (const line of lines.filter((one) => !one.startsWith('$ ')))
-    expect(output).toContain(line.replace(/ at \d{4}.*/, '').replaceAll(/ +/g, ' '))
-})
+    expect(start).toBe('`npm start`')
+    const server = spawn('npm', ['start'], { cwd: root, env, stdio: 'pipe', detached: true })
+    for (const output of [server.stdout, server.stderr]) output.resume()
+    try {
+      await until(async () => (await fetch(`http://127.0.0.1:${port}/v1/ready`).catch(() => null))?.ok, 'the coordinator is ready')
+      const lines = tour.trim().split('\n')
+      const commands = lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2))
+      const output = (await type(commands.join('\n'))).replaceAll(/ +/g, ' ')
+      for (const line of lines.filter((one) => !one.startsWith('$ ')))
+        expect(output).toContain(line.replace(/ at \d{4}.*/, '').replaceAll(/ +/g, ' '))
+    } finally {
+      process.kill(-Number(server.pid))
+      await once(server, 'close')
+    }
+
+    const [, wayBack] = /"(export [^"]+)".*status 125/s.exec(await type('leasehold run -- true || echo status $?'))
+    // init never overwrites a file.
+    await type('rm ~/my-app/.leasehold.yml')
+    expect(await type(`${wayBack}\n${local}${docker}`)).toMatch(/^Linux .*^PONG$/ms)
+    await type('leasehold stop --mine --yes --reclaim')
+  }),
+)

@@ -113,7 +113,11 @@ export const createCli = (io: Io): Cli => {
       const settings = await cli.settings(flags)
       if (cli.worksDirect && (flags['direct'] || findCoordinator(settings) === null)) return cli.direct(settings)
       if (flags['direct']) throw usageError('direct mode does not support this command, which needs a coordinator: omit --direct')
-      const others = cli.worksDirect ? 'set --url, or pass --direct to work without one' : 'or set --url'
+      const lasting =
+        settings.url.value === null
+          ? `. To keep working without one, run "export LEASEHOLD_URL=none", and add that to your shell's profile`
+          : ''
+      const others = cli.worksDirect ? `set --url, or pass --direct to work without one${lasting}` : 'or set --url'
       return connect(settings, io.environment, `Start one with "leasehold serve", ${others}`)
     },
     connect: async (settings) => (await import('../../leasing/session.ts')).connect(settings, io.environment),
