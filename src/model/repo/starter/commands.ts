@@ -19,7 +19,7 @@ const patterns: [Kind, RegExp][] = [
   ['install', /^((uv )?pip3? install|go (mod download|install)|cargo (fetch|install)|mix deps\.get)( |$)|^(yarn|bundle)( +--\S+)*$/],
   [
     'publish',
-    /(?<![\w/=-]|(migrate|db|drizzle-kit)[ :]|vendor:)(publish|deploy|release|push|upload)|semantic-release|goreleaser|[/-](publish|deploy)\b/,
+    /(?<![\w/=-]|(migrate|db|drizzle-kit)[ :]|vendor:)(publish|deploy|release|push|upload)|semantic-release|goreleaser|[/_-](publish|deploy|push)\b|Publish|\bjib\b/,
   ],
   [
     'irrelevant',
@@ -27,7 +27,10 @@ const patterns: [Kind, RegExp][] = [
   ],
   ['irrelevant', /^(cargo (\+\S+ )?(clippy|fmt|check|doc|test.* --no-run)|go vet|mix (format|credo|local\.\w+)|corepack enable)\b/],
   ['irrelevant', /^tox (run )?-e (docs|lint|mypy|typing|style)$/],
-  ['unknown', / (-x|--exclude-task) test\b|-DskipTests|-Dmaven\.test\.skip|\b(link-?check|check-?links)|:links\b/],
+  [
+    'unknown',
+    / (-x|--exclude-task) test\b|--collect-only|^go test -c |-DskipTests|-Dmaven\.test\.skip|\b(link-?check|check-?links)|:links\b/,
+  ],
   ['test', /^(py\.?test|rspec|phpunit|pest|paratest|vitest|jest|mocha|ava|tap|tox|nox|gotestsum|unittest|ctest|bats|prove)( |$)|^rake$/],
   ['test', /^(go|cargo|dotnet|swift|playwright) (\+\S+ |hack )?(test|nextest|llvm-cov|tarpaulin)\b|^node .*(--test| test)\b/],
   ['test', /^(mvnw?|gradlew?) (.* )?(verify|package|install|build|check|\S*Test)( |$)|^make check$/],
@@ -64,8 +67,8 @@ export const kindOf = (script: string): Kind => {
     const withoutEnvironment = command.replace(/ --env test\b/, '')
     return patterns.find(([, pattern]) => pattern.test(withoutEnvironment))?.[0] ?? 'unknown'
   })
-  // A here-document hides the rest of its command.
-  if (script.includes('<<')) found.push('unknown')
+  // A here-document hides the rest of its command, and quotes hide a substituted one.
+  if (/<<|\$\(/.test(script)) found.push('unknown')
   return kinds.find((kind) => found.includes(kind)) ?? 'irrelevant'
 }
 

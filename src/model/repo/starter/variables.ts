@@ -5,18 +5,18 @@ import type { Variables } from './workflow.ts'
 const databaseVariable =
   /(^|_)(DB|DATABASE|DATASOURCE|PG|POSTGRES(QL)?|MYSQL|MARIADB|MSSQL|MONGO(DB)?|REDIS|ELASTIC(SEARCH)?)(_\w*)?(HOST(NAME|ADDR|S)?|SERVER|ADDR(ESS)?|UR[LI]|CONN(ECTION)?_?STR(ING)?)(_|$)|(?<!SENTRY_)DSN$/i
 const addresses = [
-  /\b(?:postg\w+|pgsql|mysql\d?|mariadb|mongodb|rediss?|amqps?|sqlserver|mssql|ecto|jdbc:\w+)(?:\+\w+)?:\/\/(?:[^\s/]*@)?(\[.*?\]|[^\s:/?;"']*)/g,
+  /\b(?:postg\w+|pgsql|mysql\d?|mariadb|mongodb|rediss?|amqps?|sqlserver|mssql|ecto|jdbc:\w+)(?:\+\w+)?:\/\/(?:[^\s/]*@)?([^\s/?;"']*)/g,
   /\b(?:psql|createdb|pg_\w+|mysql\w*|redis-cli|mongosh)\b.*? (?:-h|--host)[= ]?["']?([^\s"']+)/g,
-  /(?:\b(?:host|server)[=:] *|@tcp\()(?:tcp:)?([\w.-]+)/gi,
+  /(?:\b(?:[Hh]ost|[Ss]erver|SERVER(?=.*;))[=:] *|@tcp\()(?:tcp:)?([\w.-]+)/g,
 ]
 
 /** Whether a script, or a `NAME=VALUE`, has the address of a database other than these services. */
 export const namesOutsideDatabase = (text: string, services: string[]): boolean => {
-  const assigned = [...text.matchAll(/(\w+)=["']?(?:https?:\/\/(?:\S*@)?)?(\w[\w.-]*)(?::\d+)?(?=[\s"'/,]|$)/g)]
+  const assigned = [...text.matchAll(/(\w+)=["']?(?:(?!sqlite|file)[\w+]+:\/\/(?:\S*@)?)?(\w[\w.-]*)(?::\d+)?(?=[\s"'/,]|$)/g)]
   const hosts = [
     ...assigned.filter(([, name = '']) => databaseVariable.test(name)).map(([, , host = '']) => host),
     ...addresses.flatMap((pattern) => Array.from(text.matchAll(pattern), ([, host = '']) => host)),
-  ]
+  ].flatMap((list) => list.replaceAll(/:(\d+|\$[^,]*)(?=,|$)/g, '').split(','))
   return hosts.some(
     (host) => !/^(|localhost|127[\d.]+|0\.0\.0\.0|\[::1\]|[$/%].*|.*\.(db|sqlite3?))$/.test(host) && !services.includes(host),
   )
