@@ -109,6 +109,10 @@ const settings: Record<SettingName, { flag: string | null; text: string }> = {
     flag: '--prune-grace',
     text: 'The length of both prune grace periods (quarantine, then scaled to zero), from 1 s to 1 day.',
   },
+  pruneVolumeGraceSeconds: {
+    flag: '--prune-volume-grace',
+    text: 'How long volumes and adopted secrets outlive their pruned release, from 0 to 365 days. Default: 7 days, or 0 if `pruneGraceSeconds` is below its default.',
+  },
   controllerStack: {
     flag: null,
     text: "The controller's own stack, which is never pruned. Detected automatically unless its service sets `hostname`.",

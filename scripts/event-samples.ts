@@ -163,6 +163,9 @@ export const samples: { [C in EventCode]: readonly [EventPayload<C>, ...EventPay
     { release: 'web', rule: 'departed', deleted: 'service web_app, network web_default', left: '', residual: false },
     { release: 'web', rule: 'departed', deleted: 'service web_app', left: 'network web_default (in use)', residual: true },
   ],
+  'application.volumes-retained': [
+    { release: 'db', until: '2026-06-08T12:30:00.000Z', why: 'volume db_data will be deleted after 2026-06-08T12:30:00.000Z' },
+  ],
   'application.prune-failed': [{ release: 'web', error: 'the Swarm is unreachable' }],
   'applications.bad-signature': [
     { swarm: 'cvr70gfh7yybmkvzz304ojv6i', why: 'record leasehold.rel.k3v9x2m7q4ab was ignored: its signature does not match its content' },

@@ -301,6 +301,10 @@ export const eventCodes = {
     (p) =>
       `Pruned${p.residual ? ' (residual)' : ''} ${p.release}, ${p.rule}: ${p.deleted || 'no object was deleted'}${p.left ? `; ${p.left}` : ''}`,
   ),
+  'application.volumes-retained': entry<{ release: string; until: string; why: string }>(
+    'warning',
+    (p) => `Pruned the stack of ${p.release}: ${p.why}`,
+  ),
   'application.prune-failed': entry<{ release: string; error: string }>(
     'warning',
     (p) => `Prune of ${p.release} failed, the next sweep will retry: ${p.error}`,

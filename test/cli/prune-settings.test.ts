@@ -35,6 +35,16 @@ const shown = ({ out }: Result, name: string): string | undefined =>
     ?.replace(/ {2,}/g, ' | ')
 
 describe('the settings of applications', () => {
+  it.each([
+    [[], 0, false],
+    [['--prune-grace', '1m'], 0, true],
+    [['--prune-grace', '1m', '--prune-volume-grace', '0'], 0, false],
+    [['--prune-volume-grace=-1d'], 2, false],
+  ])('warn only if volumes lose their wait unasked: %j', async (flags, status, warns) => {
+    const result = await box.run(['config', '--appset-file', '/a', '--swarms', 'unix:///none', ...flags])
+    expect([result.status, result.err.includes('instead of 7 days later')]).toEqual([status, warns])
+  })
+
   it('accept the Swarms to abandon as a comma-separated list', async () => {
     expect(shown(await box.run(['config', '--abandon', 'west,east']), 'abandon')).toContain('west,east | flag --abandon')
     expect((await box.run(['config', '--abandon', 'west,'])).status).toBe(2)

@@ -37,6 +37,7 @@ describe('the generated pages', () => {
       prune: 'on',
       pruneVolumes: 'on',
       pruneGraceSeconds: '1m',
+      pruneVolumeGraceSeconds: '0',
       abandon: 'west',
       volumeJobImage: 'node:24',
       nodeEngines: 'a=unix:///a',

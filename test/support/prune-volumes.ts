@@ -53,7 +53,7 @@ export const volumeWorld = async (options: WorldOptions = {}) => {
     apps: [],
     files: { 'db.releases.yaml': releaseFile({ db: {} }), 'db.yml': JSON.stringify(compose), ...options.files },
     pruning: { pruneVolumes: true, ...options.pruning },
-    controller: { reach: { image: null, engines } },
+    controller: { ...options.controller, reach: { image: null, engines } },
   })
   w.fake.nodes = 3
   w.fake.local = a.engine

@@ -90,6 +90,8 @@ export interface Controller {
 export interface ControllerOptions extends Partial<Omit<LoopOptions, 'store' | 'swarms'>> {
   swarms: Readonly<Record<string, EngineCalls>>
   clock?: { ms: number }
+  /** Another version's controller. */
+  create?: typeof createPrune
 }
 
 let replicas = 0
@@ -97,9 +99,9 @@ let replicas = 0
 export const pruneController = async (scratch: Scratch, plain: Store, options: ControllerOptions): Promise<Controller> => {
   const store = withEventLog(plain, 30 * 86_400_000, silentLog)
   await installationOf(store)
-  const { swarms, clock = { ms: 1_000_000 }, ...rest } = options
+  const { swarms, clock = { ms: 1_000_000 }, create = createPrune, ...rest } = options
   replicas++
-  const prune = await createPrune({
+  const prune = await create({
     store,
     log: silentLog,
     replicaId: `re_${replicas}`,

@@ -49,7 +49,8 @@ const releaseOnly = [
   'test/providers/docker/engines.test.ts',
   'test/prune/loop/real-adoption.test.ts',
   'test/action/ssh.test.ts',
-  'test/prune/sweep/real-{rollout,swarm,wanted}.test.ts',
+  'test/prune/sweep/real-{data,rollout,swarm,wanted}.test.ts',
+  'test/prune/sweep/upgrade.test.ts',
 ]
 
 /** Files that run other or more tests in the release tier. */

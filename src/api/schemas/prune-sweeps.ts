@@ -12,7 +12,8 @@ const item = answer('One release, or what one release dropped.', {
   application: textOrNull(),
   rule: described(orNull(oneOf(pruneRules)), 'null: it is not to be deleted.'),
   stage: oneOf(['spared', 'reported', 'quarantine', 'waiting', ...pruneStates], {
-    description: '`reported`: it would be deleted if pruning were enabled. `waiting`: for an approval, a hold, an apply or its turn.',
+    description:
+      '`reported`: it would be deleted if pruning were enabled. `waiting`: for an approval, a hold, an apply or its turn. `retaining`: its stack is deleted, and its volumes wait.',
   }),
   why: text(),
   nextAt: timeOrNull({ description: 'When its next step is expected; null: that does not depend on time.' }),
@@ -56,4 +57,8 @@ export const byKey = closed({
 })
 export const explained = answer('The current state, followed by the removals.', { items: Type.Array(item) })
 export const letPassBody = closed({ reason: text({ minLength: 1, maxLength: 500, description: 'The reason, recorded in the audit log.' }) })
-export const passed = answer('The application no longer blocks prune.', { application: text(), endsAt: time() })
+export const passed = answer('The application no longer blocks prune.', {
+  application: text(),
+  endsAt: time(),
+  services: may(texts('The services that the override covers. Missing if it is about a plan.')),
+})

@@ -11,6 +11,7 @@ import { parseSwarms } from '../../model/prune/swarm-settings.ts'
 import type { PruneSettings, SwarmSetting } from '../../prune/loop/options.ts'
 import type { AppSetLocation } from '../../prune/loop/context.ts'
 import { usageError } from '../support/errors.ts'
+import { volumeGraceOf } from '../../model/prune/sweep/retention.ts'
 import { optInProblem } from '../../model/prune/sweep/departed.ts'
 
 const defaultPath = 'applications.yaml'
@@ -31,6 +32,7 @@ const useless = [
   'prune',
   'pruneVolumes',
   'pruneGraceSeconds',
+  'pruneVolumeGraceSeconds',
   'controllerStack',
 ] as const
 
@@ -100,7 +102,7 @@ const swarmsOf = (text: string): readonly SwarmSetting[] => {
 export interface GivenPruneSettings {
   /** Null: no app set is configured, so no applications are synced. */
   prune: PruneSettings | null
-  /** Settings that have no effect. */
+  /** Settings that have no effect, or an unexpected one. */
   warnings: string[]
 }
 
@@ -128,6 +130,12 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
     }
   }
   const seconds = settings.appsetIntervalSeconds.value
+  const volumeSeconds = settings.pruneVolumeGraceSeconds.value
+  const graces = {
+    graceMs: settings.pruneGraceSeconds.value * 1000,
+    ...(volumeSeconds !== null && { volumeGraceMs: volumeSeconds * 1000 }),
+  }
+  const noWait = `${said(settings, 'pruneGraceSeconds')} is below its default, so volume pruning deletes volumes with their release instead of 7 days later: set --prune-volume-grace to choose the wait`
   return {
     prune: {
       controllerId: settings.controllerId.value,
@@ -141,8 +149,8 @@ export const readPruneSettings = (settings: Settings, environment: Environment):
       knownHostsFile: settings.gitKnownHosts.value,
       ageKeyFile: settings.sopsAgeKeyFile.value,
       webhookSecretFile: settings.webhookSecretFile.value,
-      pruning: { ...optIn, graceMs: settings.pruneGraceSeconds.value * 1000, ownStack: settings.controllerStack.value },
+      pruning: { ...optIn, ...graces, ownStack: settings.controllerStack.value },
     },
-    warnings: [],
+    warnings: volumeSeconds === null && volumeGraceOf(graces) === 0 ? [noWait] : [],
   }
 }

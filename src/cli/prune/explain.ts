@@ -30,7 +30,7 @@ export const defineLetPass = (command: Command, cli: Cli): void => {
   command
     .summary('Unblock prune when an application cannot be planned or has not worked')
     .description(
-      'An application that cannot be planned blocks all pruning on its Swarm, because it may have taken over a release that looks abandoned. This command confirms that it has not. It also ends the wait for a deployed commit to work, so that prune deletes what the commit dropped even if its services fail. The override lasts one day, or until the application or its commit changes. The resources that the application last declared stay protected.',
+      'An application that cannot be planned blocks all pruning on its Swarm, because it may have taken over a release that looks abandoned. This command confirms that it has not. It also ends the wait for the services that are failing now, or that prune is waiting for; a failure of any other service still stops prune. The override lasts one day, or until the application or its commit changes. A removal that has started by then keeps the override of those services until it ends. The resources that the application last declared stay protected.',
     )
     .argument('<application>')
     .option('--reason <text>', 'reason, for the audit log (required)')
@@ -40,7 +40,17 @@ export const defineLetPass = (command: Command, cli: Cli): void => {
     if (name === '') throw usageError('the application name is empty')
     const reason = approvalReason(flags['reason'])
     const { client } = await cli.session(flags)
-    const { body } = await client.call<{ endsAt: string }>('POST', `/v1/prune/applications/${segment(name)}/let-pass`, { body: { reason } })
-    cli.show(flags, body, () => `Override added: ${name} does not block prune until ${body.endsAt}, or until it changes.\n`)
+    const { body } = await client.call<{ endsAt: string; services?: string[] }>(
+      'POST',
+      `/v1/prune/applications/${segment(name)}/let-pass`,
+      { body: { reason } },
+    )
+    const subject = body.services === undefined ? name : `service ${body.services.join(', ')}`
+    cli.show(
+      flags,
+      body,
+      () =>
+        `Override added: ${subject} does not block prune until ${body.endsAt}, or until ${body.services === undefined ? 'it' : name} changes.\n`,
+    )
   })
 }

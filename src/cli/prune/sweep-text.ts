@@ -25,7 +25,7 @@ export const explainedText = (item: PruneItemView): string =>
     ...itemLines(item),
     ...(item.forecast ? [`  ${item.forecast.summary.join(' ')}`] : []),
     ...item.proof.map((one) => `  because ${one}`),
-    ...(['quarantine', 'waiting', 'begun', 'scaled'].includes(item.stage)
+    ...(['quarantine', 'waiting', 'begun', 'scaled', 'retaining'].includes(item.stage)
       ? ['To protect it from deletion:', `leasehold hold add ${item.target} --reason TEXT`]
       : []),
     ...(item.removal === null ? [] : ['To see the audit trail:', `leasehold receipt ${item.removal}`]),

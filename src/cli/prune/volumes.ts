@@ -41,7 +41,8 @@ export const defineVolumes = (command: Command, cli: Cli): void => {
     const { client } = await cli.session(flags)
     const { coverage } = await client.get<{ coverage: VolumeCoverageView[] }>('/v1/prune/volumes', { query: { release } })
     const none = release === undefined ? 'no removal is waiting for volume cleanup\n' : 'no node was checked for volumes of that release\n'
-    cli.show(flags, coverage, () => coverage.map(describe).join('\n') || none)
+    const hint = '"leasehold swarm status" lists the volumes whose grace period has not ended\n'
+    cli.show(flags, coverage, () => coverage.map(describe).join('\n') || `${none}${hint}`)
   })
 }
 

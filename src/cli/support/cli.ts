@@ -82,6 +82,7 @@ const settingFlags = (flags: Flags): SettingFlags => {
     prune: flags['prune'] === true ? 'on' : undefined,
     pruneVolumes: flags['pruneVolumes'] === true ? 'on' : undefined,
     pruneGraceSeconds: text('pruneGrace'),
+    pruneVolumeGraceSeconds: text('pruneVolumeGrace'),
   }
 }
 

@@ -43,6 +43,7 @@ export const withAppSet = (command: Command): Command =>
     .addOption(new Option('--prune', 'delete the releases of applications that left the app set or moved (default: only report them)'))
     .addOption(new Option('--prune-volumes', 'also delete their volumes; requires --prune'))
     .addOption(new Option('--prune-grace <duration>', 'grace period before scaling to zero, and again before deleting (default 15m)'))
+    .addOption(new Option('--prune-volume-grace <duration>', 'how long volumes outlive their pruned release; may be 0 (default 7d)'))
     .optionsGroup('Options:')
 
 /** `--json`, and `-o json` as in kubectl. The later one wins. */

@@ -16,6 +16,7 @@ const states: Readonly<Record<PruneState, RemovalState>> = {
   scaled: 'preparing',
   deleting: 'removing',
   draining: 'removing',
+  retaining: 'removing',
   residual: 'removing',
   gone: 'gone',
   withdrawn: 'closed',

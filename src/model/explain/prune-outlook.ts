@@ -29,6 +29,6 @@ export const watchedOutlook = (one: Watched, { waiting }: Pick<Admitted, 'waitin
 }
 
 export const removalOutlook = ({ state, body }: PruneRemoval, now: number): Outlook => ({
-  causes: [{ condition: 'prune-continues', dueAt: state === 'scaled' ? Math.max(now, body.until ?? now) : now }],
+  causes: [{ condition: 'prune-continues', dueAt: Math.max(now, (state === 'scaled' ? body.until : body.retention?.until) ?? now) }],
   next: [],
 })

@@ -57,6 +57,8 @@ const countOf = (value: Json | undefined, otherwise: number): number => (typeof 
 
 export const cleanExitText = `a task exited with status 0, but the service counts as a server; if it is meant to end, add ${roleLabel}: task to its deploy.labels`
 
+export const restartText = (service: string): string => `start it again with "docker service update --force ${service}"`
+
 /** The tasks of a service's live spec at one moment. */
 export interface TaskSummary extends HealthResult {
   running: LiveTask[]
@@ -70,7 +72,7 @@ export interface TaskSummary extends HealthResult {
   halted: boolean
 }
 
-const isUp = (one: LiveTask): boolean => one.state === 'running' && one.desiredState === 'running'
+export const isUp = (one: LiveTask): boolean => one.state === 'running' && one.desiredState === 'running'
 const lastOfEachPlace = (tasks: readonly LiveTask[]): LiveTask[] => [...new Map(tasks.map((one) => [placeOf(one), one])).values()]
 
 export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[], role: Role): TaskSummary => {
@@ -114,7 +116,7 @@ export const summarizeTasks = (service: LiveObject, listed: readonly LiveTask[],
     restart !== 'prompt' &&
     lastOfEachPlace(lacking.filter((one) => runs.includes(one))).some((one) => exits.includes(one))
   )
-    return { ...summary, health: 'degraded', why: `${missing}; ${cleanExitText}` }
+    return { ...summary, health: 'degraded', why: `${missing}; ${cleanExitText}; otherwise ${restartText(nameIn(service.Spec))}` }
   return { ...summary, ...healthOfLacking(missing, lacking) }
 }
 

@@ -30,7 +30,7 @@ export const statedRole = (spec: JsonMap): Role => {
 }
 
 export interface RoleSigns {
-  /** It ran until its spec or its commit was replaced. */
+  /** It ran until its spec or its commit was replaced, or for seven days. */
   ranUntilReplaced: boolean
   /** Every replica of its current spec has exited with status 0. */
   hasCompleted: boolean

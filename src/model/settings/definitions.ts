@@ -22,6 +22,7 @@ import {
   readSwitch,
   readToken,
   readUrl,
+  readVolumeGrace,
   readWhole,
   readWith,
   text,
@@ -242,6 +243,12 @@ export const definitions: { [Name in SettingName]: Definition<Settings[Name]['va
     flag: '--prune-grace',
     read: readInterval,
     fallback: () => defaultGraceMs / 1000,
+  },
+  pruneVolumeGraceSeconds: {
+    environment: 'LEASEHOLD_PRUNE_VOLUME_GRACE_SECONDS',
+    flag: '--prune-volume-grace',
+    read: readVolumeGrace,
+    fallback: () => null,
   },
   controllerStack: {
     environment: 'LEASEHOLD_CONTROLLER_STACK',

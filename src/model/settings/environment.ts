@@ -31,7 +31,15 @@ export interface UnknownVariable {
   safety: boolean
 }
 
-const safetySettings = ['limitPerSweep', 'limitSharePercent', 'limitPerDay', 'fourEyes', 'pruneGraceSeconds', 'controllerStack'] as const
+const safetySettings = [
+  'limitPerSweep',
+  'limitSharePercent',
+  'limitPerDay',
+  'fourEyes',
+  'pruneGraceSeconds',
+  'pruneVolumeGraceSeconds',
+  'controllerStack',
+] as const
 const deletionSetting = /ORPHAN|SWEEP|CLEAN_?UP|GRACE|LIMIT|FREEZE|FOUR_?EYES|DRY_?RUN|DELET|REMOV|PROTECT|^LEASEHOLD_(?:MODE|KEEP|HOLDS?)$/
 /** A sweep variable for a provider that is not installed is harmless, unless it misspells an installed provider's name. */
 const ofProvider = /^LEASEHOLD_([A-Z0-9_]+)_ORPHAN_SWEEP_(?:ENABLED|DELETE|INTERVAL_SECONDS|GRACE_SECONDS)$/

@@ -102,6 +102,8 @@ export interface Settings {
   pruneVolumes: Setting<boolean>
   /** The length of the quarantine, and of the following time at zero replicas. */
   pruneGraceSeconds: Setting<number>
+  /** How long volumes outlive their pruned release. Null: it depends on `pruneGraceSeconds`. */
+  pruneVolumeGraceSeconds: Setting<number | null>
   /** The stack that the controller itself runs as. */
   controllerStack: Setting<string | null>
   /** Names or paths of packages, separated by commas. */

@@ -83,6 +83,11 @@ export const readInterval = (value: string): Read<number> => {
   return read.value >= 1 && read.value <= 86_400 ? read : bad('must be from 1 s to 1 day')
 }
 
+export const readVolumeGrace = (value: string): Read<number> => {
+  const read = readSeconds(value)
+  return !read.ok || (read.value >= 0 && read.value <= 365 * 86_400) ? read : bad('must be from 0 to 365 days')
+}
+
 export const readControllerId = (value: string): Read<string> => {
   const problem = controllerIdProblem(value) ?? controllerNameProblem(value)
   return problem === null ? good(value) : bad(`is invalid: ${problem}`)

@@ -62,6 +62,7 @@ export const keyTrust: Record<SettingName, 'harmless' | 'approval'> = {
   prune: 'harmless',
   pruneVolumes: 'harmless',
   pruneGraceSeconds: 'harmless',
+  pruneVolumeGraceSeconds: 'harmless',
 }
 
 /** The keys whose value in effect is the file's. */

@@ -9,8 +9,23 @@ export interface PruneItemView {
   application: string | null
   /** null: it is not to be deleted. */
   rule: 'departed' | 'moved' | 'orphaned' | 'undeclared' | null
-  /** `reported`: it would be deleted if pruning were enabled. `waiting`: for an approval, a hold, an apply or its turn. */
-  stage: 'spared' | 'reported' | 'quarantine' | 'waiting' | 'begun' | 'scaled' | 'deleting' | 'draining' | 'residual' | 'gone' | 'withdrawn'
+  /**
+   * `reported`: it would be deleted if pruning were enabled. `waiting`: for an approval, a hold, an apply or its turn. `retaining`:
+   * its stack is deleted, and its volumes wait.
+   */
+  stage:
+    | 'spared'
+    | 'reported'
+    | 'quarantine'
+    | 'waiting'
+    | 'begun'
+    | 'scaled'
+    | 'deleting'
+    | 'draining'
+    | 'retaining'
+    | 'residual'
+    | 'gone'
+    | 'withdrawn'
   why: string
   /** When its next step is expected; null: that does not depend on time. */
   nextAt: string | null

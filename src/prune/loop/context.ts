@@ -71,6 +71,8 @@ export interface Pruning {
   pruneVolumes: boolean
   /** How long the quarantine lasts, and then how long services stay at zero before anything is deleted. */
   graceMs: number
+  /** How long volumes outlive their release. If it is missing, `volumeGraceOf` chooses. */
+  volumeGraceMs?: number
   limits: LimitPolicy
   /** The controller's own stack. Null: detected from the container that it runs in, if any. */
   ownStack: string | null

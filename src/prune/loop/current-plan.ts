@@ -4,10 +4,12 @@ import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
 import type { Reach } from '../volumes/reach.ts'
+import { withReusedVolumes } from '../volumes/reused.ts'
 import type { LoopContext } from './context.ts'
 import type { Entry } from './entry.ts'
 import type { Leader } from './leader.ts'
 import { planApplication, type PlannedApplication } from './plan.ts'
+import { noteRenames } from './renames.ts'
 import type { Rendered } from './render.ts'
 import { checkRollout, withServerHealth } from './rollout.ts'
 import type { Snapshot } from './snapshots.ts'
@@ -22,6 +24,7 @@ export interface PlanContext {
   declared(): DeclaredRelease[]
   /** The releases that all applications last rendered for a Swarm. */
   rendered(clusterId: string): ReleaseObjects[]
+  isInAppSet(application: string): boolean
   reach: Reach
   graceMs: number
 }
@@ -57,7 +60,10 @@ export const plannerFor =
       },
     )
     if (snapshot.records.kind === 'read')
-      noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others })
+      noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })
     checkRollout(entry, planned, snapshot, now, context.graceMs)
-    return { ...withServerHealth(planned, entry, snapshot), plannedAt: now }
+    const checked = withServerHealth(planned, entry, snapshot)
+    const staying = others.filter((one) => one.application !== application.name && context.isInAppSet(one.application))
+    if (snapshot.records.kind === 'read') await noteRenames(loop, entry, planned, snapshot.records.records.releases, staying)
+    return { ...(await withReusedVolumes(loop, checked, snapshot, now)), plannedAt: now }
   }

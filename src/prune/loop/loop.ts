@@ -140,6 +140,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     swarms,
     declared,
     rendered,
+    isInAppSet: (name) => (entries.get(name)?.state ?? 'draining') !== 'draining',
     sweeper,
     reach,
     graceMs: pruning.graceMs,

@@ -32,6 +32,7 @@ import { createImages } from '../apply/images.ts'
 import { sweepOfApplication } from '../sweep/views.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
 import type { Reach } from '../volumes/reach.ts'
+import { withReusedVolumes } from '../volumes/reused.ts'
 import { explainPrune, overrideBlock } from '../sweep/requests.ts'
 
 const sharedSnapshotMs = 1000
@@ -124,7 +125,8 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     )
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
     const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned.parts)))]
-    return { kind: 'plan', plan: planView(application, { ...planned, refusals }, await store.now()) }
+    const now = await store.now()
+    return { kind: 'plan', plan: planView(application, await withReusedVolumes(context, { ...planned, refusals }, snapshot, now), now) }
   }
 
   return {

@@ -4,7 +4,7 @@ import type { JsonMap } from '../../model/prune/document.ts'
 import { healthOf, worst } from '../../model/prune/health.ts'
 import { roleOf } from '../../model/prune/role.ts'
 import { rolloutOf } from '../../model/prune/rollout/index.ts'
-import { unknownRollout, type RolloutInput, type RolloutRelease } from '../../model/prune/rollout/types.ts'
+import { unknownRollout, type Rollout, type RolloutInput, type RolloutRelease } from '../../model/prune/rollout/types.ts'
 import { observeServices } from '../apply/observe.ts'
 import type { LoopContext } from './context.ts'
 import { dueAtOnce } from './declarations.ts'
@@ -64,6 +64,9 @@ export const noteSteady = (entry: Entry, passed: ReadonlySet<string>): void => {
     if (history.since !== null) history.steadyRevision = revisions.get(history.lineage?.name ?? '') ?? history.steadyRevision
 }
 
+/** An override covers the services that the stored rollout shows as failing, so each service's state counts. */
+const statesOf = (rollout: Rollout): string => [rollout, ...rollout.services].map(({ state }) => state).join()
+
 /** Lists the services and tasks of each destination once. An application whose state changed is reconciled at once, which stores it. */
 export const recheckRollouts = async (entries: readonly Entry[], swarms: Swarms, loop: LoopContext, graceMs: number): Promise<void> => {
   const synced = entries.filter((one) => one.shown.sync === 'synced')
@@ -80,7 +83,7 @@ export const recheckRollouts = async (entries: readonly Entry[], swarms: Swarms,
       const { rollout, rolloutReleases: releases } = entry
       if (releases === null) continue
       update(entry, { releases, services, tasksOf, networkName, now }, graceMs)
-      if (entry.rollout.state !== rollout.state) dueAtOnce(entry)
+      if (statesOf(entry.rollout) !== statesOf(rollout)) dueAtOnce(entry)
     }
   }
 }

@@ -66,5 +66,5 @@ export interface PruneService {
   /** See `explainPrune`. */
   explain(key: string): Promise<PruneItemView[]>
   /** See `overrideBlock`. */
-  letPass(name: string, word: { actor: Actor; reason: string }): Promise<{ application: string; endsAt: number }>
+  letPass(name: string, word: { actor: Actor; reason: string }): Promise<{ application: string; endsAt: number; services?: string[] }>
 }

@@ -20,6 +20,8 @@ export const inheritedHistory = (application: Application, leaving: readonly App
   return {
     ...noHistory,
     services: Object.fromEntries(leaving.flatMap((row) => Object.entries(rolloutHistoryIn(row).services))),
+    droppedAt: Object.fromEntries(leaving.flatMap((row) => Object.entries(rolloutHistoryIn(row).droppedAt ?? {}))),
+    renames: leaving.flatMap((row) => rolloutHistoryIn(row).renames ?? []),
     isInstalled: renamed.length > 0,
     formerNames: renamed.flatMap((row) => [row.application, ...(rolloutHistoryIn(row).formerNames ?? [])]),
   }
@@ -34,7 +36,7 @@ export const noteDropped = (
   entry: Entry,
   { parts, orphaned, clusterId }: PlannedApplication,
   records: readonly ReleaseRecords[],
-  { controllerId, others }: { controllerId: string; others: readonly DeclaredRelease[] },
+  { controllerId, others, now }: { controllerId: string; others: readonly DeclaredRelease[]; now: number },
 ): void => {
   const { name } = entry.application
   const own = new Set(parts.map((one) => one.planned.uid))
@@ -45,7 +47,13 @@ export const noteDropped = (
   const releases = records
     .filter((one) => !own.has(one.uid) && (orphaned.includes(one.release) || isInherited(one)))
     .filter(({ release }) => !others.some((one) => one.release === release && one.clusterId === clusterId && one.application !== name))
-  entry.rolloutHistory = { ...entry.rolloutHistory, formerNames }
+  const objects = parts.flatMap(({ planned }) => planned.plan.entries).filter(({ action }) => action === 'delete' || action === 'kept')
+  const ids = [...releases.map(({ uid }) => uid), ...objects.flatMap(({ id }) => id ?? [])]
+  const { droppedAt: before = {} } = entry.rolloutHistory
+  // An object that could not be listed keeps its time.
+  const isPartial = parts.some(({ planned }) => planned.plan.unknown.length > 0)
+  const droppedAt = { ...(isPartial && before), ...Object.fromEntries(ids.map((id) => [id, before[id] ?? now])) }
+  entry.rolloutHistory = { ...entry.rolloutHistory, formerNames, droppedAt }
   entry.dropped = [
     ...releases.flatMap((one) => claimsOf(one).flatMap((claim) => namesOf(one.release, claim))),
     ...parts.flatMap(({ planned }) =>

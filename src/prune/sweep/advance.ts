@@ -4,7 +4,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
 import { decideContinuation, type ContinuationInput } from '../../model/prune/sweep/continuation.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
-import { outageText } from '../../model/prune/sweep/ordering.ts'
+import { isDormant, retainedUntil, retentionText } from '../../model/prune/sweep/retention.ts'
 import { isReversible, objectText, swarmScope, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
 import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -15,15 +15,17 @@ import { Paused, StartOver, blockOn, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { aboutRemoval, noteWanted, save, type Journal } from './journal.ts'
 import { inspect } from './member.ts'
-import { rolloutTerms, wantedIn } from './signs.ts'
+import { compareNeighbours, restartServers } from './neighbours.ts'
+import { keepOverrides, removalTerms, wantedIn } from './signs.ts'
 import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remove.ts'
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
+import { noteMounted } from './volume-stage.ts'
 
-const unitNow = (survey: Read<Survey>, uid: string): ContinuationInput['now'] => {
+const unitNow = (survey: Read<Survey>, { id, body: { uid } }: PruneRemoval): ContinuationInput['now'] => {
   if (!survey.read) return survey
   const { units, terms, spared } = survey.value
-  const unit = units.find((one) => one.uid === uid) ?? terms.get(uid)
+  const unit = terms.get(id) ?? units.find((one) => one.uid === uid)
   return unit === undefined ? unread(spared.find((one) => one.uid === uid)?.why ?? 'its release could not be evaluated') : known(unit)
 }
 
@@ -42,6 +44,8 @@ const withoutRecords = async (journal: Journal): Promise<Reached> => {
 const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, others: readonly PruneRemoval[]): Promise<Reached> => {
   const { loop, place, swarms, leader } = sweep
   const { body } = removal
+  if (body.retention !== undefined) body.retention.until = retainedUntil(body.retention, sweep.pruning)
+  keepOverrides(sweep, removal)
   const writer = await swarms.writer(place, () => leader.isLeader(), sweep.signal)
   if (writer.kind !== 'may') throw new Paused(writer.why)
   const journal = { sweep, removal, context: writer.context }
@@ -49,30 +53,41 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   if (snapshot.records.kind !== 'read') throw new Paused(`the records could not be read: ${snapshot.records.error}`)
   const records = snapshot.records.records.releases.find((one) => one.uid === body.uid)
   const now = await loop.store.now()
+  const doubt = await compareNeighbours(journal)
   const continuation = decideContinuation({
     removal,
     declaredBy:
       sweep.declared.applications.find((one) => one.clusterId === sweep.clusterId && declaresAgain(one.releases, removal))?.application ??
       null,
     ...blockOn(removal, body, await loop.store.read((session) => readObstacles(session, now))),
-    now: unitNow(survey, body.uid),
-    outage: rolloutTerms(sweep, { application: removal.application, rule: body.rule }).outage,
+    now: unitNow(survey, removal),
     others,
   })
   const withdraw = async (why: string): Promise<Reached> => {
     await restore(journal, records, why)
-    return { state: 'withdrawn', why }
-  }
-  if (continuation.kind === 'outage') {
-    body.outage = continuation.outage
-    return withdraw(outageText(removal.release, body.outage))
+    const until = body.outage === undefined ? null : await restartServers(journal, body.outage)
+    return until === null
+      ? { state: 'withdrawn', why }
+      : { state: removal.state, until, why: `${why}; the servers that ended restart next` }
   }
   if (continuation.kind === 'withdraw') return withdraw(continuation.why)
   // Also while the removal waits, because the other release may be gone again when it continues.
   const remaining = body.members.filter((one) => !one.gone)
   noteWanted(journal, wantedIn(sweep, removal.release, remaining, body.volumeNames))
   if (records === undefined) return withoutRecords(journal)
+  const keepsVolumes = continuation.kind === 'go' && continuation.volumes === 'keep'
+  if (body.retention !== undefined && isDormant(removal, sweep.pruning, sweep.startedAt) && !keepsVolumes) {
+    noteMounted(journal, snapshot.observation.objects.services)
+    const { until } = body.retention
+    const block = continuation.kind === 'go' ? removalTerms(sweep, removal).volumesWaitFor : continuation.why
+    return {
+      state: 'retaining',
+      until,
+      why: `${retentionText(removal, until)}${block === null ? '' : `; the deletion also waits until this ends: ${block}`}`,
+    }
+  }
   if (continuation.kind !== 'go') throw new Paused(continuation.why)
+  if (doubt !== null) throw new Paused(doubt)
   if (records.doubts.length > 0) throw new Paused(records.doubts.map((one) => one.why).join('; '))
   const work = { ...journal, records }
   // Scale down while any service remains: it may have been scaled up since an earlier deletion failed.
@@ -118,7 +133,7 @@ const eventsOf = (tx: Tx, removal: PruneRemoval): NewEvent[] => {
 
 const advanceOne = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, others: readonly PruneRemoval[]): Promise<void> => {
   const { id, release, application, body } = removal
-  const before = { state: removal.state, why: body.why }
+  const before = { state: removal.state, why: body.why, retention: body.retention }
   const reached = await step(sweep, removal, survey, others).then(
     (value) => ({ ...value, how: 'went' as const }),
     (error: unknown) =>
@@ -134,6 +149,12 @@ const advanceOne = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Surv
     const about = aboutRemoval(removal)
     if (state === 'gone' || state === 'withdrawn') removal.endedAt = tx.now
     if (state !== before.state) await appendEvents(tx, eventsOf(tx, removal))
+    if (before.retention === undefined && body.retention !== undefined) {
+      const { until } = body.retention
+      await appendEvents(tx, [
+        event(tx, 'application.volumes-retained', { release, until: iso(until), why: retentionText(removal, until) }, about),
+      ])
+    }
     if (how === 'failed' && why !== before.why)
       await appendEvents(tx, [event(tx, 'application.prune-failed', { release, error: why }, about)])
     if (unfinished)
@@ -151,7 +172,12 @@ const advanceOne = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Surv
 
 /** @param survey if it is unread, nothing is deleted in this sweep, but a release that is declared again is still restored */
 export const advanceAll = async (sweep: Sweep, open: readonly PruneRemoval[], survey: Read<Survey>): Promise<void> => {
-  for (const removal of open.toSorted((a, b) => b.body.wave - a.body.wave)) await advanceOne(sweep, removal, survey, open)
+  for (const removal of open.toSorted((a, b) => b.body.wave - a.body.wave)) {
+    await advanceOne(sweep, removal, survey, open)
+    // Another removal of the release must see the records as this one left them.
+    if (open.some((one) => one !== removal && one.endedAt === null && one.body.uid === removal.body.uid))
+      await sweep.place.snapshots.within(0)
+  }
   const ended = open.filter((one) => one.endedAt !== null)
   if (ended.length === 0) return
   // Refresh the shared snapshot, so that it shows these changes.

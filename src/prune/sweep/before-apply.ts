@@ -79,7 +79,7 @@ export const beforeApply = async (
       kind: 'refuse',
       why: `pruneFirst: service ${labelled.name} must be deleted first, but ${labelled.kept}, or disable pruneFirst`,
     }
-  const own = open.filter((one) => one.application === application.name && one.state !== 'residual')
+  const own = open.filter((one) => one.application === application.name && one.state !== 'residual' && one.body.retention === undefined)
   const bound = own.flatMap(({ release, body }) =>
     body.members.filter(({ kind }) => kind === 'service').map((one) => ({ ...one, release })),
   )

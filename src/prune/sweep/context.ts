@@ -38,6 +38,8 @@ export interface SweepParts {
 export interface Sweep extends SweepParts, PrunePlace {
   place: SwarmPlace
   signal: AbortSignal
+  /** In ms. A wait for volumes that ends later is left to the next sweep, which fetches first. */
+  startedAt: number
   declared: Declarations
   overrides: readonly HoldOverride[]
   /** `basisOf(declared)`. */

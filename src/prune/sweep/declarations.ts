@@ -1,6 +1,6 @@
 /** A snapshot of all applications' declarations. The gate and everything that a sweep spares come from the same snapshot. */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
-import type { Rollout } from '../../model/prune/rollout/types.ts'
+import type { Rollout, RolloutHistory } from '../../model/prune/rollout/types.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { countsAsPlan, type GateApplication, type GateSnapshot } from '../../model/prune/sweep/gate.ts'
 import type { Progress } from '../../model/prune/sweep/ordering.ts'
@@ -14,6 +14,7 @@ export interface Declaration extends GateApplication {
   /** Its current commit is deployed at its destination. */
   converged: boolean
   rollout: Rollout
+  history: RolloutHistory
   formerNames: readonly string[]
   /** As they were last rendered. */
   releases: readonly ReleaseObjects[]
@@ -43,6 +44,7 @@ export const declarationOf = (entry: Entry, found: string | null): Declaration =
     progress,
     converged: synced,
     rollout: entry.rollout,
+    history: entry.rolloutHistory,
     formerNames: entry.rolloutHistory.formerNames ?? [],
     releases: rendered?.releases.map((one) => one.objects) ?? [],
   }

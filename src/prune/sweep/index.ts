@@ -96,7 +96,7 @@ export const createSweeper = (parts: SweepParts): Sweeper => {
       // Register the scope, so that freezes and holds can name it.
       const scope = { name: swarmScope(clusterId) as ScopeId, provider: swarmProvider, description: `Swarm ${clusterId}` }
       if (swept.view === null) await fenced(parts, (tx) => rememberScope(tx, scope))
-      const done = await sweepOnce({ ...parts, place, controllerId, clusterId, signal, inUse: swept.inUse })
+      const done = await sweepOnce({ ...parts, place, controllerId, clusterId, signal, inUse: swept.inUse, startedAt: now })
       await reportBlocked(swept.view, done.view)
       Object.assign(swept, { view: done.view, basis: done.basis, dueAt: done.again ? 0 : nextSweepAt(done.view, await store.now()) })
     } catch (error) {

@@ -8,7 +8,9 @@ import { approvedAdopted, type BoundObject } from '../../model/prune/sweep/unit.
 import { objectVerdict, type ObjectVerdict } from '../../model/prune/sweep/verdict.ts'
 import { liveObject, observeServices } from '../apply/observe.ts'
 import { confirmSwarm } from '../records/write.ts'
+import { Paused } from './context.ts'
 import { answer, intend, noteWanted, recordAbsence, requireNeverWanted, written, type Journal, type Work } from './journal.ts'
+import { compareNeighbours } from './neighbours.ts'
 import { factsOf, runningOf, type Users } from './object-facts.ts'
 import { requireWorked } from './signs.ts'
 
@@ -72,6 +74,8 @@ const noUsers: Users = { services: { ok: true, list: [] }, tasks: { ok: true, li
 export const deleteMember = async (work: Work, member: BoundObject): Promise<DeleteResult> => {
   const { sweep, context, records } = work
   if (member.kind !== 'record') await requireWorked(work, member.kind)
+  const doubt = member.kind === 'service' ? await compareNeighbours(work) : null
+  if (doubt !== null) throw new Paused(doubt)
   // Nothing can use a service or a record.
   const isUsable = member.kind !== 'service' && member.kind !== 'record'
   const users = isUsable ? await observeServices(context.swarm, context.signal) : noUsers

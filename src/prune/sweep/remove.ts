@@ -9,6 +9,7 @@ import { drainOf, drainText, type Drain } from '../../model/prune/sweep/drain.ts
 import { known, unread } from '../../model/prune/sweep/facts.ts'
 import { removalOf } from '../../model/prune/sweep/removal-order.ts'
 import { nextStage, type ResidualRow, type StageInput } from '../../model/prune/sweep/removal-stage.ts'
+import { dataOf } from '../../model/prune/sweep/retention.ts'
 import { objectText, type BoundObject, type PruneState } from '../../model/prune/sweep/unit.ts'
 import { observeServices } from '../apply/observe.ts'
 import { moveHead, shrinkRevision } from '../records/release.ts'
@@ -17,7 +18,7 @@ import { Paused, StartOver } from './context.ts'
 import { note, written, type Journal, type Work } from './journal.ts'
 import { readOf, type Users } from './object-facts.ts'
 import { serviceIds, deleteMember } from './member.ts'
-import { volumeStage } from './volume-stage.ts'
+import { volumeStage, whyDataStays } from './volume-stage.ts'
 
 /** A removal's progress. `until` is in ms. */
 export interface Reached {
@@ -111,8 +112,10 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
   const tried: Tried = { ids: new Set(), kept: [], held: [] }
   const past = isPastVolumes(work)
   let volumes: StageInput['volumes'] = ofVolumes === 'delete' && !past ? 'not-begun' : 'off'
+  let withheld = volumes === 'off' ? [] : dataOf(body)
+  const isWithheld = ({ kind, name }: BoundObject): boolean => withheld.some((one) => one.kind === kind && one.name === name)
   for (;;) {
-    const left = body.members.filter((one) => !one.gone && !tried.ids.has(one.id))
+    const left = body.members.filter((one) => !one.gone && !tried.ids.has(one.id) && !isWithheld(one))
     const users = await observeServices(context.swarm, context.signal)
     const drain = await drainNow(work, users)
     if (drain.kind === 'on-down-nodes') {
@@ -131,9 +134,18 @@ export const remove = async (work: Work, ofVolumes: 'keep' | 'delete'): Promise<
           tried,
         )
         break
-      case 'volumes':
-        volumes = await volumeStage(work, users)
+      case 'volumes': {
+        const [first] = withheld
+        if (first === undefined) {
+          volumes = await volumeStage(work)
+          break
+        }
+        const wait = await whyDataStays(work, users)
+        if (wait === null) withheld = []
+        else if (wait.until !== null && tried.kept.length === 0) return { state: 'retaining', ...wait }
+        else volumes = { complete: false, open: [{ kind: first.kind, name: withheld.map((one) => one.name).join(', '), why: wait.why }] }
         break
+      }
       case 'wait':
         return { state: 'draining', why: stage.why, until: stage.until }
       case 'held':

@@ -5,6 +5,7 @@ import { uuidv7Hex } from '../../lib/ids.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import type { HoldOverride } from '../../model/prune/sweep/gate.ts'
 import { needsRollout } from '../../model/prune/sweep/ordering.ts'
+import { servicesToOverride } from '../../model/prune/sweep/rollout-wait.ts'
 import { approvalMs } from '../../model/sweep/plans.ts'
 import type { ApplicationRow } from '../../store/prune/applications.ts'
 import { saveOverride } from '../../store/prune/overrides.ts'
@@ -51,11 +52,12 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
       ...one.volumes,
       ...one.objects.flatMap(({ name, id }) => [name, id]),
     ].includes(key)
+  const now = await store.now()
   const removals = await store.read(async (session) => {
     const found = await pruneRemovalsNamed(session, key)
     for (const { clusterId } of status.sweeps)
       found.push(...(await recentPruneRemovals(session, { controllerId: status.controllerId, clusterId })))
-    return [...new Map(found.map((one) => [one.id, removalItem(one)])).values()]
+    return [...new Map(found.map((one) => [one.id, removalItem(one, now)])).values()]
   })
   const swept = status.sweeps.flatMap((one) => one.items).filter((one) => one.removal === null)
   const others = unsweptReleases(status).filter((one) => !swept.some(({ target }) => target === one.target))
@@ -77,14 +79,23 @@ export const explainPrune = async (store: Store, status: StatusView, key: string
 const rolloutBlock = async (store: Store, status: StatusView, row: ApplicationRow): Promise<Omit<HoldOverride, 'id'> | undefined> => {
   const { name, sync, rollout, policy } = applicationView(row)
   const dependent = { application: name, policy, formerNames: rolloutHistoryIn(row).formerNames ?? [] }
-  const items = status.sweeps
-    .flatMap((one) => one.items)
-    .filter(({ application, rule }) => application !== null && rule !== null && needsRollout({ application, rule }, dependent))
-  if (items.length === 0 || sync !== 'synced') return undefined
+  const names = status.applications.map((one) => one.name)
+  const items = status.sweeps.flatMap((one) => one.items).filter(({ rule }) => rule !== null)
+  const isAwaited = items.some(
+    ({ application, rule }) => application !== null && rule !== null && needsRollout({ application, rule }, dependent, names),
+  )
   const removals = await store.read((session) => Promise.all(items.map((one) => pruneRemovalsNamed(session, one.target))))
-  const hadOutage = removals.flat().some(({ body }) => body.outage?.commit === row.commit_id)
-  if (rollout.state === 'worked' && !hadOutage && !rollout.services.some((one) => one.blocksVolumes)) return undefined
-  return { application: name, code: 'not-worked', specHash: row.spec_hash, commit: row.commit_id }
+  // Only a release's last outage counts, and only while its services wait for another attempt.
+  const waiting = new Set(items.flatMap((one) => (one.removal === null ? one.objects.map(({ id }) => id) : [])))
+  const broken = removals
+    .flatMap((all) => all.find(({ body }) => body.outage !== undefined && body.members.some(({ id }) => waiting.has(id))) ?? [])
+    .flatMap(({ application, body }) => ([application, body.outage?.application].includes(name) ? (body.outage?.services ?? []) : []))
+  const services = servicesToOverride(
+    isAwaited && sync === 'synced' ? rollout.services : [],
+    broken.map((one) => one.name),
+  )
+  if (services.failing.length + services.awaited.length === 0) return undefined
+  return { application: name, code: 'not-worked', specHash: row.spec_hash, commit: row.commit_id, services }
 }
 
 /**
@@ -98,7 +109,7 @@ export const overrideBlock = async (
   actor: Actor,
   row: ApplicationRow,
   reason: string,
-): Promise<{ application: string; endsAt: number }> => {
+): Promise<{ application: string; endsAt: number; services?: string[] }> => {
   if (reason.trim() === '') throw new LeaseholdError('bad_request', 'reason: must not be empty; it is recorded in the audit log')
   const { application } = row
   const [hold = await rolloutBlock(store, status, row)] = status.sweeps
@@ -110,10 +121,11 @@ export const overrideBlock = async (
       `"${application}" is not blocking prune with a missing plan, or with a deployed commit that has not worked; run "leasehold swarm status" to see what is`,
     )
   return store.write(async (tx) => {
-    const override = { ...hold, id: `ov_${uuidv7Hex(tx.now)}` }
+    const override: HoldOverride = { ...hold, id: `ov_${uuidv7Hex(tx.now)}` }
     const endsAt = tx.now + approvalMs
     await saveOverride(tx, status.controllerId, override, endsAt)
     await auditOperator(tx, actor, { project: null, scope: null }, { action: 'prune-let-pass', ...override, reason })
-    return { application, endsAt }
+    const { services } = override
+    return { application, endsAt, ...(services && { services: [...services.failing, ...services.awaited] }) }
   })
 }

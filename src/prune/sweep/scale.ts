@@ -17,7 +17,8 @@ import { confirmSwarm } from '../records/write.ts'
 import { Paused } from './context.ts'
 import { aboutRemoval, audit, permitted, save, written, type Journal, type Work } from './journal.ts'
 import { refusalText, serviceIds, verdictOn } from './member.ts'
-import { beforeScaling } from './volume-stage.ts'
+import { findNeighbours } from './neighbours.ts'
+import { noteVolumeNodes } from './volume-stage.ts'
 
 const servicesOf = async (work: Journal) => {
   const readMs = work.sweep.loop.time.monotonic()
@@ -77,10 +78,14 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
   }
   const step = stepOf(work, { stage: 'begun', removal: removal.id }, services, await context.now())
   if (step.kind === 'held') throw new Error(`${step.why}: scale it to zero again, or keep it by adding a hold or declaring it`)
+  if (body.neighbours === undefined) {
+    body.neighbours = await findNeighbours(work, services)
+    await noteVolumeNodes(work, users)
+    await save(work)
+  }
   await markHead(work)
   if (step.kind === 'delete') return null
   if (step.kind === 'wait') return step.until
-  await beforeScaling(work, users)
   for (const change of step.kind === 'scale' ? step.changes : []) {
     await permitted(work, (tx) => audit(tx, removal, 'operator', { action: 'prune-scale', ...change }))
     await update(work, services, change)

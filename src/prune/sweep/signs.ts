@@ -1,8 +1,13 @@
 /** Gathers the signs that a deletion may be a mistake. */
 import { iso } from '../../lib/iso-time.ts'
-import { sameHold } from '../../model/prune/sweep/gate.ts'
-import { needsRollout, noWait, rolloutWait, volumeWait, type RolloutWait } from '../../model/prune/sweep/ordering.ts'
-import type { Outage, PruneRemoval, Unit, UnitObject, Wanted } from '../../model/prune/sweep/unit.ts'
+import { nameIn } from '../../model/prune/diff/observed.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
+import { sharesHostPort } from '../../model/prune/swarm/published-ports.ts'
+import { sameHold, type HoldOverride } from '../../model/prune/sweep/gate.ts'
+import { outageText, templateDigest } from '../../model/prune/sweep/neighbours.ts'
+import { needsRollout } from '../../model/prune/sweep/ordering.ts'
+import { noWait, rolloutWait, type RolloutWait } from '../../model/prune/sweep/rollout-wait.ts'
+import type { Neighbour, PruneRemoval, Unit, UnitObject, Wanted } from '../../model/prune/sweep/unit.ts'
 import { Paused, type Sweep } from './context.ts'
 import { applicationsWanting } from './object-facts.ts'
 import type { Declaration } from './declarations.ts'
@@ -18,56 +23,106 @@ export const wantedIn = (
     .filter((object) => applicationsWanting(declared, clusterId, object, release).length > 0)
     .map(({ kind, name }) => ({ kind, name }))
 
-type Dropped = Pick<Unit, 'application' | 'rule'>
+type Dropped = Pick<Unit, 'application' | 'rule' | 'droppedAt' | 'hasAnonymousVolumes'>
 
-const dependentsOf = ({ declared }: Sweep, unit: Dropped): Declaration[] => declared.applications.filter((one) => needsRollout(unit, one))
+const dependentsOf = ({ declared: { applications } }: Sweep, unit: Dropped): Declaration[] => {
+  const names = applications.map((one) => one.application)
+  return applications.filter((one) => needsRollout(unit, one, names))
+}
+
+/** When the first of these releases or objects was dropped, in ms; undefined unless that is known for all. */
+export const droppedAtOf = (sweep: Sweep, unit: Dropped, ids: readonly string[]): number | undefined => {
+  const times = dependentsOf(sweep, unit).flatMap(({ history }) => ids.map((id) => history.droppedAt?.[id] ?? -Infinity))
+  const first = Math.min(...times)
+  return Number.isFinite(first) ? first : undefined
+}
+
+/** The way out if a declared service cannot start because a dropped one has its host port; otherwise empty. */
+export const hostPortHint = (
+  declaration: Declaration | undefined,
+  dropped: readonly { id: string; name: string; spec: JsonMap }[],
+): string => {
+  const starting = declaration?.rollout.services.flatMap((one) => (one.state === 'progressing' ? [one.service] : [])) ?? []
+  const specs = declaration?.releases.flatMap((one) => one.services).filter(({ Name }) => starting.includes(Name)) ?? []
+  const holder = dropped.find(({ id, spec }) => specs.some((one) => sharesHostPort({ ID: id, Spec: spec }, one)))
+  return holder === undefined ? '' : `, or set syncPolicy.pruneFirst, because service ${holder.name} still has the host port`
+}
+
+const overridesOf = (sweep: Sweep, declaration: Declaration): HoldOverride[] =>
+  sweep.overrides.filter((one) => sameHold(one, { ...declaration, code: 'not-worked' }))
+
+/** Copies the overrides of its application's services and of its neighbours into the removal, which outlasts them. */
+export const keepOverrides = (sweep: Sweep, { application, body }: PruneRemoval): void => {
+  const { overrides = [], neighbours = [], rule } = body
+  const concerned = new Set([application, ...[...dependentsOf(sweep, { application, rule }), ...neighbours].map((one) => one.application)])
+  const fresh = sweep.declared.applications
+    .flatMap((one) => (concerned.has(one.application) ? overridesOf(sweep, one) : []))
+    .filter(({ id, services }) => services !== undefined && !overrides.some((one) => one.id === id))
+  if (fresh.length > 0) body.overrides = [...overrides, ...fresh]
+}
 
 interface RolloutTerms extends RolloutWait {
-  volumesWaitFor: string | null
-  /** Set if a commit that had worked is failing now. */
-  outage: Outage | null
   proof: string[]
 }
 
 /** What a unit's deletion still needs from the rollouts of its application or its successors, or else the evidence that it needs nothing. */
-export const rolloutTerms = (sweep: Sweep, unit: Dropped): RolloutTerms => {
-  const terms: RolloutTerms = { ...noWait, volumesWaitFor: null, outage: null, proof: [] }
+export const rolloutTerms = (
+  sweep: Sweep,
+  unit: Dropped,
+  kept: readonly HoldOverride[] = [],
+  comparedSince: number | null = null,
+): RolloutTerms => {
+  const terms: RolloutTerms = { ...noWait, proof: [] }
   for (const declaration of dependentsOf(sweep, unit)) {
-    const { application, rollout, progress, commit } = declaration
-    const override = sweep.overrides.find((one) => sameHold(one, { ...declaration, code: 'not-worked' }))
-    if (override !== undefined) {
-      terms.proof.push(`the wait for the commit of ${application} was overridden (${override.id})`)
-      continue
-    }
-    const wait = rolloutWait(application, progress, rollout)
+    const { application, rollout } = declaration
+    const overrides = overridesOf(sweep, declaration)
+    const wait = rolloutWait(declaration, { ...unit, overrides: [...overrides, ...kept], comparedSince })
     terms.stoppedBy ??= wait.stoppedBy
     terms.waitsFor ??= wait.waitsFor
     terms.settling ??= wait.settling
-    terms.volumesWaitFor ??= volumeWait(application, rollout.services)
-    if (rollout.workedAt === null) continue
-    terms.proof.push(`the commit of ${application} had rolled out successfully by ${iso(rollout.workedAt)}`)
-    if (rollout.state === 'failed') terms.outage ??= { application, commit, why: rollout.why }
+    terms.volumesWaitFor ??= wait.volumesWaitFor
+    for (const { id } of overrides) terms.proof.push(`the wait for the commit of ${application} was overridden (${id})`)
+    if (rollout.workedAt !== null) terms.proof.push(`the commit of ${application} had rolled out successfully by ${iso(rollout.workedAt)}`)
   }
   return terms
 }
+
+export const removalTerms = (sweep: Sweep, { application, body }: PruneRemoval): RolloutTerms =>
+  rolloutTerms(sweep, { ...body, application }, body.overrides, body.neighbours === undefined ? null : body.scaledAt)
 
 /**
  * Reads the application's services and tasks again before a deletion.
  * @throws Paused unless its commit still counts as having worked
  */
 export const requireWorked = async ({ sweep, removal }: { sweep: Sweep; removal: PruneRemoval }, kind: Wanted['kind']): Promise<void> => {
-  const { application, body } = removal
-  await sweep.recheck([application])
-  const terms = rolloutTerms({ ...sweep, declared: sweep.declarations() }, { application, rule: body.rule })
+  await sweep.recheck([removal.application])
+  const terms = removalTerms({ ...sweep, declared: sweep.declarations() }, removal)
   const why = terms.waitsFor ?? terms.settling?.why ?? (kind === 'volume' ? terms.volumesWaitFor : null)
   if (why !== null) throw new Paused(why)
 }
 
-/** The outage that an earlier removal of this release caused, unless there has been a commit since. */
-export const outageIn = (sweep: Sweep, earlier: readonly PruneRemoval[], unit: Dropped & { uid: string }): Outage | undefined =>
-  earlier
-    .flatMap(({ body }) => (body.uid === unit.uid ? (body.outage ?? []) : []))
-    .find(({ commit }) => dependentsOf(sweep, unit).some((one) => one.commit === commit))
+/** False once the service is known to have changed, or is no longer declared. */
+const mayBreakAgain = ({ swarms, declared }: Sweep, { name, clusterId, template }: Neighbour): boolean => {
+  const place = swarms.places().find((one) => one.clusterId === clusterId)
+  const services = place?.snapshots.last()?.observation.objects.services
+  if (!services?.ok) return true
+  const live = services.list.find(({ Spec }) => nameIn(Spec) === name)
+  if (live !== undefined && templateDigest(live) !== template) return false
+  return declared.applications.some(({ releases }) => releases.some((one) => one.services.some(({ Name }) => Name === name)))
+}
+
+/** Describes the last outage that stopping one of these objects caused, unless all services that broke have changed since. */
+export const outageIn = (sweep: Sweep, earlier: readonly PruneRemoval[], unit: Dropped, objects: readonly UnitObject[]): string | null => {
+  for (const removal of earlier.toSorted((a, b) => b.openedAt - a.openedAt)) {
+    const { outage, members } = removal.body
+    if (outage === undefined || !members.some(({ kind, id }) => kind === 'service' && objects.some((one) => one.id === id))) continue
+    // Earlier versions recorded only the commit.
+    const mayRecur =
+      outage.services?.some((one) => mayBreakAgain(sweep, one)) ?? dependentsOf(sweep, unit).some((one) => one.commit === outage.commit)
+    if (mayRecur) return outageText(removal, outage)
+  }
+  return null
+}
 
 /** The volumes that others used while an earlier removal of this release was open. */
 export const takenOverIn = (earlier: readonly PruneRemoval[], uid: string): string[] => {

@@ -15,28 +15,28 @@ import { departed, stampForSweep, type Candidate, type OwnedRelease, type Spared
 import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
 import type { Gate } from '../../model/prune/sweep/gate.ts'
 import { networksLeft, removalOf } from '../../model/prune/sweep/removal-order.ts'
-import { orderingOf, outageText } from '../../model/prune/sweep/ordering.ts'
+import { orderingOf } from '../../model/prune/sweep/ordering.ts'
 import { anonymousVolumesOf } from '../../model/prune/sweep/specs.ts'
 import { beginWalk, byKind, endWalk, isDone, undeclaredIn, walk, walkFolded } from '../../model/prune/sweep/undeclared.ts'
 import { keptNote, objectText, ruleTexts, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
 import { reasonToSpare } from '../../model/prune/sweep/verdict.ts'
-import { namesIn } from '../../model/prune/sweep/wanted.ts'
+import { namesIn, specUses } from '../../model/prune/sweep/wanted.ts'
 import type { Observation } from '../apply/observe.ts'
 import { applicationBehind } from '../loop/ownership.ts'
 import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
 import type { Sweep, SweepParts } from './context.ts'
 import { sameName, type Declaration } from './declarations.ts'
 import { externalsOf, factsOf, labelledVolumesOf, runningOf } from './object-facts.ts'
-import { outageIn, rolloutTerms, takenOverIn, wantedIn } from './signs.ts'
+import { droppedAtOf, hostPortHint, outageIn, removalTerms, rolloutTerms, takenOverIn, wantedIn } from './signs.ts'
 
 export interface Survey {
   /** In deletion order. */
   units: Unit[]
   candidates: readonly Candidate[]
   spared: SparedRelease[]
-  /** For each declared release, by uid: the terms on which its dropped objects are deleted. */
+  /** For each open removal of a declared release's objects, by id: the terms on which it continues. */
   terms: Map<string, Unit>
-  /** How many releases this controller has on the Swarm. */
+  /** How many releases this controller has on the Swarm, without those of which only data remains. */
   managedCount: number
   /** Kinds that could not be listed, and why. */
   unlisted: string[]
@@ -93,6 +93,8 @@ interface Found extends Pick<Unit, 'rule' | 'application' | 'mode' | 'volumes' |
   /** The objects that an open removal has already bound, if they are not among `objects`. */
   bound?: ReturnType<typeof allIn>
   emptiedOf?: readonly string[]
+  /** The open removal whose terms this unit gives. */
+  removal?: PruneRemoval | undefined
 }
 
 /** Swarm deletes an anonymous volume with its container, so no opt-in can protect it. */
@@ -141,8 +143,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     ...ownedObjects.filter(isAdoptedSecret).map(({ name }) => ({ kind: 'secret' as const, name })),
     ...adoptedVolumes.map((name) => ({ kind: 'volume' as const, name })),
   ]
-  const caused = outageIn(sweep, withdrawn, { application, rule, uid })
-  const outage = caused === undefined ? null : outageText(release, caused)
+  const outage = outageIn(sweep, withdrawn, found, objects)
   const ordering = orderingOf({
     outage,
     rule,
@@ -151,13 +152,18 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     appSetChanged,
     volumeNames,
     adopted,
+    renames: sweep.declared.applications.flatMap(({ history }) => history.renames ?? []).filter((one) => one.uid === uid),
     emptiedOf: found.emptiedOf ?? [],
     takenOver: volumeNames.length === 0 ? [] : takenOverIn(withdrawn, uid),
   })
-  const rollout = rolloutTerms(sweep, { application, rule })
+  const drop = {
+    droppedAt: droppedAtOf(sweep, found, rule === 'undeclared' ? objects.map(({ id }) => id) : [uid]),
+    hasAnonymousVolumes: ownedObjects.some(({ spec }) => anonymousVolumesOf(spec).length > 0),
+  }
+  const rollout = found.removal ? removalTerms(sweep, found.removal) : rolloutTerms(sweep, { application, rule, ...drop })
+  const unworked = rollout.waitsFor && (outage ?? `${rollout.waitsFor}${hostPortHint(declaration, ownedObjects)}`)
   const effect = rule === 'undeclared' ? 'is kept' : 'protects the whole release'
-  const stoppedBy =
-    labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || (rollout.stoppedBy && (outage ?? rollout.stoppedBy))
+  const stoppedBy = labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || (rollout.stoppedBy && unworked)
   const wanted = wantedIn(sweep, release, objects, volumeNames)
   const newest = newestOf(records.revisions)
   const proof = [
@@ -194,8 +200,9 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     adopted,
     wanted,
     stoppedBy,
+    ...drop,
     ...ordering,
-    waitsFor: stoppedBy ?? rollout.waitsFor ?? ordering.waitsFor,
+    waitsFor: stoppedBy ?? unworked ?? ordering.waitsFor,
     settling: rollout.settling,
     ...refusal,
   }
@@ -232,12 +239,13 @@ const wholeRelease = (
     records,
     notes,
     emptiedOf,
+    removal: input.open.find(({ body }) => body.uid === records.uid && body.rule !== 'undeclared'),
     objects: allIn(nearTo(records, input.observation)),
   })
 }
 
-/** The unit of objects that a declared release dropped. Null if this process has not rendered the release. */
-const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declaration, records: ReleaseRecords): Unit | null => {
+/** The objects that a declared release dropped. Null if this process has not rendered the release. */
+const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declaration, records: ReleaseRecords): Found | null => {
   const { application, policy, progress } = declaration
   const wanted = declaration.releases.find((one) => one.release === records.release)
   if (wanted === undefined) return null
@@ -268,7 +276,7 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
     ...volumes.map((name) => `volume ${name} is kept: volumes are deleted only with their entire release`),
   ]
   const mode = policy.pruneResources ? 'delete' : 'report'
-  return unitOf(sweep, input, {
+  return {
     rule: 'undeclared',
     application,
     mode,
@@ -277,7 +285,21 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
     notes,
     objects,
     bound: allIn(running).filter(({ id }) => bound.has(id)),
-  })
+  }
+}
+
+/** Objects that no dropped service uses get their own unit, so that they never wait for the approval of a service's removal. */
+const droppedUnits = (sweep: Sweep, input: SurveyInput, found: Found): Unit[] => {
+  const whole = unitOf(sweep, input, found)
+  const { services } = input.observation.objects
+  const isMember = (id: string): boolean => whole.objects.some((one) => one.id === id)
+  const specs = (services.ok ? services.list : []).filter(({ ID }) => isMember(ID)).flatMap((one) => [one.Spec, one.PreviousSpec])
+  const unused = found.objects.filter((one) => one.kind !== 'service' && isMember(one.id) && !specs.some((spec) => specUses(spec, one)))
+  if (specs.length === 0 || unused.length === 0 || found.mode === 'report' || input.appSetChanged) return [whole]
+  return [
+    unitOf(sweep, input, { ...found, objects: found.objects.filter((one) => !unused.includes(one)) }),
+    { ...unitOf(sweep, input, { ...found, objects: unused, notes: [] }), isSplitOff: true },
+  ]
 }
 
 export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
@@ -292,9 +314,10 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
   const declaring = Map.groupBy(gate.ground.declared, placeKey)
   const byName = new Map(applications.map((one) => [one.application, one]))
   const rest: OwnedRelease[] = []
+  const retained = new Set(input.open.flatMap(({ body }) => (body.retention === undefined ? [] : [body.uid])))
   for (const records of input.records.releases) {
     const owned = ownedOf(sweep, records)
-    if (owned.application !== null) survey.managedCount++
+    if (owned.application !== null && !retained.has(owned.uid)) survey.managedCount++
     const [first, second] = declaring.get(placeKey(owned)) ?? []
     const declaration = second === undefined && first?.application === owned.application ? byName.get(first.application) : undefined
     const spare = (code: SparedRelease['code'], why: string): void => void survey.spared.push({ ...owned, code, why, warn: false })
@@ -303,11 +326,14 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
     else if (sameName(ownStack ?? '', owned.release))
       spare('own-stack', "this is the controller's own stack, so its objects are not pruned")
     else {
-      const unit = droppedObjects(sweep, input, declaration, records)
-      if (unit === null) continue
-      survey.terms.set(unit.uid, unit)
-      if (unit.objects.length > 0) survey.units.push(unit)
-      else if (unit.notes.length > 0) spare('declared', unit.notes.join('; '))
+      const found = droppedObjects(sweep, input, declaration, records)
+      if (found === null) continue
+      for (const removal of input.open)
+        if (removal.body.uid === owned.uid) survey.terms.set(removal.id, unitOf(sweep, input, { ...found, objects: [], removal }))
+      for (const unit of droppedUnits(sweep, input, found)) {
+        if (unit.objects.length > 0) survey.units.push(unit)
+        else if (unit.notes.length > 0) spare('declared', unit.notes.join('; '))
+      }
     }
   }
   const policies = applications.map(({ application, policy, converged }) => ({ ...policy, application, converged }))
@@ -315,7 +341,7 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
   const emptiedOf = ({ application, reason, volumes }: Candidate): string[] => {
     if (reason !== 'orphaned' || volumes === 'keep' || gate.ground.declared.some((one) => one.application === application)) return []
     const lost = new Set(candidates.flatMap((one) => (one.application === application ? [one.uid] : [])))
-    return input.records.releases.filter(({ uid }) => lost.has(uid)).flatMap(prunableVolumesOf)
+    return input.records.releases.filter(({ uid }) => lost.has(uid) && !retained.has(uid)).flatMap(prunableVolumesOf)
   }
   for (const one of candidates) {
     const records = input.records.releases.find(({ uid }) => uid === one.uid)

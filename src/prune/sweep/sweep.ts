@@ -1,9 +1,10 @@
 /** One sweep of one Swarm: the gate, a snapshot, findings and plan, then the open removals. */
-import { pausedOutlook, removalOutlook, watchedOutlook } from '../../model/explain/prune-outlook.ts'
+import { pausedOutlook, watchedOutlook } from '../../model/explain/prune-outlook.ts'
 import { emptiedBy, type Emptied, type ReleaseOutcome } from '../../model/prune/sweep/emptied.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
 import { countsAsPlan, gateOf, gateText, type Gate, type HoldOverride } from '../../model/prune/sweep/gate.ts'
-import type { PruneRemoval } from '../../model/prune/sweep/unit.ts'
+import { isDormant } from '../../model/prune/sweep/retention.ts'
+import type { PruneRemoval, Unit } from '../../model/prune/sweep/unit.ts'
 import { endOverrides, activeOverrides } from '../../store/prune/overrides.ts'
 import { openPruneRemovals, recentPruneRemovals, withdrawnPruneRemovals } from '../../store/prune/removals.ts'
 import { advanceAll } from './advance.ts'
@@ -127,9 +128,12 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
   const now = await loop.store.now()
   const overrides = await loop.store.read((session) => activeOverrides(session, controllerId, now))
   const before = await loop.store.read((session) => openPruneRemovals(session, begun))
-  let seen = before.length > 0 ? null : await takeSurvey(begun, overrides, before, sweepEveryMs)
+  const dormant = before.filter((one) => isDormant(one, begun.pruning, begun.startedAt))
+  const mayChange = ({ mode, volumes, uid }: Unit): boolean =>
+    mode === 'delete' && (volumes === 'keep' || !dormant.some(({ body }) => body.uid === uid))
+  let seen = before.length > dormant.length ? null : await takeSurvey(begun, overrides, before, sweepEveryMs)
   // Anything that may lead to a change needs the current state of git and the Swarm.
-  if (seen === null || (seen.survey.read && seen.survey.value.units.some((one) => one.mode === 'delete'))) {
+  if (seen === null || (seen.survey.read && seen.survey.value.units.some(mayChange))) {
     await begun.refresh(clusterId)
     await begun.recheck(await applicationsToPrune(begun, before))
     seen = await takeSurvey(begun, overrides, before, 0)
@@ -153,10 +157,7 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
     why: survey.read ? [gateText(gate, planned.plan !== null), ...survey.value.unlisted].join('; ') : survey.why,
     heldBy: gate.kind === 'held' ? gate.by : [],
     plan: planned.plan,
-    items: [
-      ...open.filter((one) => one.endedAt === null).map((one) => withForecast(removalItem(one), removalOutlook(one, at), at)),
-      ...planned.items,
-    ],
+    items: [...open.filter((one) => one.endedAt === null).map((one) => removalItem(one, at)), ...planned.items],
     ...(await emptied(seen, open)),
   }
   return { view, basis: sweep.basis, again: open.some((one) => one.endedAt !== null) }

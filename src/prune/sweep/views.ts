@@ -2,6 +2,7 @@
 import { iso } from '../../lib/iso-time.ts'
 import { forecastOf, type Outlook } from '../../model/explain/forecast.ts'
 import { forecastView } from '../../model/explain/forecast-text.ts'
+import { removalOutlook } from '../../model/explain/prune-outlook.ts'
 import type { Watched } from '../../model/prune/sweep/admit.ts'
 import type { Place } from '../../model/prune/places.ts'
 import { releaseKey, type PruneRemoval, type PruneRule, type Unit } from '../../model/prune/sweep/unit.ts'
@@ -31,10 +32,10 @@ export const withForecast = (item: PruneItemView, outlook: Outlook, now: number)
   forecast: forecastView(forecastOf(outlook), now),
 })
 
-export const removalItem = (removal: PruneRemoval): PruneItemView => {
+export const removalItem = (removal: PruneRemoval, now: number): PruneItemView => {
   const { rule, why, until, members, notes, proof, finding } = removal.body
   const objects = members.map(({ kind, name, id, gone }) => ({ kind, name, id, gone }))
-  return {
+  const item = {
     ...sparedItem({ ...removal, why }),
     rule,
     stage: removal.state,
@@ -46,6 +47,7 @@ export const removalItem = (removal: PruneRemoval): PruneItemView => {
     finding,
     removal: removal.id,
   }
+  return removal.endedAt === null ? withForecast(item, removalOutlook(removal, now), now) : item
 }
 
 export const waitingItem = (unit: Unit, finding: string, why: string): PruneItemView => {

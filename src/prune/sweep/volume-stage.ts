@@ -2,9 +2,12 @@
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
+import { retentionText, volumeGraceOf } from '../../model/prune/sweep/retention.ts'
 import { approvedAdopted } from '../../model/prune/sweep/unit.ts'
+import { volumeNodesOf } from '../../model/prune/sweep/volume-nodes.ts'
 import { referencesTo } from '../../model/prune/sweep/wanted.ts'
 import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
+import { placesOn } from '../../store/prune/volumes.ts'
 import { claimsOf } from '../records/read.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
 import { recordPlaces } from '../volumes/places.ts'
@@ -14,15 +17,21 @@ import { fenced, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { audit, identityOf, intend, note, noteWanted, requireNeverWanted, type Work } from './journal.ts'
 import { applicationsWanting, externalsOf, labelledVolumesOf, type Users } from './object-facts.ts'
-import { requireWorked, rolloutTerms } from './signs.ts'
+import { removalTerms, requireWorked } from './signs.ts'
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
  * @throws if the tasks could not be listed
  */
-export const beforeScaling = async ({ sweep, context }: Work, { tasks }: Users): Promise<void> => {
+export const noteVolumeNodes = async ({ sweep, context, removal: { body } }: Work, { tasks }: Users): Promise<void> => {
   if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
   await recordPlaces(sweep.loop.store, context, tasks.list)
+  const isSingleNode = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.nodes === 1
+  const places = isSingleNode ? [] : await sweep.loop.store.read((session) => placesOn(session, sweep.clusterId, [body.uid]))
+  body.volumeNodes ??= volumeNodesOf(
+    places.filter(({ volume }) => body.volumeNames.includes(volume)),
+    tasks.list,
+  )
 }
 
 /** Runs in every sweep, even with pruning off, because the removal that a dead controller's job served may never resume. */
@@ -67,11 +76,38 @@ const journalOf = (work: Work): VolumeJournal => {
   }
 }
 
+/** Notes the volumes that live services mount. A use counts even if it begins and ends during the wait, or while the node is unreachable. */
+export const noteMounted = (work: Pick<Work, 'removal'>, services: Users['services']): void => {
+  const volumes = work.removal.body.volumeNames.map((name) => ({ kind: 'volume' as const, name }))
+  if (services.ok)
+    noteWanted(
+      work,
+      volumes.filter((one) => referencesTo(one, services.list, []).length > 0),
+    )
+}
+
+/** Call once the stack is deleted; it starts the wait. @returns why the data must stay for now, and until when if time alone decides */
+export const whyDataStays = async (work: Work, users: Users): Promise<{ why: string; until: number | null } | null> => {
+  const { sweep, context, removal } = work
+  const { body } = removal
+  noteMounted(work, users.services)
+  const graceMs = volumeGraceOf(sweep.pruning)
+  if (body.retention === undefined && graceMs > 0) {
+    await noteVolumeNodes(work, users)
+    const since = await context.now()
+    body.retention = { since, until: since + graceMs }
+  }
+  const until = body.retention?.until ?? -Infinity
+  if (sweep.startedAt < until) return { why: retentionText(removal, until), until }
+  const why = removalTerms(sweep, removal).volumesWaitFor
+  return why === null ? null : { why, until: null }
+}
+
 /**
  * Only if volume pruning is enabled.
  * @throws Paused, StartOver
  */
-export const volumeStage = async (work: Work, users: Users): Promise<Purged['stage']> => {
+export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
   const { sweep, context, removal, records } = work
   const { application, release } = removal
   const declared = () => sweep.declarations().applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
@@ -89,11 +125,6 @@ export const volumeStage = async (work: Work, users: Users): Promise<Purged['sta
     if (all.length > 0) noteWanted(work, [volume])
     return all
   }
-  // A use counts even if it begins and ends while the volume's node is unreachable.
-  if (users.services.ok) for (const name of removal.body.volumeNames) wantedBy(name, users.services.list)
-  const { rule, volumeNames } = removal.body
-  const why = rolloutTerms(sweep, { application, rule }).volumesWaitFor
-  if (why !== null && volumeNames.length > 0) return { complete: false, open: [{ kind: 'volume', name: volumeNames.join(', '), why }] }
   const { stage, lines, notes } = await purgeVolumes({
     store: sweep.loop.store,
     // A running job is stopped once the release is declared again.

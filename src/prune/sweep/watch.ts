@@ -9,7 +9,7 @@ import { sha256 } from '../../lib/sha256.ts'
 import { shortPlanId } from '../../model/sweep/limits.ts'
 import { noProject } from '../../model/sweep/plans.ts'
 import { admit, entryOf, type Admitted, type Watched } from '../../model/prune/sweep/admit.ts'
-import { objectText, releaseKey, ruleTexts, swarmProvider, swarmScope, type PruneRemoval, type Unit } from '../../model/prune/sweep/unit.ts'
+import { objectText, ruleTexts, swarmProvider, swarmScope, unitTarget, type PruneRemoval, type Unit } from '../../model/prune/sweep/unit.ts'
 import { advance } from '../../model/sweep/quarantine.ts'
 import { appendEvents } from '../../store/events.ts'
 import { unswept, type FindingRow } from '../../store/findings.ts'
@@ -55,7 +55,7 @@ const recordSighting = async (tx: Tx, sweep: Sweep, unit: Unit, before: FindingR
     code: 'undeclared',
     project: null,
     scope: swarmScope(sweep.clusterId),
-    target: { type: 'release', id: releaseKey(unit), name: release },
+    target: { type: 'release', id: unitTarget(unit), name: release },
     alsoTargets: [applicationTarget(application)],
     message: `${release} of ${application}: ${ruleTexts[unit.rule]}; run "leasehold swarm explain ${release}" for the next step`,
     evidence: { ...unit },
@@ -128,7 +128,7 @@ const showPlan = async (tx: Tx, sweep: Sweep, waiting: Admitted['waiting'], ours
     firstSeenAt: iso(quarantine.firstSeenAt),
     lastSeenAt: iso(quarantine.lastSeenAt),
     timesSeen: quarantine.timesSeen,
-    why: `Deletes ${deletedBy(unit).join(', ')}, because ${ruleTexts[unit.rule]}.`,
+    why: `Deletes ${deletedBy(unit).join(', ')}, because ${ruleTexts[unit.rule]}.${unit.needsPerson === null ? '' : ` Needs approval: ${unit.needsPerson}.`}`,
     proof: [...unit.proof, ...unit.notes],
   }))
   await writeShownPlan(tx, backend, { id, scope, oursInScope, why, madeBy: systemActor }, entries)
@@ -163,8 +163,8 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
   await lockScope(tx, swarmScope(sweep.clusterId))
   const complete = survey.unlisted.length === 0
   const before = await openFindings(tx, sweep)
-  for (const unit of units) await recordSighting(tx, sweep, unit, before.get(releaseKey(unit)), at)
-  const seen = new Set(units.map(releaseKey))
+  for (const unit of units) await recordSighting(tx, sweep, unit, before.get(unitTarget(unit)), at)
+  const seen = new Set(units.map(unitTarget))
   if (complete)
     await endFindings(
       tx,
@@ -175,7 +175,7 @@ export const watch = async (tx: Tx, sweep: Sweep, survey: Survey, units: readonl
   const obstacles = await readObstacles(tx, tx.now)
   const holds = obstacles.holds.length === 0 ? [] : await activeHolds(tx, tx.now)
   const watched = units.flatMap((unit): Watched[] => {
-    const row = findings.get(releaseKey(unit))
+    const row = findings.get(unitTarget(unit))
     const quarantine = quarantineOf(row)
     const block = blockOn(unit, { ...unit, members: unit.objects }, obstacles)
     return row === undefined || quarantine === null

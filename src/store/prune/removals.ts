@@ -1,7 +1,7 @@
 /** Removals on Swarms, kept forever. Written only under the lock of the app set. */
 import type { Selectable } from 'kysely'
 import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
-import type { PruneRemoval, PruneRemovalBody } from '../../model/prune/sweep/unit.ts'
+import { isRoutine, type PruneRemoval, type PruneRemovalBody } from '../../model/prune/sweep/unit.ts'
 import type { PruneRemovalsTable } from '../schema/prune.ts'
 import type { Session, Tx } from '../store.ts'
 
@@ -45,10 +45,27 @@ export const recentPruneRemovals = async (session: Session, place: PrunePlace): 
 export const withdrawnPruneRemovals = async (session: Session, place: PrunePlace, releases: readonly string[]): Promise<PruneRemoval[]> =>
   (await at(session, place).selectAll().where('release_name', 'in', releases).where('state', '=', 'withdrawn').execute()).map(removalOf)
 
-/** @param since ms */
+/** The removals of these releases that are open or were cancelled after `since` (ms), and whose volumes have waited. Newest first. */
+export const retainingPruneRemovals = async (
+  session: Session,
+  place: PrunePlace,
+  releases: readonly string[],
+  since: number,
+): Promise<PruneRemoval[]> => {
+  const rows = await at(session, place)
+    .selectAll()
+    .where('release_name', 'in', releases)
+    .where('state', '!=', 'gone')
+    .where((where) => where.or([where('ended_at', 'is', null), where('ended_at', '>', since)]))
+    .orderBy('opened_at', 'desc')
+    .execute()
+  return rows.map(removalOf).filter(({ body }) => body.retention !== undefined)
+}
+
+/** How many removals count towards the daily limit. @param since ms */
 export const pruneRemovalsBegun = async (session: Session, place: PrunePlace, since: number): Promise<number> => {
-  const query = at(session, place).where('opened_at', '>', since)
-  return Number((await query.select((select) => select.fn.countAll().as('n')).executeTakeFirstOrThrow()).n)
+  const rows = await at(session, place).selectAll().where('opened_at', '>', since).execute()
+  return rows.map(removalOf).filter(({ body }) => !isRoutine(body.rule, body.members)).length
 }
 
 export const prunedByApplication = async (session: Session, controllerId: string): Promise<{ application: string; count: number }[]> => {

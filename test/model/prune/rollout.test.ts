@@ -285,3 +285,30 @@ describe.each(['none', 'on-failure', 'any', 'periodic'] as const)('status 0 unde
     expect(check({ ...moment, input: dropping })).toBe(state)
   })
 })
+
+describe('a guess about a role', () => {
+  const week = 7 * 86_400_000
+
+  it.each([
+    ['has run throughout', 'a:running', 'worked'],
+    ['was down in between', 'o:failed', 'keeps volumes'],
+  ])('after seven days, if the service %s', (_, tasks, state) => {
+    const check = watch('on-failure')
+    const moment = { ...running, input: dropping }
+    check(moment)
+    check({ ...moment, tasks })
+    check({ ...moment, tasks })
+    check(moment)
+    expect([check(moment, week - 3 * graceMs - 1), check(moment, 1)]).toEqual(['keeps volumes', state])
+  })
+
+  it.each([
+    ['has completed before', 'o:complete', graceMs],
+    ['has only just started', 'o:running', 1000],
+  ])('makes no server of a replaced migration that %s', (_, tasks, afterMs) => {
+    const check = watch('none')
+    check({ declared: 'old', revision: 'r1', tasks })
+    check(running, afterMs)
+    expect(check({ tasks: 'a:shutdown:new b:complete', declared: 'newer', revision: 'r3' }, afterMs)).toBe('worked')
+  })
+})

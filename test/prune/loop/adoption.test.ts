@@ -181,6 +181,21 @@ describe('adopted data under volume pruning', { timeout: 120_000 }, () => {
     expect([w.names(), w.node.names(), await w.stages()]).toEqual([[], ['shop_other'], []])
   })
 
+  it.each([
+    ['is then deleted by that approval', [], [[], ['shop_other']]],
+    ['needs no adoption if the release returns', [{ name: 'shop' }], [wholeShop, ['shop_data', 'shop_other']]],
+  ])('outlives its stack, and %s', async (_, apps, left) => {
+    const w = await departed()
+    await w.restart({ volumeGraceMs: 7 * 86_400_000 })
+    await w.approve()
+    await w.pass(3)
+    expect([w.names(), await w.stages()]).toEqual([['shop_key'], ['shop retaining']])
+    w.repo.commit(releases(false))
+    w.declare(...apps)
+    await w.pass(2, 4 * 86_400_000)
+    expect([w.names(), w.node.names()]).toEqual(left)
+  })
+
   it('is kept without that approval', async () => {
     const w = await departed()
     expect([w.names(), w.node.names(), await w.stages()]).toEqual([wholeShop, ['shop_data', 'shop_other'], ['shop waiting']])

@@ -204,3 +204,14 @@ describe('a sweep', { timeout: 120_000 }, () => {
     expect([serviceNames(w.fake), serviceNames(west)]).toEqual([['keep_app'], ['shop_app']])
   })
 })
+
+it('gives a next step that works when a branch is deleted', async () => {
+  const w = await pruneWorld()
+  w.repo.git('branch', '--move', 'main', 'other')
+  w.declare()
+  await w.pass(2)
+  expect((await w.sweep()).why).toContain('leasehold swarm override keep')
+  await w.prune().service.letPass('keep', { actor: root, reason: 'its branch was deleted' })
+  await w.pass(3)
+  expect(w.names()).toEqual([])
+})

@@ -71,9 +71,13 @@ for (const engine of ['installed', '26'] as const)
             .filter((version) => action === 'continue' || !independent.includes(version))
             .map((version) => ({ restart, version, name: `${action}-${restart}-${version}` })),
         )
-        // The host network saves creating an overlay network for each release.
-        const stack = (app: object, volumes = {}) =>
-          JSON.stringify({ services: { app: w.service({ ...app, networks: ['host'] }) }, volumes, networks: { host: { external: true } } })
+        // Node networks save creating an overlay network for each release. The dropped releases share none with another row's service.
+        const stack = (app: object, volumes = {}, network = 'host') =>
+          JSON.stringify({
+            services: { app: w.service({ ...app, networks: [network] }) },
+            volumes,
+            networks: { [network]: { external: true } },
+          })
         const commit = (which: 'first' | 'second') => {
           const files = rows.flatMap(({ name, restart, version }) => {
             const deploy = { restart_policy: restarts[restart], update_config: { failure_action: action, monitor: '8s' } }
@@ -84,7 +88,7 @@ for (const engine of ['installed', '26'] as const)
               [`${name}.yml`, stack({ command, deploy, volumes: [`${w.scratch.folder}:/signals:ro`] })],
             ]
           })
-          w.repo.commit({ ...Object.fromEntries(files), 'old.yml': stack({ volumes: ['data:/data'] }, { data: {} }) })
+          w.repo.commit({ ...Object.fromEntries(files), 'old.yml': stack({ volumes: ['data:/data'] }, { data: {} }, 'bridge') })
         }
         const volumes = async () => (await swarm.docker(['volume', 'ls', '-qf', `name=^${action}-`])).trim().split('\n').toSorted()
         const volumesOf = (some: typeof rows) => some.map(({ name }) => `${name}-old_data`).toSorted()
@@ -105,7 +109,7 @@ for (const engine of ['installed', '26'] as const)
         }
 
         commit('first')
-        const allow = { networks: ['host'], hostPaths: [w.scratch.folder] }
+        const allow = { networks: ['host', 'bridge'], hostPaths: [w.scratch.folder] }
         w.declare(...rows.map(({ name }) => ({ name, policy: { prune: true, pruneVolumes: true }, more: { allow } })))
         await w.pass()
         expect((await w.prune().service.applications()).flatMap((one) => (one.error === null ? [] : [one.error, one.faults]))).toEqual([])
@@ -119,6 +123,7 @@ for (const engine of ['installed', '26'] as const)
         )
         expect(await volumes()).toEqual(volumesOf(rows))
 
+        await w.pass()
         commit('second')
         await w.pass()
         const ended = async () => (await services()).filter((one) => /(completed|paused)$/.test(one.UpdateStatus?.State ?? ''))

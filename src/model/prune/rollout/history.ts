@@ -1,11 +1,11 @@
 /** What one check adds to a service's history. */
 import type { Change } from '../diff/changes.ts'
 import { wasRolledBack } from '../diff/compare.ts'
-import { cleanExitText, type TaskSummary } from '../health.ts'
+import { cleanExitText, isUp, type TaskSummary } from '../health.ts'
 import type { Role } from '../role.ts'
 import type { ServiceSpec } from '../swarm/types.ts'
 import type { Observed } from './lineage.ts'
-import type { Lineage, ServiceHistory } from './types.ts'
+import type { Lineage, RolloutState, ServiceHistory } from './types.ts'
 
 export interface Facts extends Observed {
   declared: ServiceSpec
@@ -54,6 +54,15 @@ const nextExits = (last: ServiceHistory | undefined, facts: Facts, now: number):
   const repeats = fresh.length > replicas.size || (at !== null && now < at + periodMs)
   const message = fresh.length > 0 ? cleanExitText : 'its tasks keep ending'
   return { exits: { tasks: listed, at: now }, ...(commitWorked && repeats && { failure: { task, at: now, message } }) }
+}
+
+/** A service without a running task is down once it has failed, or after a whole period. It stays down between its crashes. */
+export const nextDownAt = (last: ServiceHistory | undefined, facts: Facts, state: RolloutState, now: number): number | null => {
+  if (state === 'worked') return null
+  const before = last?.lineage?.template === facts.lineage.template ? (last.downAt ?? null) : null
+  const hasEnded = facts.summary.failures.length + facts.summary.exits.length > 0
+  if (facts.tasks.some(isUp)) return hasEnded && before !== null && before <= now ? before : null
+  return Math.min(before ?? Infinity, state === 'failed' || hasEnded ? now : now + facts.periodMs)
 }
 
 export const nextHistory = (last: ServiceHistory | undefined, facts: Facts, now: number): ServiceHistory => {

@@ -24,6 +24,17 @@ const whyWaiting = (waiting: readonly ServiceRollout[]): string => {
   return [...named, ...(waiting.length > mostNamed ? [`and ${waiting.length - mostNamed} more`] : [])].join('; ')
 }
 
+/** The worst state among these services. */
+export const stateOfAll = (services: readonly ServiceRollout[]): Pick<Rollout, 'state' | 'why' | 'steadyAt'> => {
+  const waiting = services.filter((one) => one.state !== 'worked')
+  const times = waiting.flatMap((one) => one.steadyAt ?? [])
+  return {
+    state: rolloutStates.find((state) => waiting.some((one) => one.state === state)) ?? 'worked',
+    why: whyWaiting(waiting) || null,
+    steadyAt: times.length > 0 && times.length === waiting.length ? Math.max(...times) : null,
+  }
+}
+
 export const rolloutOf = (input: RolloutInput): RolloutCheck => {
   const { releases, history, now } = input
   const revisions = JSON.stringify(releases.map((one) => one.revision))
@@ -47,22 +58,20 @@ export const rolloutOf = (input: RolloutInput): RolloutCheck => {
     role,
     blocksVolumes,
   }))
-  const waiting = services.filter((one) => one.state !== 'worked')
+  const all = stateOfAll(services)
   const unapplied = releases.find((one) => one.revision === null)
-  const states = new Set(waiting.map((one) => one.state))
+  const states = new Set([all.state])
   if (unapplied !== undefined) states.add('pending')
   const state = rolloutStates.find((one) => states.has(one)) ?? 'worked'
   // A rollback ends the record, because any later manual update would make the rollback look like drift.
   const kept = checks.some((one) => one.stuck === 'rollback') ? null : recorded
   const worked = kept ?? (state === 'worked' && input.before.step === 'prune' ? { revisions, at: now } : null)
-  const times = waiting.flatMap((one) => one.steadyAt ?? [])
-  const needsOnlyTime = unapplied === undefined && times.length > 0 && times.length === waiting.length
   const isInstalled = history.isInstalled === true || history.worked !== null || unapplied === undefined
   return {
     rollout: {
       state,
-      why: whyWaiting(waiting) || (unapplied === undefined ? null : `release ${unapplied.release} has not been applied`),
-      steadyAt: needsOnlyTime ? Math.max(...times) : null,
+      why: all.why ?? (unapplied === undefined ? null : `release ${unapplied.release} has not been applied`),
+      steadyAt: unapplied === undefined ? all.steadyAt : null,
       workedAt: worked?.at ?? null,
       services,
     },

@@ -4,7 +4,7 @@ import type { Change } from '../diff/changes.ts'
 import { serviceChanges } from '../diff/compare.ts'
 import { nameIn, type LiveObject, type LiveTask } from '../diff/observed.ts'
 import { taskParts } from '../diff/service-write.ts'
-import type { JsonMap } from '../document.ts'
+import { valueAt, type JsonMap } from '../document.ts'
 import { templateText, type TaskSummary } from '../health.ts'
 import { roleOf } from '../role.ts'
 import type { Lineage, RolloutInput, RolloutRelease, ServiceHistory } from './types.ts'
@@ -22,7 +22,7 @@ export interface Observed {
 }
 
 const templateOf = ({ Spec }: LiveObject): string => templateText((Spec['TaskTemplate'] ?? {}) as JsonMap)
-const endedByItself = ({ state }: LiveTask): boolean => ['complete', 'failed', 'rejected'].includes(state)
+export const endedByItself = ({ state }: LiveTask): boolean => ['complete', 'failed', 'rejected'].includes(state)
 
 /** Only for a first sighting. Swarm trims its task history, and then a cancelled retry looks like a stopped server. */
 const listsStoppedPredecessor = ({ live, tasks }: Observed): boolean => {
@@ -42,24 +42,39 @@ const followSpec = (last: ServiceHistory | undefined, observed: Observed, input:
   const isByCommit = !differs && (before === undefined || last?.steadyRevision !== release.revision)
   const changes = isByCommit && live.PreviousSpec ? serviceChanges(taskParts(live.PreviousSpec), taskParts(live.Spec), networkName) : []
   const changedFields = [...new Set([...(before?.changedFields ?? []), ...changes.map(({ field }) => field)])]
-  const spec = { name: nameIn(live.Spec), version, template, changedFields, hasCompleted: false }
+  const spec = { name: nameIn(live.Spec), version, template, changedFields, hasCompleted: false, changedAt: now }
   if (last === undefined || before === undefined) {
     const isAdded = last === undefined && (history.isInstalled ?? history.worked !== null)
     return { ...spec, isChanged: isAdded || dropped.length > 0, wasInDoubt: false, ranUntilReplaced: listsStoppedPredecessor(observed) }
   }
   const ranOn = last.running.length > 0 && !tasks.some((one) => last.running.includes(one.id) && endedByItself(one))
-  const wasRetrying = last.failed.length > 0 && now < (last.since ?? now) + periodMs
+  // A short run is no sign of a server if it was a retry, or if the service is never restarted, as is usual for a migration.
+  const runsOnce = valueAt(live.Spec, ['TaskTemplate', 'RestartPolicy', 'Condition']) === 'none'
+  const wasBrief = (runsOnce || last.failed.length > 0) && now < (last.since ?? now) + periodMs
+  const hasEverCompleted = before.hasCompleted || before.hasEverCompleted === true
   // Concurrent checks can finish out of order.
   const isStale = (version ?? 0) < (before.version ?? 0)
-  const wasStopped = ranOn && !before.hasCompleted && !wasRetrying && !isStale
-  return { ...before, ...spec, isChanged: true, ranUntilReplaced: before.ranUntilReplaced || wasStopped }
+  const wasStopped = ranOn && !hasEverCompleted && !wasBrief && !isStale
+  const runningSince = ranOn ? (before.runningSince ?? null) : null
+  return { ...before, ...spec, isChanged: true, hasEverCompleted, runningSince, ranUntilReplaced: before.ranUntilReplaced || wasStopped }
+}
+
+/** No migration is expected to run this long. */
+const serverAfterMs = 7 * 86_400_000
+
+const withRunningTime = (lineage: Lineage, last: ServiceHistory | undefined, { stated }: Observed, now: number): Lineage => {
+  if (stated.running.length === 0) return (last?.downAt ?? Infinity) <= now ? { ...lineage, runningSince: null } : lineage
+  const runningSince = lineage.hasCompleted ? now : (lineage.runningSince ?? now)
+  return { ...lineage, runningSince, ...(now - runningSince >= serverAfterMs && { ranUntilReplaced: true, wasInDoubt: false }) }
 }
 
 export const nextLineage = (last: ServiceHistory | undefined, observed: Observed, input: RolloutInput): Lineage => {
   const { live, stated, differs, periodMs } = observed
   const { dropped = [], now } = input
-  const lineage = followSpec(last, observed, input)
-  if (stated.completed || last?.completedVersion === (lineage.version ?? -1)) return { ...lineage, hasCompleted: true, wasInDoubt: false }
+  const followed = followSpec(last, observed, input)
+  if (stated.completed || last?.completedVersion === (followed.version ?? -1))
+    return { ...followed, hasCompleted: true, wasInDoubt: false, runningSince: null }
+  const lineage = withRunningTime(followed, last, observed, now)
   if (dropped.length === 0 || differs || stated.running.length === 0 || roleOf(live.Spec, lineage) !== 'unknown') return lineage
   if (lineage.isChanged || now < (last?.since ?? now) + periodMs) return { ...lineage, isChanged: true, wasInDoubt: true }
   // It outlived the commit that deployed it. If it ends now, the cause may be the prune.

@@ -7,7 +7,7 @@ import { valueAt, type JsonMap } from '../document.ts'
 import { cleanExitText, summarizeTasks } from '../health.ts'
 import { isAtZero, restartOf, roleOf, statedRole, type Role } from '../role.ts'
 import type { ServiceSpec } from '../swarm/types.ts'
-import { monitorMs, nextHistory, type Facts } from './history.ts'
+import { monitorMs, nextDownAt, nextHistory, type Facts } from './history.ts'
 import { nextLineage, revertingEdit } from './lineage.ts'
 import type { RolloutInput, RolloutState, ServiceHistory } from './types.ts'
 
@@ -149,5 +149,7 @@ export const checkService = (subject: Subject, input: RolloutInput): ServiceChec
   const history = nextHistory(last, facts, input.now)
   // Replacing an unfinished migration makes it look like a server, which must not release the volumes.
   const mayMigrate = (role === 'unknown' && lineage.isChanged) || (lineage.wasInDoubt && roleOf(spec) === 'unknown')
-  return { ...verdictOf(facts, history, input), role, blocksVolumes: mayMigrate && !isAtZero(spec), history }
+  const verdict = verdictOf(facts, history, input)
+  const downAt = nextDownAt(last, facts, verdict.state, input.now)
+  return { ...verdict, role, blocksVolumes: mayMigrate && !isAtZero(spec), history: { ...history, downAt } }
 }

@@ -51,6 +51,12 @@ export interface Lineage extends RoleSigns {
   wasInDoubt: boolean
   /** The names of the fields that commits have changed. */
   changedFields: readonly string[]
+  /** When its live task template was first seen. This and the next fields are missing in data from earlier versions. */
+  changedAt?: number
+  /** Since when it has run without completing or being down. */
+  runningSince?: number | null
+  /** An earlier spec of it completed. */
+  hasEverCompleted?: boolean
 }
 
 /** What earlier checks saw of one service. */
@@ -71,6 +77,16 @@ export interface ServiceHistory {
   completedVersion: number | null
   /** The last revision that it ran for its `monitor` period. */
   steadyRevision: string | null
+  /** From when its current task template counts as down; null or missing if it has worked since. */
+  downAt?: number | null
+}
+
+/** A release that was dropped by the sync that added a similar one. */
+export interface Rename {
+  /** Of the dropped release. */
+  uid: string
+  to: string
+  volumes: readonly string[]
 }
 
 /** What earlier checks saw of an application. It is stored with the application's status. */
@@ -82,6 +98,9 @@ export interface RolloutHistory {
   isInstalled?: boolean
   /** The applications that it took over from, as in a rename. */
   formerNames?: readonly string[]
+  /** When it was first seen without a deployed release or object, by uid or id. */
+  droppedAt?: Readonly<Record<string, number>>
+  renames?: readonly Rename[]
 }
 
 export const noHistory: RolloutHistory = { services: {}, worked: null }

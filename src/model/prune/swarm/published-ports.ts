@@ -13,6 +13,10 @@ const clashes = (a: Port, b: Port): boolean => Boolean(a.PublishedPort) && portT
 
 const specPorts = ({ Spec }: LiveObject): Port[] => (valueAt(Spec, ['EndpointSpec', 'Ports']) ?? []) as Port[]
 
+/** Whether both publish one port in host mode. Swarm accepts that, but never runs them on the same node. */
+export const sharesHostPort = (live: LiveObject, { EndpointSpec: { Ports: ports = [] } }: ServiceSpec): boolean =>
+  specPorts(live).some((port) => Boolean(port.PublishedPort) && !isIngress(port) && ports.some((one) => portText(one) === portText(port)))
+
 /** Whether the service still has a port that only its earlier spec published. */
 export const hasStalePorts = (before: LiveObject, now: LiveObject): boolean => {
   const has = (ports: readonly Port[], port: Port): boolean =>

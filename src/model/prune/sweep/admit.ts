@@ -15,7 +15,7 @@ import {
 } from '../../sweep/limits.ts'
 import { planWith, type ApprovedPlan, type Granted } from '../../sweep/plans.ts'
 import { isEligible, type Quarantine } from '../../sweep/quarantine.ts'
-import { releaseKey, swarmProvider, type PruneRemoval, type PruneRule, type Unit } from './unit.ts'
+import { isRoutine, swarmProvider, unitTarget, type PruneRemoval, type PruneRule, type Unit } from './unit.ts'
 
 export interface Watched extends PlanEntry {
   unit: Unit
@@ -35,7 +35,7 @@ const kindOf = (rule: PruneRule) => ({ provider: swarmProvider, kind: rule === '
 /** The entry includes the finding, so that an earlier approval does not cover a unit that was declared again and then dropped again. */
 export const entryOf = (unit: Unit, finding: string): PlanEntry => ({
   ...kindOf(unit.rule),
-  target: releaseKey(unit),
+  target: unitTarget(unit),
   fingerprint: unit.fingerprint,
   states: `undeclared (${finding})`,
 })
@@ -66,16 +66,19 @@ export interface Admitted {
 
 const canariesAfter = ({ past, graceMs, now }: AdmitInput): PlanContext['canaries'] =>
   canariesOf(
-    past.map(({ state, openedAt, body }) => ({
-      ...kindOf(body.rule),
-      openedAt,
-      gone: state === 'gone',
-      // An overdue canary that waits for an operator or an apply, not for a timer, does not block other removals.
-      stopped: state === 'withdrawn' || state === 'residual' || (body.until === null && now > openedAt + 2 * graceMs),
-      failed: body.failures > 0,
-    })),
+    past
+      .filter(({ body }) => !isRoutine(body.rule, body.members))
+      .map(({ state, openedAt, body }) => ({
+        ...kindOf(body.rule),
+        openedAt,
+        gone: state === 'gone' || body.retention !== undefined,
+        // An overdue canary that waits for an operator or an apply, not for a timer, does not block other removals.
+        stopped: state === 'withdrawn' || state === 'residual' || (body.until === null && now > openedAt + 2 * graceMs),
+        failed: body.failures > 0,
+      })),
   )
 
+const isCounted = ({ unit }: Watched): boolean => !isRoutine(unit.rule, unit.objects)
 const isReady = (one: Watched): boolean => one.unit.waitsFor === null
 
 /**
@@ -101,11 +104,11 @@ const keyOf = ({ rule, uid }: Pick<Unit, 'rule' | 'uid'>): string => unitKey(kin
 const waitNow = (wanted: readonly Watched[], input: AdmitInput): ApprovalWait => {
   const { wait, watched, past, undecided } = input
   if (!input.complete) return wait
-  const plan = wanted.filter(({ unit }) => wait.keys.includes(keyOf(unit)))
+  const plan = wanted.filter(isCounted).filter(({ unit }) => wait.keys.includes(keyOf(unit)))
   return remainingWait(wait, {
     unresolved: new Set([
-      ...watched.map(({ unit }) => keyOf(unit)),
-      ...past.flatMap(({ endedAt, body }) => (endedAt === null ? [keyOf(body)] : [])),
+      ...watched.filter(isCounted).map(({ unit }) => keyOf(unit)),
+      ...past.flatMap(({ endedAt, body }) => (endedAt === null && !isRoutine(body.rule, body.members) ? [keyOf(body)] : [])),
       ...undecided.flatMap((uid) => [keyOf({ uid, rule: 'orphaned' }), keyOf({ uid, rule: 'undeclared' })]),
     ]),
     wanted: plan.map(({ unit }) => keyOf(unit)),
@@ -126,7 +129,8 @@ export const admit = (input: AdmitInput): Admitted => {
 
   const approvedTargets = new Set(approved.flatMap((plan) => plan.pending.map((one) => one.target)))
   const rest = wanted.filter((one) => !approvedTargets.has(one.target))
-  const limited = rest.filter((one) => one.unit.needsPerson === null)
+  const automatic = rest.filter((one) => one.unit.needsPerson === null)
+  const limited = automatic.filter(isCounted)
   const free = limited.filter(isReady)
   const due = free.filter(isDue)
   const earliest = Math.min(...free.map((one) => one.quarantine.firstSeenAt))
@@ -139,7 +143,7 @@ export const admit = (input: AdmitInput): Admitted => {
   const next = awaitsApproval ? limited : limited.filter((one) => found.has(one.foundAt))
   const decision = planRemovals(
     next.map((one) => ({ ...one, awaitsApproval })),
-    { ...context, begunInLastDay: input.begunInLastDay + begin.length },
+    { ...context, begunInLastDay: input.begunInLastDay + begin.filter(({ one }) => isCounted(one)).length },
     limitsFor(next, input),
   )
   if (decision.kind === 'begin') {
@@ -147,12 +151,15 @@ export const admit = (input: AdmitInput): Admitted => {
     const room = Map.groupBy(decision.entries, canaryKey)
     for (const one of due) if (room.get(canaryKey(one))?.pop() !== undefined) begin.push({ one, plan: decision.id, by: 'limits' })
   }
+  for (const one of automatic)
+    if (!isCounted(one) && isReady(one) && isDue(one)) begin.push({ one, plan: planId([one], input.hash), by: 'limits' })
 
   const entries = rest.filter((one) => (one.unit.needsPerson !== null && isReady(one)) || (decision.kind === 'wait' && next.includes(one)))
   const whys = new Set([...entries.flatMap((one) => one.unit.needsPerson ?? []), ...(decision.kind === 'wait' ? [decision.why] : [])])
   // Units that need approval for another reason keep waiting too if there are too many, because that reason can end.
-  const reviewed = entries.filter(({ unit }) => unit.needsPerson !== null)
-  const joining = keepsWaiting(decision) || reviewed.length > allowedFor(reviewed, input) ? entries.map(({ unit }) => keyOf(unit)) : []
+  const reviewed = entries.filter(isCounted).filter(({ unit }) => unit.needsPerson !== null)
+  const joining =
+    keepsWaiting(decision) || reviewed.length > allowedFor(reviewed, input) ? entries.filter(isCounted).map(({ unit }) => keyOf(unit)) : []
   const freesItself = !keepsWaiting(decision)
   return {
     granted,

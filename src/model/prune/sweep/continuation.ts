@@ -3,7 +3,8 @@
  * sweep.
  */
 import type { Read } from './facts.ts'
-import { isReversible, type Outage, type PruneRemoval, type Unit } from './unit.ts'
+import { outageText } from './neighbours.ts'
+import { isReversible, type PruneRemoval, type Unit } from './unit.ts'
 
 export interface ContinuationInput {
   removal: PruneRemoval
@@ -13,39 +14,36 @@ export interface ContinuationInput {
   isHeld: boolean
   /** This sweep's classification of the release. */
   now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'settling' | 'stoppedBy' | 'objects'>>
-  /** Set if its application had worked, and is failing now. */
-  outage?: Outage | null
   /** All open removals on its Swarm. */
   others: readonly PruneRemoval[]
 }
 
-export type Continuation =
-  | { kind: 'withdraw' | 'wait'; why: string }
-  | { kind: 'outage'; outage: Outage }
-  | { kind: 'go'; volumes: 'keep' | 'delete' }
+export type Continuation = { kind: 'withdraw' | 'wait'; why: string } | { kind: 'go'; volumes: 'keep' | 'delete' }
 
 /** A release is scaled down after those of later waves, and deleted after they are gone. */
 const goesBefore = (other: PruneRemoval, removal: PruneRemoval): boolean =>
   other.application === removal.application &&
   other.body.rule !== 'undeclared' &&
+  other.body.retention === undefined &&
   other.body.wave > removal.body.wave &&
   (removal.state === 'begun' ? other.state === 'begun' : other.endedAt === null && other.state !== 'residual')
 
-export const decideContinuation = ({ removal, declaredBy, blockedBy, isHeld, now, outage, others }: ContinuationInput): Continuation => {
+export const decideContinuation = ({ removal, declaredBy, blockedBy, isHeld, now, others }: ContinuationInput): Continuation => {
   const { body, state } = removal
   const stop = (why: string): Continuation => ({ kind: isReversible(state) ? 'withdraw' : 'wait', why })
   if (declaredBy !== null) return { kind: 'withdraw', why: `${declaredBy} declares it again` }
-  if (isHeld) return stop(`blocked by ${blockedBy}`)
   // A restore that was interrupted must finish, even if the application has recovered meanwhile.
-  const caused = body.outage ?? (state === 'scaled' && body.members.some((one) => one.kind === 'service') ? outage : null)
-  if (caused) return { kind: 'outage', outage: caused }
+  if (body.outage) return { kind: 'withdraw', why: outageText(removal, body.outage) }
+  if (isHeld) return stop(`blocked by ${blockedBy}`)
   if (!now.read) return { kind: 'wait', why: now.why }
   const unit = now.value
   const whole = body.rule !== 'undeclared'
   if (unit.mode === 'report' && whole === (unit.rule !== 'undeclared')) return stop('prune was disabled')
   if (unit.stoppedBy) return stop(unit.stoppedBy)
   const unbound = whole && unit.objects.some(({ id }) => !body.members.some((one) => one.id === id))
-  if (unbound || unit.application !== removal.application || unit.rule !== body.rule)
+  // While the volumes wait, their application may be renamed, or leave or rejoin the app set. That is no new drop.
+  const isSameDrop = unit.rule === body.rule || (body.retention !== undefined && (unit.rule === 'departed' || unit.rule === 'orphaned'))
+  if (unbound || unit.application !== removal.application || !isSameDrop)
     return { kind: 'withdraw', why: 'the resources changed since they were planned' }
   if (unit.volumes === 'keep' && body.adopted?.some(({ kind }) => kind === 'secret'))
     return { kind: 'withdraw', why: 'volume pruning was disabled, so the adopted secrets are kept' }

@@ -40,6 +40,11 @@ export interface HoldOverride {
   code: PlanBlock | 'not-worked'
   specHash: string
   commit: string | null
+  /**
+   * What `not-worked` covers: the `failing` services in any state, and the `awaited` ones unless they fail. An override of an earlier
+   * version has no lists, and ends the wait for all services.
+   */
+  services?: { failing: readonly string[]; awaited: readonly string[] }
 }
 
 /** An application that left the set or moved to another Swarm, and still has operations in progress. */
@@ -67,7 +72,7 @@ export interface GateHold {
   /** One readable sentence. */
   why: string
   /** The override that would lift the block; null if it cannot be overridden. */
-  overridable: (Omit<HoldOverride, 'id' | 'code'> & { code: PlanBlock }) | null
+  overridable: (Omit<HoldOverride, 'id' | 'code' | 'services'> & { code: PlanBlock }) | null
 }
 
 /** The declarations that a sweep of one Swarm is based on. */
@@ -95,7 +100,14 @@ const planHold = (one: GateApplication): GateHold | null => {
   if (countsAsPlan(one)) return null
   const { application, plan, specHash, commit } = one
   const code = plan === null ? 'never-planned' : 'plan-outdated'
-  return { code, application, why: `${application}: ${whyUnplanned(one)}`, overridable: { application, code, specHash, commit } }
+  const next = `; fix the error that "leasehold swarm status ${application}" shows, such as a deleted branch, or run "leasehold swarm override ${application} --reason TEXT"`
+  const isUnresolved = commit === null && one.clusterId !== null && one.starting !== true
+  return {
+    code,
+    application,
+    why: `${application}: ${whyUnplanned(one)}${isUnresolved ? next : ''}`,
+    overridable: { application, code, specHash, commit },
+  }
 }
 
 const whyUnplanned = ({ plan, ...now }: GateApplication): string => {

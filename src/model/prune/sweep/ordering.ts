@@ -1,9 +1,9 @@
 /** Decides whether the apply or the prune runs first, and when a prune needs approval regardless of the limits. */
 import type { SyncPolicy } from '../app-set.ts'
 import { roleLabel } from '../role.ts'
-import type { Rollout, ServiceRollout } from '../rollout/types.ts'
+import type { Rename, ServiceRollout } from '../rollout/types.ts'
 import { emptySetText } from './gate.ts'
-import { objectText, type Outage, type PruneRule, type Unit } from './unit.ts'
+import { objectText, type PruneRule, type Unit } from './unit.ts'
 
 /**
  * An application's progress at its current commit.
@@ -24,7 +24,8 @@ export interface OrderingInput extends Pick<Unit, 'volumeNames' | 'adopted'> {
   emptiedOf?: readonly string[]
   /** Its volumes that others used while an earlier removal was waiting to delete them. */
   takenOver?: readonly string[]
-  /** Describes the outage that stopping it caused at the current commit. */
+  renames?: readonly Rename[]
+  /** Describes the outage that stopping it caused, unless the failed services have changed since. */
   outage?: string | null
 }
 
@@ -47,48 +48,43 @@ const whyVolumes = ({ application, emptiedOf = [], takenOver = [] }: OrderingInp
   ...(takenOver.length === 0 ? [] : [`another release or service used ${takenOver.join(', ')} after its owner was dropped`]),
 ]
 
+const whyRenamed = ({ renames = [], volumeNames }: OrderingInput): string[] =>
+  renames.flatMap(({ to, volumes }) => {
+    const lost = volumes.filter((name) => volumeNames.includes(name))
+    return lost.length === 0 ? [] : [`the release seems to have been renamed to ${to}, which does not get the data in ${lost.join(', ')}`]
+  })
+
 /**
  * Until its commit has worked, an application may still need what it dropped, also under a former name, or left on another Swarm. With
  * `pruneFirst`, dropped objects are deleted whatever becomes of the new ones.
+ * @param appSet the names of all applications. The owner may leave or rejoin it while a removal waits
  */
 export const needsRollout = (
   { application: owner, rule }: Pick<Unit, 'application' | 'rule'>,
   { application, formerNames, policy }: { application: string; formerNames: readonly string[]; policy: Pick<SyncPolicy, 'pruneFirst'> },
-): boolean => (rule === 'departed' ? formerNames.includes(owner) : application === owner) && (rule === 'moved' || !policy.pruneFirst)
+  appSet: readonly string[],
+): boolean => (appSet.includes(owner) ? application === owner : formerNames.includes(owner)) && (rule === 'moved' || !policy.pruneFirst)
 
-const overrideText = (application: string): string => `to prune anyway, run "leasehold swarm override ${application} --reason TEXT"`
+export const overrideText = (application: string): string => `to prune anyway, run "leasehold swarm override ${application} --reason TEXT"`
 
 /** Why the application's dropped volumes must stay although its commit has worked; null if they need not. */
 export const volumeWait = (application: string, services: readonly Pick<ServiceRollout, 'service' | 'blocksVolumes'>[]): string | null => {
   const names = services.flatMap((one) => (one.blocksVolumes ? [one.service] : []))
   return names.length === 0
     ? null
-    : `service ${names.join(', ')} may be an unfinished migration, so the volumes stay until it completes; if it is a server, add ${roleLabel}: server to its deploy.labels; ${overrideText(application)}`
+    : `service ${names.join(', ')} may be an unfinished migration, so the volumes stay until it completes or has run for 7 days; if it is a server, add ${roleLabel}: server to its deploy.labels; ${overrideText(application)}`
 }
 
-export const outageText = (release: string, { application, why }: Outage): string =>
-  `${application} failed after prune stopped services of ${release} (${why}); they were restored, and stay until a new commit or an approval; to keep them, declare them again`
-
-export type RolloutWait = Pick<Unit, 'stoppedBy' | 'waitsFor' | 'settling'>
-export const noWait: RolloutWait = { stoppedBy: null, waitsFor: null, settling: null }
-
-/** A failure stops a removal. A commit that only needs time uses the quarantine for that, so a routine prune takes no longer. */
-export const rolloutWait = (application: string, progress: Progress, { state, why, steadyAt }: Rollout): RolloutWait => {
-  if (state === 'worked') return noWait
-  const cause = `the commit of ${application} has not worked yet (${why})`
-  if (state === 'settling' && steadyAt !== null) return { ...noWait, settling: { until: steadyAt, why: cause } }
-  const waitsFor = progress === 'pending' ? `${notAppliedText(application)} (${why})` : `${cause}; ${overrideText(application)}`
-  return { ...noWait, waitsFor, stoppedBy: state === 'failed' ? waitsFor : null }
-}
-
-const notAppliedText = (application: string): string => `${application} has not been applied successfully at its current commit`
+export const notAppliedText = (application: string): string => `${application} has not been applied successfully at its current commit`
 
 export const orderingOf = (input: OrderingInput): Pick<Unit, 'waitsFor' | 'needsPerson' | 'first'> => {
   const declaring = input.rule === 'orphaned' || input.rule === 'undeclared' ? input.application : null
   return {
     waitsFor: declaring?.progress === 'pending' ? notAppliedText(declaring.name) : null,
     needsPerson:
-      [input.outage ?? null, whyApproval(input), whyAdopted(input), ...whyVolumes(input)].filter((why) => why !== null).join('; ') || null,
+      [input.outage ?? null, whyApproval(input), whyAdopted(input), ...whyVolumes(input), ...whyRenamed(input)]
+        .filter((why) => why !== null)
+        .join('; ') || null,
     first: declaring?.progress === 'prune-first',
   }
 }

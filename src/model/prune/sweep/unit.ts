@@ -6,6 +6,8 @@ import { resourceKey } from '../../removal/identity.ts'
 import type { PlanApproval } from '../../removal/evidence.ts'
 import type { ListedKind } from '../diff/plan.ts'
 import type { Place } from '../places.ts'
+import type { Role } from '../role.ts'
+import type { HoldOverride } from './gate.ts'
 import type { PruneRule } from './rules.ts'
 
 export const swarmProvider = 'swarm'
@@ -65,10 +67,23 @@ export interface Unit extends Place {
   needsPerson: string | null
   /** An apply waits for it to be gone (`pruneFirst`). */
   first: boolean
+  /** When its application was first seen without it, in ms; missing if that is unknown. */
+  droppedAt?: number | undefined
+  /** Stopping one of its services deletes an anonymous volume. */
+  hasAnonymousVolumes?: boolean
+  /** It has the unused objects of a release whose dropped services are another unit. */
+  isSplitOff?: true
 }
 
+/** A unit's key in findings and plans. */
+export const unitTarget = (unit: Unit): string => `${releaseKey(unit)}${unit.isSplitOff ? '/unused' : ''}`
+
+/** Whether these are only configs, secrets and networks of a declared release. Git can restore them, so no limit counts them. */
+export const isRoutine = (rule: PruneRule, objects: readonly UnitObject[]): boolean =>
+  rule === 'undeclared' && objects.every(({ kind }) => kind !== 'service')
+
 /** Up to and including `scaled`, nothing is deleted and the removal can be undone. */
-export const pruneStates = ['begun', 'scaled', 'deleting', 'draining', 'residual', 'gone', 'withdrawn'] as const
+export const pruneStates = ['begun', 'scaled', 'deleting', 'draining', 'retaining', 'residual', 'gone', 'withdrawn'] as const
 export type PruneState = (typeof pruneStates)[number]
 export const isReversible = (state: PruneState): boolean => state === 'begun' || state === 'scaled'
 
@@ -79,23 +94,81 @@ export interface BoundObject extends UnitObject {
   gone: boolean
 }
 
-/** An application whose commit had worked, and which failed while a removal had stopped services. */
+/** A declared service that ran steadily when a removal stopped services that it may depend on. */
+export interface Neighbour {
+  name: string
+  application: string
+  clusterId: string
+  role: Role
+  /** A digest of its task template. */
+  template: string
+  /** How many tasks ran at scale-down. */
+  replicas: number
+  /** The ids of the tasks that the last comparison found running, and of those that it found ended. */
+  running: readonly string[]
+  ended: readonly string[]
+  /** How many tasks have ended since scale-down. */
+  endings: number
+  /** When it lost all its running tasks, in ms; null once it has recovered. */
+  downAt: number | null
+}
+
+/** A failure of declared services while a removal had stopped others. */
 export interface Outage {
   application: string
   commit: string | null
   why: string | null
+  /** Missing in data from earlier versions. */
+  services?: readonly Neighbour[]
+  /** When the stopped services were scaled back up, and when they were first seen running again, in ms. */
+  restoredAt?: number
+  runningAt?: number
+}
+
+/** The time between the deletion of a stack and that of its data, in ms. */
+export interface Retention {
+  since: number
+  until: number
+}
+
+export interface VolumeNode {
+  uid: string
+  volume: string
+  nodeId: string
+  hostname: string | null
+  /** At scale-down, the volume was in use only on other nodes. */
+  isStale: boolean
 }
 
 /** Times in ms. */
 export interface PruneRemovalBody extends Pick<
   Unit,
-  'uid' | 'rule' | 'notes' | 'proof' | 'fingerprint' | 'wave' | 'createdAt' | 'volumes' | 'volumeNames' | 'adopted' | 'first'
+  | 'uid'
+  | 'rule'
+  | 'notes'
+  | 'proof'
+  | 'fingerprint'
+  | 'wave'
+  | 'createdAt'
+  | 'volumes'
+  | 'volumeNames'
+  | 'adopted'
+  | 'first'
+  | 'droppedAt'
+  | 'hasAnonymousVolumes'
 > {
   /** Bound by id before the first change; only the release's records are added later. */
   members: BoundObject[]
   /** Everything that was seen in use by others since it opened. Only a new removal may delete these. Missing in data from earlier versions. */
   wanted?: readonly Wanted[]
   outage?: Outage
+  /** Recorded before the first service is stopped. */
+  neighbours?: readonly Neighbour[]
+  /** The overrides of services that were in force while it was open. They last until it ends. */
+  overrides?: readonly HoldOverride[]
+  retention?: Retention
+  /** Empty on a Swarm of one node. */
+  volumeNodes?: readonly VolumeNode[]
   finding: string
   firstSeenAt: number
   timesSeen: number

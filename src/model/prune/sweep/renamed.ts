@@ -1,0 +1,38 @@
+/** Recognizes a renamed release. Its volumes get new names, so it starts empty and looks healthy. */
+import { registryOf } from '../../../lib/docker/registry.ts'
+import { valueAt, type JsonMap } from '../document.ts'
+import { imageOf } from '../image.ts'
+import { fieldsOf } from '../records.ts'
+
+interface Stack {
+  release: string
+  services: readonly JsonMap[]
+}
+
+const repositoryOf = (image: string): string => {
+  const name = image.replace(/@.*$/, '').replace(/:[^:/]*$/, '')
+  return registryOf(image) === 'docker.io' ? name.replace(/^(?:(?:index\.)?docker\.io\/)?(?:library\/)?/, '') : name
+}
+
+const volumesOf = ({ release, services }: Stack) =>
+  services.flatMap((service) => {
+    const mounts = valueAt(service, ['TaskTemplate', 'ContainerSpec', 'Mounts'])
+    return (Array.isArray(mounts) ? mounts : []).map(fieldsOf).flatMap(({ Type: type, Source: name, Target: path }) => {
+      if (type !== 'volume' || typeof name !== 'string' || name === '') return []
+      const key = name.startsWith(`${release}_`) ? name.slice(release.length + 1) : null
+      return [{ name, key, path, repository: repositoryOf(imageOf(service)) }]
+    })
+  })
+
+/**
+ * The dropped release's volumes that have a counterpart in the added one, with the same key and image repository. Records do not have the
+ * key of a volume with an explicit name, so its mount path is compared instead.
+ */
+export const volumesLeftBehind = (dropped: Stack, added: Stack): string[] => {
+  const fresh = volumesOf(added)
+  const left = volumesOf(dropped).filter(({ name }) => fresh.every((one) => one.name !== name))
+  const matched = left.filter(({ key, path, repository }) =>
+    fresh.some((one) => one.repository === repository && (key === null || one.key === null ? one.path === path : one.key === key)),
+  )
+  return [...new Set(matched.map(({ name }) => name))]
+}

@@ -1,0 +1,44 @@
+/** Git cannot restore data, so a pruned release's volumes and adopted secrets outlive its stack. Times are in ms. */
+import { iso } from '../../../lib/iso-time.ts'
+import { defaultGraceMs } from '../../settings/sweep.ts'
+import { objectText, type PruneRemoval, type PruneRemovalBody, type Retention } from './unit.ts'
+import { volumeNodeTexts } from './volume-nodes.ts'
+
+const defaultVolumeGraceMs = 7 * 86_400_000
+
+interface Graces {
+  graceMs: number
+  volumeGraceMs?: number
+}
+
+/** A shortened prune grace period suggests disposable releases, so their volumes wait only on request. */
+export const volumeGraceOf = ({ graceMs, volumeGraceMs }: Graces): number =>
+  volumeGraceMs ?? (graceMs < defaultGraceMs ? 0 : defaultVolumeGraceMs)
+
+/** The volumes and adopted secrets that the removal deletes. */
+export const dataOf = ({ volumeNames, adopted = [] }: PruneRemovalBody): { kind: 'volume' | 'secret'; name: string }[] => [
+  ...volumeNames.map((name) => ({ kind: 'volume' as const, name })),
+  ...adopted.filter(({ kind }) => kind === 'secret'),
+]
+
+/** Only an explicit setting moves a date that was announced. */
+export const retainedUntil = ({ since, until }: Retention, { volumeGraceMs }: Graces): number =>
+  volumeGraceMs === undefined ? until : since + volumeGraceMs
+
+/** Whether the removal has nothing to do but wait. */
+export const isDormant = ({ state, body }: PruneRemoval, graces: Graces, now: number): boolean =>
+  state === 'retaining' && body.retention !== undefined && now < retainedUntil(body.retention, graces)
+
+/** The date, the way back, and how to delete sooner. */
+export const retentionText = ({ release, body }: PruneRemoval, until: number): string => {
+  const data = dataOf(body)
+  const commands = [...Map.groupBy(data, ({ kind }) => kind)].map(
+    ([kind, all]) => `"docker ${kind} rm ${all.map(({ name }) => name).join(' ')}"${kind === 'volume' ? ' on its node' : ''}`,
+  )
+  return [
+    `${data.map(objectText).join(', ')} will be deleted after ${iso(until)}`,
+    `to get the data back, declare release ${release} again`,
+    ...volumeNodeTexts(body.volumeNodes ?? []),
+    `to delete the data sooner, run ${commands.join(' and ')}, or lower --prune-volume-grace`,
+  ].join('; ')
+}

@@ -1,0 +1,56 @@
+/** Notes the releases that a sync drops while it adds a similar one. Later plans cannot tell that both happened at once. */
+import type { JsonMap } from '../../model/prune/document.ts'
+import { newestOf } from '../../model/prune/history.ts'
+import { readManifest } from '../../model/prune/manifest.ts'
+import type { DeclaredRelease } from '../../model/prune/places.ts'
+import type { Rename } from '../../model/prune/rollout/types.ts'
+import { volumesLeftBehind } from '../../model/prune/sweep/renamed.ts'
+import type { ReleaseRecords } from '../records/read.ts'
+import { openFindings, unitIn } from '../sweep/watch.ts'
+import type { LoopContext } from './context.ts'
+import type { Entry } from './entry.ts'
+import type { PlannedApplication, PlannedPart } from './plan.ts'
+
+const isActive = ({ head }: ReleaseRecords): boolean => head?.state.state === 'active'
+
+const renamesOf = ({ uid, release, revisions }: ReleaseRecords, added: readonly PlannedPart[]): Rename[] => {
+  const services = [...(readManifest(newestOf(revisions)?.body.manifest ?? '')?.services.values() ?? [])]
+  return added.flatMap(({ objects }) => {
+    const volumes = volumesLeftBehind(
+      { release, services },
+      { release: objects.release, services: objects.services as unknown as JsonMap[] },
+    )
+    return volumes.length === 0 ? [] : [{ uid, to: objects.release, volumes }]
+  })
+}
+
+/**
+ * Call before the plan becomes the entry's status.
+ * @param others the releases of the other applications in the app set
+ */
+export const noteRenames = async (
+  { store, controllerId }: LoopContext,
+  entry: Entry,
+  { parts, orphaned, clusterId }: PlannedApplication,
+  records: readonly ReleaseRecords[],
+  others: readonly DeclaredRelease[],
+): Promise<void> => {
+  const declared = new Set(
+    [...parts.map((one) => one.planned), ...others.filter((one) => one.clusterId === clusterId)].map((one) => one.release),
+  )
+  const dropped = records.filter(({ release }) => !declared.has(release))
+  const renames = (entry.rolloutHistory.renames ?? []).filter(({ uid }) => dropped.some((one) => one.uid === uid))
+  const added = parts.filter(
+    ({ planned: { release, uid } }) => !entry.shown.declared?.includes(release) && !records.some((one) => one.uid === uid && isActive(one)),
+  )
+  if (added.length > 0 && dropped.length > 0) {
+    const found = [...(await store.read((session) => openFindings(session, { controllerId, clusterId }))).values()].map(unitIn)
+    // A release with a finding was dropped by an earlier sync, unless that commit is still not applied.
+    const isDroppedNow = ({ uid, release }: ReleaseRecords): boolean =>
+      !found.some((one) => one.uid === uid && one.rule !== 'undeclared') ||
+      (entry.shown.sync === 'out-of-sync' && orphaned.includes(release))
+    const fresh = dropped.filter((one) => isActive(one) && isDroppedNow(one) && !renames.some(({ uid }) => uid === one.uid))
+    renames.push(...fresh.flatMap((one) => renamesOf(one, added)))
+  }
+  entry.rolloutHistory = { ...entry.rolloutHistory, renames }
+}

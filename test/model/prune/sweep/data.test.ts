@@ -1,0 +1,69 @@
+import { describe, expect, it } from 'vitest'
+import { compareNeighbour, neighbourOf } from '../../../../src/model/prune/sweep/neighbours.ts'
+import { volumesLeftBehind } from '../../../../src/model/prune/sweep/renamed.ts'
+import { strayTaskTexts, volumeNodesOf } from '../../../../src/model/prune/sweep/volume-nodes.ts'
+
+describe('a neighbour', () => {
+  const graceMs = 900_000
+  /** @param text `ID:STATE` of each task */
+  const service = (text: string) => ({
+    live: { ID: 's', Spec: { Name: 'api' } },
+    tasks: text.split(' ').map((one) => {
+      const [id, state] = one.split(':')
+      return { id, state, slot: 1, desiredState: ['failed', 'complete'].includes(state) ? 'shutdown' : 'running' }
+    }),
+  })
+  const recorded = (more = {}) =>
+    neighbourOf({ ...service('o:failed a:running'), declared: {}, role: 'unknown', ...more }, { now: 0, graceMs })
+
+  it.each([
+    ['runs on', ['o:failed a:running'], ['up']],
+    ['recovers', ['a:failed b:starting', 'a:failed b:running', 'a:failed b:running'], ['recovering', 'recovering', 'up']],
+    ['never starts again', Array(3).fill('a:failed b:starting'), ['recovering', 'recovering', 'broken']],
+    ['exits with status 0', ['a:complete'], ['broken']],
+    ['keeps ending', ['a:complete b:running', 'b:complete c:running'], ['recovering', 'broken']],
+    ['keeps ending without a task history', ['b:running', 'c:running'], ['recovering', 'broken']],
+  ])('that %s is classified minute by minute', (_, moments, states) => {
+    let neighbour = recorded()
+    const seen = moments.map((tasks, minute) => {
+      const compared = compareNeighbour(neighbour, service(tasks), { now: minute * 60_000, graceMs })
+      neighbour = compared.neighbour
+      return compared.state
+    })
+    expect(seen).toEqual(states)
+  })
+
+  it.each([
+    { role: 'task' },
+    { declared: { Mode: { Replicated: { Replicas: 0 } } } },
+    { declared: { Labels: { 'swarm.cronjob.enable': 'true' } } },
+    { declared: { TaskTemplate: { RestartPolicy: { Delay: 3600e9 } } } },
+    { history: { failure: { at: -1000 } } },
+  ])('is exempt with %j', (more) => {
+    expect(recorded(more)).toBeNull()
+  })
+})
+
+const mounting = (Image, Source, Target = '/data') => ({
+  ContainerSpec: { Image, Mounts: [{ Type: 'volume', Source, Target, VolumeOptions: { Labels: { 'leasehold.uid': 'u' } } }] },
+})
+
+it.each([
+  [['docker.io/library/postgres:18@sha256:ab', 'new_data', '/other'], ['old_data']],
+  [['postgres', 'explicit'], ['old_data']],
+  [['postgres', 'explicit', '/other'], []],
+  [['postgres', 'new_logs'], []],
+  [['postgres', 'old_data'], []],
+  [['redis:17', 'new_data'], []],
+])('a release that mounts %j leaves %j behind', (mount, left) => {
+  const old = { release: 'old', services: [{ TaskTemplate: mounting('postgres:17', 'old_data') }] }
+  expect(volumesLeftBehind(old, { release: 'new', services: [{ TaskTemplate: mounting(...mount) }] })).toEqual(left)
+})
+
+it('reports a task that runs anywhere but on the node that last had the data', () => {
+  const on = (...nodes) => nodes.map((nodeId) => ({ nodeId, state: 'running', desiredState: 'running', spec: mounting('db', 'db_data') }))
+  const places = ['a', 'b'].map((nodeId) => ({ uid: 'u', volume: 'db_data', nodeId, hostname: nodeId }))
+  const nodes = volumeNodesOf(places, on('b'))
+  expect([on(), on('b'), on('b', 'c')].flatMap((tasks) => strayTaskTexts(nodes, tasks))).toEqual([])
+  expect(strayTaskTexts(nodes, on('a'))).toEqual([expect.stringContaining('node.hostname == b')])
+})

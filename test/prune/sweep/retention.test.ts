@@ -1,0 +1,155 @@
+/** The stack of the release `db` is pruned, and its volume waits. */
+import { describe, expect, it } from 'vitest'
+import { notWell } from '../../../src/cli/prune/text.ts'
+import { addHold } from '../../../src/engine/admin/index.ts'
+import { iso } from '../../../src/lib/iso-time.ts'
+import { defaultLimits } from '../../../src/model/sweep/limits.ts'
+import { wire } from '../../../src/prune/wire.ts'
+import { root } from '../../support/engine.ts'
+import { openTestRepository } from '../../support/git.ts'
+import { mentions } from '../../support/mentions.ts'
+import { volumeWorld } from '../../support/prune-volumes.ts'
+import { compose, releaseFile, toldOf } from '../../support/prune-world.ts'
+
+const day = 86_400_000
+const policy = { prune: true, pruneVolumes: true }
+const crashed = [{ state: 'failed', desiredState: 'shutdown' }]
+const releases = (all) => ({ 'db.releases.yaml': releaseFile(all) })
+
+const deployed = async (pruning = {}) => {
+  const files = { ...releases({ db: { wave: 1 }, api: {} }), 'api.yml': compose() }
+  const w = await volumeWorld({ files, pruning: { volumeGraceMs: 7 * day, ...pruning } })
+  w.declare({ name: 'db', policy })
+  return {
+    ...w,
+    item: async () => (await w.prune().service.explain('db_data'))[0],
+    async drop() {
+      w.repo.commit(releases({ api: {} }))
+      await w.pass(3)
+    },
+  }
+}
+
+const retained = async (pruning = {}) => {
+  const w = await deployed(pruning)
+  await w.drop()
+  expect([w.names('db_'), await w.stages()]).toEqual([[], ['db retaining']])
+  return w
+}
+
+describe('a volume that outlives its release', { timeout: 120_000 }, () => {
+  it('waits until the announced date, through a restart and without a failure, fetch or call to a node', async () => {
+    const w = await retained()
+    const until = (await w.store.now()) + 7 * day
+    expect(await w.item()).toMatchObject({
+      nextAt: until,
+      why: mentions(iso(until), 'declare release db again', 'node.hostname == host-node1', 'docker volume rm db_data'),
+      forecast: { ends: [{ earliest: iso(until) }] },
+    })
+    const calls = []
+    w.b.before = (call) => calls.push(call)
+    const openRepository = (...given) => {
+      const repository = openTestRepository(...given)
+      return { ...repository, fetch: (...more) => calls.push('fetch') && repository.fetch(...more) }
+    }
+    // Without the setting, this world's short grace period means no wait for later removals.
+    await w.restart({ volumeGraceMs: undefined }, { openRepository })
+    await w.pass(1, 7 * day - 60_001)
+    expect(new Set(calls.splice(0))).toEqual(new Set(['fetch']))
+    await w.pass(1, 60_000)
+    expect([calls, w.a.names(), notWell(wire(await w.prune().service.status()))]).toEqual([[], ['db_data'], []])
+    await w.pass(1, 1)
+    expect([calls[0], w.left(), w.records()]).toEqual(['fetch', ['', '', ''], []])
+    const events = (await toldOf(w.store, 'db')).filter((code) => /prune|retained/.test(code))
+    expect(events).toEqual(['application.volumes-retained', 'application.pruned'])
+  })
+
+  it('is reused when the release returns, and waits in full after the next drop', async () => {
+    const w = await retained()
+    await w.pass(1, 6 * day)
+    w.repo.commit(releases({ db: {}, api: {} }))
+    expect((await w.prune().service.plan('db'))[0].plan.text).toEqual(mentions('db_data is reused', 'node.hostname == host-node1'))
+    await w.pass(2)
+    expect(w.service('db_app').labels).toEqual(w.labels)
+    await w.drop()
+    await w.pass(1, 6 * day)
+    expect(w.a.names()).toEqual(['db_data'])
+    await w.restart({ volumeGraceMs: day })
+    expect(w.a.names()).toEqual([])
+  })
+
+  const mount = {
+    Name: 'other',
+    TaskTemplate: { ContainerSpec: { Image: 'x', Mounts: [{ Type: 'volume', Source: 'db_data', Target: '/d' }] } },
+  }
+  it.each([
+    ['a hold', (w) => addHold(w.context, root, { targetType: 'resource', targetID: `swarm/${w.fake.clusterId}/db_data`, reason: 'data' })],
+    ['a mount', (w) => w.byHand('service', mount)],
+    ['a failure', (w) => w.fake.tasks.set('api_app', crashed)],
+    ['the end of the opt-in', (w) => w.declare({ name: 'db', policy: { prune: true } })],
+    ['a commit that no poll has seen', (w) => w.repo.commit(releases({ db: {}, api: {} }))],
+  ])('is saved by %s in the last seconds', async (_, change) => {
+    const w = await retained()
+    await w.pass(1, 7 * day - 5000)
+    await change(w)
+    await w.pass(2, 5000)
+    expect(w.a.names()).toEqual(['db_data'])
+  })
+
+  it('delays no earlier wave, and is not counted again when its application leaves', async () => {
+    const w = await retained({ limits: { ...defaultLimits, perDay: 2 } })
+    const { nextAt, removal } = await w.item()
+    w.declare()
+    await w.pass(3)
+    expect([w.names('api_'), await w.item()]).toMatchObject([[], { nextAt, removal }])
+    await w.pass(1, 7 * day)
+    expect(w.a.names()).toEqual([])
+  })
+
+  it('delays no apply under pruneFirst', async () => {
+    const w = await deployed()
+    w.declare({ name: 'db', policy: { ...policy, pruneFirst: true } })
+    w.repo.commit({ ...releases({ api: {}, next: {} }), 'next.yml': compose() })
+    await w.pass()
+    w.fake.tasks.set('api_app', crashed)
+    await w.pass(3)
+    expect([w.replicas('next_app'), await w.stages()]).toEqual([1, ['db retaining']])
+  })
+
+  it('keeps its override past the day and the commit', async () => {
+    const w = await deployed()
+    w.fake.tasks.set('api_app', crashed)
+    await w.drop()
+    await w.prune().service.letPass('db', { actor: root, reason: 'it is optional' })
+    await w.pass(2)
+    w.repo.commit({ 'other.txt': 'unrelated' })
+    await w.pass(1, 7 * day)
+    expect(w.a.names()).toEqual([])
+  })
+})
+
+describe('a renamed release', { timeout: 120_000 }, () => {
+  const store = (image) => JSON.stringify({ services: { main: { image, volumes: ['data:/data'] } }, volumes: { data: {} } })
+
+  it.each(['db', 'renamed'])('keeps its volume until an approval, as part of application %s', async (name) => {
+    const w = await deployed({ volumeGraceMs: 0 })
+    w.repo.commit({ [`${name}.releases.yaml`]: releaseFile({ api: {}, store: {} }), 'store.yml': store('db:2') })
+    w.declare({ name, policy })
+    await w.pass()
+    await w.restart()
+    await w.pass(3)
+    expect([w.a.names(), (await w.item()).why]).toEqual([['db_data'], mentions('renamed to store', 'db_data', '--approve')])
+    await w.approve()
+    await w.pass(2)
+    expect(w.a.names()).toEqual([])
+  })
+
+  it('needs no approval after two syncs', async () => {
+    const w = await deployed()
+    w.repo.commit(releases({ api: {} }))
+    await w.pass()
+    w.repo.commit({ ...releases({ api: {}, store: {} }), 'store.yml': store('db:1') })
+    await w.pass(3)
+    expect(await w.stages()).toEqual(['db retaining'])
+  })
+})

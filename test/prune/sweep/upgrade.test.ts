@@ -1,0 +1,51 @@
+/** The controller of the last release without a wait for volumes starts a removal, and this version takes over. */
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { createPrune } from '../../../src/prune/loop/index.ts'
+import { findBefore, unpackBefore } from '../../chaos/before.ts'
+import { volumeWorld } from '../../support/prune-volumes.ts'
+import { releaseFile } from '../../support/prune-world.ts'
+import { serviceOr } from '../../support/services/skip.ts'
+
+const day = 86_400_000
+const graceMs = 900_000
+
+serviceOr(
+  'the git history',
+  findBefore().kind === 'found',
+  'clone the whole repository',
+)('an upgrade', () => {
+  let before
+  beforeAll(() => {
+    before = unpackBefore({ kind: 'found', commit: 'b56a9557', what: 'release b56a9557' })
+  })
+  afterAll(() => before?.remove())
+
+  it.each([
+    ['scaled', 'any', 2, {}],
+    ['residual', 'on-failure', 4, {}],
+    ['residual', 'on-failure', 4, { volumeGraceMs: 0 }],
+  ])(
+    'restarts nothing and keeps the volume of a %s release for a week (%s, %i, %j)',
+    { timeout: 120_000 },
+    async (stage, condition, passes, pruning) => {
+      const { createPrune: create } = await import(join(before.program, '../../src/prune/loop/index.ts'))
+      const w = await volumeWorld({ controller: { create }, pruning: { graceMs } })
+      w.declare({ name: 'db', policy: { prune: true, pruneVolumes: true } })
+      const services = { app: { image: 'api:1', deploy: { restart_policy: { condition } } } }
+      w.repo.commit({ 'db.releases.yaml': releaseFile({ db: {}, api: {} }), 'api.yml': JSON.stringify({ services }) })
+      await w.pass(2, 30 * day)
+      w.repo.commit({ 'db.releases.yaml': releaseFile({ api: {} }) })
+      await w.pass(passes, graceMs)
+      expect(await w.stages()).toEqual([`db ${stage}`])
+
+      const from = w.fake.calls.length
+      await w.restart(pruning, { create: createPrune })
+      await w.pass(1, graceMs)
+      await w.pass(1, 6 * day)
+      expect(w.a.names()).toEqual(['db_data'])
+      await w.pass(2, day)
+      expect([w.a.names(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([[], []])
+    },
+  )
+})
