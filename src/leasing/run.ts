@@ -23,8 +23,10 @@ import { keepsFiles } from '../model/lease/stopped.ts'
 import { isTreeName } from '../model/lease/tree-name.ts'
 import type { Install } from '../model/repo/defaults.ts'
 import type { Unsaved } from '../model/repo/unsaved.ts'
+import type { LeaseView } from '../model/wire/index.ts'
 import type { OpenEntry } from '../store/unsaved.ts'
 import type { LeaseHandle } from './handle.ts'
+import type { Holder } from './holder.ts'
 import { isOverdue } from './mode.ts'
 import {
   below,
@@ -138,6 +140,12 @@ const noticeExtension = async (handle: LeaseHandle): Promise<void> => {
   }
 }
 
+/** The provider cannot be asked about a lease that has ended meanwhile, so the lease is then read by itself. */
+const recheckLease = async ({ client }: Holder, known: LeaseView): Promise<LeaseView> => {
+  const checked = await checkAccess(client, known)
+  return checked === known ? getLease(client, known.id, undefined, AbortSignal.timeout(5000)).catch(() => known) : checked
+}
+
 /** Direct mode has a grace period instead, and in CI no client comes back for the edits. */
 const outlastPauses = async (handle: LeaseHandle, { renewal }: RunOptions): Promise<void> => {
   const { holder } = handle
@@ -186,6 +194,8 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     const durationMs = Math.round(performance.now() - startedAt)
     if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
     else if (end.problem !== null) holder.reporter.notice(end.problem)
+    // With nothing to save, the round trip of the release overlaps the steps below.
+    if (!tree?.ownRun && !options.download) void tree?.release()
     const exitStatus = end.failure ? null : end.status
     await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
     await leaseEnd.reported()
@@ -199,10 +209,10 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
     // A box that lost the command would not answer either.
     const wereReplaced = end.state === 'ended' && !end.failure && (await releasing)
     if (wereReplaced) holder.reporter.warn(replacedWarning, 'transfer')
-    if (wereReplaced === null && !handle.isOwn && !options.signal.aborted)
-      holder.reporter.warn("could not check whether another checkout replaced the box's files during the command")
     const hasFailed = saved.downloaded.state === 'failed' || saved.syncedBack.state === 'failed'
-    const latest = hasFailed && !hasEnded(lease) ? await checkAccess(holder.client, lease) : end.lease
+    const latest = hasFailed && !hasEnded(lease) ? await recheckLease(holder, end.lease) : end.lease
+    if (wereReplaced === null && !handle.isOwn && !options.signal.aborted && !isGone(latest))
+      holder.reporter.warn("could not check whether another checkout replaced the box's files during the command")
     if (hasFailed && isGone(latest)) await leaseEnd.report('ended', null)
     return { ...end, ...saved, subfolder, lease: latest }
   } finally {

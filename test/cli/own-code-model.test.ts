@@ -1,6 +1,6 @@
 /** Random runs of two checkouts in one box, between edits, commits, installs and new ignore rules. Some overlap, and some are cut off. */
 import * as fs from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { Transform } from 'node:stream'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
@@ -147,6 +147,7 @@ const runCommand = async (world, checkout, { action, meanwhile, atHome, inBox })
   const command = async () => {
     seen.replaced = checkSync(world, checkout, before)
     const synced = filesIn(world.there)
+    if (action === 'run') world.change(world.there, { path: `output-of-${basename(folder)}` })
     for (const one of inBox) world.change(world.there, one)
     seen.box = filesIn(world.there)
     for (const name of differing(synced, seen.box)) {
@@ -200,6 +201,8 @@ it.each(seeds)(
       world.cut = next.cut
       const playing = next.action === 'fetch' ? fetchAll(world, checkout) : runCommand(world, checkout, next)
       await expect(playing, `step ${at}: ${JSON.stringify(next)}`).resolves.toBeUndefined()
+      // The box now has the most files of the other checkout.
+      if (next.switches) await fetchAll(world, checkout)
     }
   },
 )

@@ -75,6 +75,21 @@ withDocker('a command and its client', () => {
   )
 
   it.runIf(tier === 'release').each([
+    ['--sync-back', 0, 'edit\n'],
+    ['--sync-back --idle 5m', 125, 'sent\n'],
+  ])('resumes "%s" after a long pause with %i, and suggests no fetch from a deleted box', slow, async (flags, status, code) => {
+    const { start, pass, home } = await open('coordinator')
+    const client = await start(flags, 'echo edit > code; echo; read -r _')
+    const said = client.stderr.toArray()
+    client.kill('SIGSTOP')
+    await pass(40)
+    client.stdin.end('\n')
+    client.kill('SIGCONT')
+    expect([(await once(client, 'close'))[0], home('cat code')]).toEqual([status, code])
+    expect((await said).join('')).not.toMatch(/leasehold (run|cp|ssh)/)
+  })
+
+  it.runIf(tier === 'release').each([
     ['ssh .', 'sleep 605'],
     ['run -- sh', `trap '' HUP; exec sleep 605`],
   ])('leaves no client or program when the terminal of "%s" closes', slow, async (words, typed) => {

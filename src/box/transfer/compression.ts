@@ -1,6 +1,5 @@
 /** Compresses a transfer with the best program that both sides have. */
-import type { Transform } from 'node:stream'
-import { PassThrough } from 'node:stream'
+import { PassThrough, pipeline, Readable, type Transform } from 'node:stream'
 import type { Shell } from '../script.ts'
 
 export type Compression = 'zstd' | 'gzip' | 'none'
@@ -27,6 +26,18 @@ export const compressor = (format: Compression): Transform => {
   if (format === 'none') return new PassThrough()
   const { constants, createGzip, createZstdCompress } = zlib()
   return format === 'gzip' ? createGzip() : createZstdCompress({ params: { [constants.ZSTD_c_compressionLevel]: 7 } })
+}
+
+/** A single batch is compressed at once, because setting up a stream takes longer than compressing a small edit. */
+export const compressBatches = (format: Compression, batches: Generator<Buffer>): Iterable<Buffer> | AsyncIterable<Buffer> => {
+  const head = [batches.next(), batches.next()].flatMap(({ done, value }) => (done ? [] : [value]))
+  function* all(): Generator<Buffer> {
+    yield* head
+    yield* batches
+  }
+  if (head.length > 1) return pipeline(Readable.from(all(), { highWaterMark: 2 }), compressor(format), () => {})
+  if (format === 'none') return head
+  return head.map((batch) => (format === 'gzip' ? zlib().gzipSync(batch) : zlib().zstdCompressSync(batch)))
 }
 
 export const decompressor = (format: Compression): Transform => {

@@ -1,6 +1,7 @@
 /** What a transfer reports. */
 import { counted } from '../../lib/counted.ts'
 import type { Reporter } from '../context.ts'
+import { BoxError } from '../errors.ts'
 
 export interface Transferred {
   summary: string
@@ -29,7 +30,7 @@ export const returnedText = ({ written, deleted }: { written: string[]; deleted:
 
 /** Adds to a failure which files here had changed by then, and where their backups are. */
 export const afterChanges = (error: unknown, changed: readonly string[], warnings: Iterable<string>): unknown => {
-  if (changed.length > 0 && error instanceof Error && !(error instanceof DOMException))
-    error.message = [`${error.message}. Already changed here: ${someOf(changed)}`, ...warnings].join('; ')
-  return error
+  if (changed.length === 0 || !(error instanceof Error)) return error
+  const message = [`${error.message}. Already changed here: ${someOf(changed)}`, ...warnings].join('; ')
+  return error instanceof BoxError ? new BoxError(error.code, message) : new Error(message, { cause: error })
 }

@@ -183,7 +183,7 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
   const endRun = options.run ? keepRunAlive(synced, signal) : () => Promise.resolve(false)
   try {
     if (sync.back && hasCoarseTimes(record)) await sleep(1000, undefined, { signal })
-    const isPatched = [...record.sent.values()].some(({ installed }) => installed !== undefined)
+    const isPatched = install !== undefined && [...record.sent.values()].some(({ installed }) => installed !== undefined)
     const onRun = (): Promise<void> => recordInstall(connection.shell(signal), pairing, synced)
     const outcome = install && (await installIfChanged(context, connection, install, { ...options, isPatched, onRun }))
     if (outcome !== 'sync-first') {

@@ -44,13 +44,17 @@ export const parseRecord = (json: unknown): SyncRecord => {
   const stored = json as Row[] | { rows: Row[] }
   const { rows, ...rest } = Array.isArray(stored) ? { rows: stored } : stored
   const sent = new Map<string, Sent>()
-  for (const [path, version, hash = '', signature = '', modifiedMs, installed] of rows)
-    sent.set(path, { version, hash, signature, modifiedMs, installed: installed ?? undefined })
+  // Destructuring each row is slow in code that is not optimised yet.
+  rows.forEach((row) => {
+    const signature = row[3] === undefined ? '' : row[3]
+    sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature, modifiedMs: row[4], installed: row[5] ?? undefined })
+  })
   return { checkout: hex(8), history: [], listRows: 0, excludes: [], foreign: [], savedCommits: [], ...rest, sent }
 }
 
 export const writeRecord = (file: string, { sent, ...rest }: SyncRecord): void => {
-  const rows = Array.from(sent, ([path, one]): Row => [path, one.version, one.hash, one.signature, one.modifiedMs, one.installed])
+  const rows: Row[] = []
+  sent.forEach((one, path) => rows.push([path, one.version, one.hash, one.signature, one.modifiedMs, one.installed]))
   replaceFile(file, JSON.stringify({ ...rest, rows }))
 }
 

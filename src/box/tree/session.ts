@@ -1,12 +1,11 @@
 /** One session of `session.sh`, which reads and changes the tree in a box. */
-import { pipeline, Readable } from 'node:stream'
 import { hex } from '../../lib/ids.ts'
 import { shellScript } from '../../lib/shell-script.ts'
 import type { SyncEvent, TreeUser } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { type Dialogue, firstLines, type Shell, startDialogue } from '../script.ts'
 import { batched } from '../transfer/archive.ts'
-import { chooseCompression, compressionFunctions, compressor, listCompressors } from '../transfer/compression.ts'
+import { chooseCompression, compressBatches, compressionFunctions, listCompressors } from '../transfer/compression.ts'
 import { mergeFunctions } from '../transfer/merge.ts'
 import { turnFunctions } from '../turns.ts'
 import { parseHistory, parseStat } from './box-list.ts'
@@ -148,7 +147,7 @@ export interface SyncSession {
 const partBytes = { first: 1024 ** 2, mostLocal: 2 * 1024 ** 2, most: 16 * 1024 ** 2 }
 
 /** Sends a stream without closing the script's input, which a run still needs. */
-const sendInParts = async (dialogue: Dialogue, source: AsyncIterable<Buffer>, mostBytes: number): Promise<void> => {
+const sendInParts = async (dialogue: Dialogue, source: Iterable<Buffer> | AsyncIterable<Buffer>, mostBytes: number): Promise<void> => {
   let chunks: Buffer[] = []
   let bytes = 0
   let limit = partBytes.first
@@ -209,11 +208,7 @@ export const startSession = (shell: Shell): SyncSession => {
       const compression = chooseCompression(shell, compressors)
       const to = `.leasehold-moved-${hex(3)}`
       input.write(`apply ${compression} 0 ${waitsForNextSecond ? second : 'none'} ${to} ${saveAs}\n`)
-      await sendInParts(
-        dialogue,
-        pipeline(Readable.from(batched(archive), { highWaterMark: 2 }), compressor(compression), () => {}),
-        shell.isLocal ? partBytes.mostLocal : partBytes.most,
-      )
+      await sendInParts(dialogue, compressBatches(compression, batched(archive)), shell.isLocal ? partBytes.mostLocal : partBytes.most)
       const moved = (await dialogue.reply()).toString()
       if (moved === 'outdated') return null
       const unpack = { zstd: zstdDecompressSync, gzip: gunzipSync, none: (same: Buffer) => same }[compression]

@@ -167,7 +167,8 @@ export const installedToRestore = (
   { local, changed, sent, onBox }: Pick<Parameters<typeof planSync>[0], 'local' | 'changed' | 'sent' | 'onBox'>,
   { isInstalled }: { isInstalled: boolean },
 ): string[] => {
-  const installed = [...sent.keys()].filter((path) => sent.get(path)?.installed !== undefined)
+  const installed: string[] = []
+  sent.forEach((file, path) => file.installed === undefined || installed.push(path))
   const isReplaced = (path: string): boolean => changed.has(path) || onBox.has(path) || !local.has(path)
   return !isInstalled || installed.some(isReplaced) ? installed : []
 }
