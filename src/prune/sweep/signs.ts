@@ -102,10 +102,10 @@ export const requireWorked = async ({ sweep, removal }: { sweep: Sweep; removal:
 }
 
 /** False once the service is known to have changed, or is no longer declared. */
-const mayBreakAgain = ({ swarms, declared }: Sweep, { name, clusterId, template }: Neighbour): boolean => {
+const mayBreakAgain = ({ swarms, declared }: Sweep, { name, application, clusterId, template }: Neighbour): boolean => {
   const place = swarms.places().find((one) => one.clusterId === clusterId)
   const services = place?.snapshots.last()?.observation.objects.services
-  if (!services?.ok) return true
+  if (!services?.ok || declared.applications.some((one) => one.application === application && one.unread)) return true
   const live = services.list.find(({ Spec }) => nameIn(Spec) === name)
   if (live !== undefined && templateDigest(live) !== template) return false
   return declared.applications.some(({ releases }) => releases.some((one) => one.services.some(({ Name }) => Name === name)))

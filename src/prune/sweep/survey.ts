@@ -143,7 +143,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     ...ownedObjects.filter(isAdoptedSecret).map(({ name }) => ({ kind: 'secret' as const, name })),
     ...adoptedVolumes.map((name) => ({ kind: 'volume' as const, name })),
   ]
-  const outage = outageIn(sweep, withdrawn, found, objects)
+  const outage = found.removal ? null : outageIn(sweep, withdrawn, found, objects)
   const ordering = orderingOf({
     outage,
     rule,

@@ -123,7 +123,6 @@ for (const engine of ['installed', '26'] as const)
         )
         expect(await volumes()).toEqual(volumesOf(rows))
 
-        await w.pass()
         commit('second')
         await w.pass()
         const ended = async () => (await services()).filter((one) => /(completed|paused)$/.test(one.UpdateStatus?.State ?? ''))
@@ -140,11 +139,13 @@ for (const engine of ['installed', '26'] as const)
           writeFileSync(`${w.scratch.folder}/quit`, '')
           await allHave(named('quits'), 'complete')
           await allHave(named('crashes'), 'failed')
-          await w.polled(
-            async () => (await w.tasks(`${action}-any-quits`)).filter((state) => state === 'complete').length > 1,
-            'it exits again',
-          )
-          await w.pass()
+          for (const row of ['any-quits', 'any-crashes', 'on-failure-crashes'])
+            await w.polled(
+              async () => (await w.tasks(`${action}-${row}`)).filter((state) => state === 'complete' || state === 'failed').length > 1,
+              `${row} ends again`,
+            )
+          // A server with a long restart delay counts as down only at the second check.
+          await w.pass(2)
           rmSync(`${w.scratch.folder}/quit`)
           await allHave([...dependent.map((name) => `${name}-old`), `${action}-any-quits`, `${action}-any-crashes`], 'running')
         }

@@ -29,8 +29,9 @@ const untouched = [3, 'db_data']
 const deleted = [undefined]
 
 describe('a dropped volume', { timeout: 120_000 }, () => {
-  it('stays while an updated server has exited with status 0, which is not healthy', async () => {
-    const w = await dropped(once, { ...once, image: 'api:2' })
+  it.each(['on-failure', 'none'])('stays while an updated server has exited with status 0 under restart %s', async (condition) => {
+    const deploy = { restart_policy: { condition } }
+    const w = await dropped({ deploy }, { deploy, image: 'api:2' })
     w.fake.tasks.set('api_app', [ended('complete')])
     await w.pass(3)
     expect([w.state(), await w.why()]).toEqual([untouched, mentions('status 0', 'leasehold-role: task')])

@@ -48,13 +48,14 @@ const followSpec = (last: ServiceHistory | undefined, observed: Observed, input:
     return { ...spec, isChanged: isAdded || dropped.length > 0, wasInDoubt: false, ranUntilReplaced: listsStoppedPredecessor(observed) }
   }
   const ranOn = last.running.length > 0 && !tasks.some((one) => last.running.includes(one.id) && endedByItself(one))
-  // A short run is no sign of a server if it was a retry, or if the service is never restarted, as is usual for a migration.
+  const wasRetrying = last.failed.length > 0 && now < (last.since ?? now) + periodMs
+  // A short run is no sign of a server if the service is never restarted, as is usual for a migration.
   const runsOnce = valueAt(live.Spec, ['TaskTemplate', 'RestartPolicy', 'Condition']) === 'none'
-  const wasBrief = (runsOnce || last.failed.length > 0) && now < (last.since ?? now) + periodMs
+  const wasBrief = runsOnce && now < (before.changedAt ?? -Infinity) + periodMs
   const hasEverCompleted = before.hasCompleted || before.hasEverCompleted === true
   // Concurrent checks can finish out of order.
   const isStale = (version ?? 0) < (before.version ?? 0)
-  const wasStopped = ranOn && !hasEverCompleted && !wasBrief && !isStale
+  const wasStopped = ranOn && !hasEverCompleted && !wasRetrying && !wasBrief && !isStale
   const runningSince = ranOn ? (before.runningSince ?? null) : null
   return { ...before, ...spec, isChanged: true, hasEverCompleted, runningSince, ranUntilReplaced: before.ranUntilReplaced || wasStopped }
 }
