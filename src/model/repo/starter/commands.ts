@@ -19,7 +19,7 @@ const patterns: [Kind, RegExp][] = [
   ['install', /^((uv )?pip3? install|go (mod download|install)|cargo (fetch|install)|mix deps\.get)( |$)|^(yarn|bundle)( +--\S+)*$/],
   [
     'publish',
-    /(?<![\w/=-]|(migrate|db|drizzle-kit)[ :]|vendor:)(publish|deploy|release|push|upload)|semantic-release|goreleaser|[/_-](publish|deploy|push)\b|Publish|\bjib\b/,
+    /(?<![\w/=-]|(migrate|db|drizzle-kit)[ :]|vendor:)(publish|deploy|release|push|upload)|^gh-pages |semantic-release|goreleaser|[/_-](publish|deploy|push)\b|Publish|\bjib\b/,
   ],
   [
     'irrelevant',

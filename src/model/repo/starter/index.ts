@@ -9,7 +9,7 @@ import { node } from './languages/node.ts'
 import { callsGit, chooseProject, entryOf, fileNeedingGit, imageOf, otherProjects } from './project.ts'
 import { translateServices } from './services.ts'
 import { translateSteps } from './steps.ts'
-import { chooseJob, type Job, noJob, readTestJobs, testsOf } from './workflow.ts'
+import { chooseJob, type Job, noJob, readTestJobs, testsOf, unclearJobs } from './workflow.ts'
 
 export interface Starter {
   /** The keys of `.leasehold.yml`, each with where its value came from. The source of a fixed value is empty. */
@@ -62,13 +62,14 @@ export const planStarter = (files: Files, workflows: ReadonlyMap<string, unknown
   const assets = hasApt && language !== node && project.files.read('package.json') !== null ? [node.tooling(project.files, workflow)] : []
   const toolings = [tooling, ...assets.filter(({ replacedBy }) => workflow.scripts.some((script) => replacedBy?.test(script)))]
   const entry = entryOf(project, tooling, job)
-  const steps = translateSteps({ project, toolings, entry, job, services: names, hasApt })
+  const steps = translateSteps({ files, project, toolings, entry, job, services: names, hasApt })
   const { run, command } = steps
 
   const need = runnerNeed(entry.script)
   const gaps = [
     ...(command === null ? ['no test command was found, so the job fails until you set jobs.test.run'] : []),
     ...otherJobs(jobs.filter((one) => one !== chosen)),
+    ...unclearJobs(workflows, chosen, jobs),
     ...otherProjects(files, project, tooling),
     ...steps.omitted,
     ...entry.omitted,

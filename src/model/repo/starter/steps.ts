@@ -4,13 +4,15 @@ import type { Install } from '../defaults.ts'
 import { bare, clientsFor, commandsOf, kindOf, packagesIn, summaryOf } from './commands.ts'
 import { inFolder, obstacleTo, scriptOf, usesDatabase } from './copy.ts'
 import { languages } from './languages/index.ts'
-import type { Tooling } from './languages/language.ts'
+import type { Files, Tooling } from './languages/language.ts'
 import { node } from './languages/node.ts'
+import { callsPublishing } from './languages/scripts.ts'
 import { type Entry, pathIn, type Project } from './project.ts'
 import { copyVariables, outsideDatabases } from './variables.ts'
 import { type Job, type Step, testsOf, type Variables } from './workflow.ts'
 
 interface Plan {
+  files: Files
   project: Project
   /** The project's own, then that of its assets. */
   toolings: Tooling[]
@@ -47,9 +49,11 @@ const isEntry = (step: Step, { entry, project }: Plan): boolean =>
 
 const installsWith = (pattern: RegExp | undefined, step: Step): boolean => commandsOf(step.script).some((command) => pattern?.test(command))
 
-const obstacleIn = ({ project, toolings, job, services, hasApt }: Plan, step: Step): string | null => {
+const obstacleIn = ({ files, project, toolings, job, services, hasApt }: Plan, step: Step): string | null => {
   const obstacle = obstacleTo(step, job.env, services)
   if (obstacle !== null) return obstacle
+  const read = (path: string): string | null => files.read(pathIn(step.folder, path))
+  if (step.kind !== 'install' && callsPublishing(read, step.script)) return 'it may publish'
   if (!hasApt && (step.kind === 'packages' || clientsFor(step.script).length > 0)) return "it needs Debian's packages"
   const available = [project.language, ...(toolings.length > 1 ? [node] : [])]
   const foreign = languages.find((one) => !available.includes(one) && one.commands.test(step.script))
@@ -110,7 +114,9 @@ export const translateSteps = (plan: Plan): Translated => {
     const hasTests = commandsOf(step.script).some((command) => kindOf(command) === 'test')
     const isCovered = isEntry(step, plan) && (step === main || JSON.stringify(step.env) === JSON.stringify(main?.env))
     const obstacle = obstacleIn(plan, step)
-    const summary = `${summaryOf(step.script)}${step.folder && ` (in ${step.folder})`}${obstacle ? ` (${obstacle})` : ''}`
+    // Only its variables tell such a step from the job's command.
+    const names = isEntry(step, plan) ? Object.keys(step.env).join(', ') : ''
+    const summary = `${summaryOf(step.script)}${names && ` (with ${names})`}${step.folder && ` (in ${step.folder})`}${obstacle ? ` (${obstacle})` : ''}`
     if (copied.includes(step)) gaps.push(...copyVariables(step.env, services).gaps)
     else if (isCovered || step.kind === 'irrelevant') continue
     else if (hasTests) omitted.push(`the workflow also tests with: ${summary}`)

@@ -154,6 +154,16 @@ export const readTestJobs = (workflows: ReadonlyMap<string, unknown>): Job[] =>
     }),
   )
 
+/** The other jobs of the chosen job's workflow that run an unrecognized command, which may be a test. */
+export const unclearJobs = (workflows: ReadonlyMap<string, unknown>, chosen: Job, testJobs: Job[]): string[] => {
+  const [file = ''] = chosen.source.split(', job ')
+  const workflow = mappingOf(workflows.get(file))
+  return Object.entries(mappingOf(workflow['jobs']))
+    .map(([name, given]) => readJob(`${file}, job ${name}`, workflow, mappingOf(given)))
+    .filter(({ source, steps }) => steps.some(({ kind }) => kind === 'unknown') && !testJobs.some((one) => one.source === source))
+    .map(({ source }) => `any tests in ${source}`)
+}
+
 const sideJob =
   /e2e|playwright|cypress|browser|system|bench|soak|fuzz|migrat|release|publish|deploy|nightly|lint|\bdocs?\b|link|msrv|minim|min.version|lowest|miri|wasm/i
 
