@@ -9,7 +9,7 @@ import type { LoopContext } from './context.ts'
 import type { Entry } from './entry.ts'
 import type { Leader } from './leader.ts'
 import { planApplication, type PlannedApplication } from './plan.ts'
-import { noteRenames } from './renames.ts'
+import { keepsItsReleases, noteRenames } from './renames.ts'
 import type { Rendered } from './render.ts'
 import { checkRollout, withServerHealth } from './rollout.ts'
 import type { Snapshot } from './snapshots.ts'
@@ -24,7 +24,7 @@ export interface PlanContext {
   declared(): DeclaredRelease[]
   /** The releases that all applications last rendered for a Swarm. */
   rendered(clusterId: string): ReleaseObjects[]
-  isInAppSet(application: string): boolean
+  entryOf(application: string): Entry | undefined
   reach: Reach
   graceMs: number
 }
@@ -63,7 +63,9 @@ export const plannerFor =
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })
     checkRollout(entry, planned, snapshot, now, context.graceMs)
     const checked = withServerHealth(planned, entry, snapshot)
-    const staying = others.filter((one) => one.application !== application.name && context.isInAppSet(one.application))
+    const staying = others.filter(
+      (one) => one.application !== application.name && keepsItsReleases(context.entryOf(one.application), application, rendered.commit),
+    )
     if (snapshot.records.kind === 'read') await noteRenames(loop, entry, planned, snapshot.records.records.releases, staying)
     return { ...(await withReusedVolumes(loop, checked, snapshot, now)), plannedAt: now }
   }

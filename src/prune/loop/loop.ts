@@ -140,7 +140,7 @@ export const createLoop = ({ context, keeper, sources, swarms, intervalMs, appSe
     swarms,
     declared,
     rendered,
-    isInAppSet: (name) => (entries.get(name)?.state ?? 'draining') !== 'draining',
+    entryOf: (name) => entries.get(name),
     sweeper,
     reach,
     graceMs: pruning.graceMs,

@@ -24,9 +24,16 @@ const renamesOf = ({ uid, release, revisions }: ReleaseRecords, added: readonly 
   })
 }
 
+/** False if the other application has left the app set, or follows the same branch and has yet to plan this commit. */
+export const keepsItsReleases = (other: Entry | undefined, { source }: Entry['application'], commit: string): boolean => {
+  if (other === undefined || other.state === 'draining') return false
+  const { repoURL, revision } = other.application.source
+  return repoURL !== source.repoURL || revision !== source.revision || other.shown.declaredFrom?.commit === commit
+}
+
 /**
  * Call before the plan becomes the entry's status.
- * @param others the releases of the other applications in the app set
+ * @param others the releases that other applications are known to keep
  */
 export const noteRenames = async (
   { store, controllerId }: LoopContext,

@@ -144,6 +144,25 @@ describe('a renamed release', { timeout: 120_000 }, () => {
     expect(w.a.names()).toEqual([])
   })
 
+  it.each([
+    ['the same', 'waiting'],
+    ['a later', 'retaining'],
+  ])('moves to an application that syncs first, is dropped in %s commit, and is %s', async (when, stage) => {
+    const w = await deployed()
+    w.repo.commit({ 'other.releases.yaml': releaseFile({ web: {} }), 'web.yml': compose() })
+    w.declare({ name: 'db', policy }, { name: 'other', policy })
+    await w.pass()
+    const added = { 'other.releases.yaml': releaseFile({ web: {}, store: {} }), 'store.yml': store('db:1') }
+    w.repo.commit({ ...added, ...(when === 'the same' && releases({ api: {} })) })
+    await w.prune().service.apply('other', { actor: root })
+    await w.pass(1, 0)
+    expect(w.names('store_')).toContain('store_main')
+    await w.pass(2)
+    w.repo.commit({ ...releases({ api: {} }), 'other.txt': 'unrelated' })
+    await w.pass(3)
+    expect(await w.stages()).toEqual([`db ${stage}`])
+  })
+
   it('needs no approval after two syncs', async () => {
     const w = await deployed()
     w.repo.commit(releases({ api: {} }))
