@@ -9,6 +9,7 @@ import type { Holder } from '../leasing/holder.ts'
 import { reportMode } from '../leasing/mode.ts'
 import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run.ts'
 import { wakeIfExpired } from '../leasing/stopped.ts'
+import { reportEarlierEdits } from '../leasing/unreturned.ts'
 import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
@@ -169,6 +170,9 @@ const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> =
   await leaveIdle(handle)
   reportSyncBack(context, { syncedBack, lease: handle.lease })
   if (syncedBack.state !== 'saved') return exitCodes.runFailed
+  // With other options or on another branch, a reuse name means another box than the one with the edits.
+  const elsewhere = options.id === undefined && syncedBack.edits === 'saved' ? await reportEarlierEdits(handle.holder) : []
+  if (elsewhere.length > 0 && syncedBack.changes === 0) return exitCodes.runFailed
   if (handle.lease.reuse === undefined && syncedBack.edits === 'saved')
     handle.holder.reporter.info(`the box still exists; delete it with "leasehold stop ${handle.lease.id}"`)
   return exitCodes.ok

@@ -42,6 +42,8 @@ export type SyncedBack = (
 ) & {
   /** Set if the box's edits were read. */
   edits?: Returned['state']
+  /** How many files were written or deleted here. */
+  changes?: number
 }
 
 export const returnEdits = async (
@@ -53,8 +55,9 @@ export const returnEdits = async (
     const returned = await syncBack(holder, connection, options)
     if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
     if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary, edits: returned.state }
-    if (returned.written.length + returned.deleted.length === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
-    return { state: 'saved', edits: returned.state }
+    const changes = returned.written.length + returned.deleted.length
+    if (changes === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
+    return { state: 'saved', edits: returned.state, changes }
   } catch (error) {
     return { state: 'failed', why: options.signal.aborted ? 'it was interrupted' : messageOf(error) }
   }

@@ -28,7 +28,7 @@ export const fetchAdvice = (holder: Holder, lease: LeaseView): string => {
   if (!isOverdue(holder, lease) || !keepsFiles(lease) || isStillUsable(holder, lease)) return retryAdvice(lease.id)
   const copy = `its files, but not its deletions, with "leasehold cp ${lease.id}:. ."`
   return canWake(holder, lease)
-    ? `Retry with "leasehold run --reuse . --sync-back" and the run's other options, or copy ${copy}`
+    ? `Retry with "leasehold run --reuse . --sync-back" and the same image, services and options, but no job or command, or copy ${copy}`
     : `Copy ${copy}`
 }
 
@@ -37,23 +37,32 @@ export const unreturnedText = (holder: Holder, lease: LeaseView): string =>
 
 const uncheckedText = (subject: string, error: unknown): string => `could not check ${subject} for unsaved results: ${messageOf(error)}`
 
-export const warnOfEdits = async (holder: Holder, id: string): Promise<void> => {
-  if (!(await hasAbandonedEdits(holder, { id }))) return
+/** @returns whether the box has edits that can still be fetched */
+export const warnOfEdits = async (holder: Holder, id: string): Promise<boolean> => {
+  if (!(await hasAbandonedEdits(holder, { id }))) return false
   const lease = await getLease(holder.client, id)
   // Dropping the claim of an expired lease reports the loss.
   if (isGone(lease)) await holder.keeper.settle(lease)
   else holder.reporter.warn(`${unreturnedText(holder, lease)}. If you have changed branch, switch back first`)
+  return !isGone(lease)
 }
 
-/** Covers every box that the caller's checkout has used. Never throws, and warns of each box that it could not check. */
-export const reportEarlierEdits = async (holder: Holder): Promise<void> => {
+/**
+ * Covers every box that the caller's checkout has used. Never throws, and warns of each box that it could not check.
+ * @returns the leases that have such edits
+ */
+export const reportEarlierEdits = async (holder: Holder): Promise<string[]> => {
   const { claims, client, reporter } = holder
+  const found: string[] = []
   try {
-    for (const { leaseID } of claims.list().claims.filter(({ coordinator }) => coordinator === client.url))
-      await warnOfEdits(holder, leaseID).catch((error: unknown) => reporter.warn(uncheckedText(leaseID, error)))
+    for (const { leaseID } of claims.list().claims.filter(({ coordinator }) => coordinator === client.url)) {
+      const hasEdits = await warnOfEdits(holder, leaseID).catch((error: unknown) => reporter.warn(uncheckedText(leaseID, error)))
+      if (hasEdits) found.push(leaseID)
+    }
   } catch (error) {
     reporter.warn(uncheckedText('earlier boxes', error))
   }
+  return found
 }
 
 /** For a warning before a deletion. Never throws. @returns null if the box has no unsaved results */

@@ -15,7 +15,13 @@ withDocker('unsaved results', () =>
       await ok('run -- echo made > new')
       expect((await cli('stop --reuse .')).status).toBe(2)
       expect((await cli('stop --mine', 'b')).err).toMatch(/unsaved results.*--sync-back in \S+\/a /)
-      await ok('run --sync-back')
+      await ok('run --reuse other -- true')
+      expect(await cli('run --reuse other --sync-back')).toMatchObject({
+        status: 125,
+        err: expect.stringContaining(`${id} may have edits`),
+      })
+      await ok('stop --reuse other')
+      expect((await ok('run --sync-back')).err).not.toContain('may have edits')
       expect([home('cat new'), unsaved()]).toEqual(['made\n', []])
 
       home('mkdir to; touch to/out')

@@ -77,7 +77,7 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
   if (wasStoppedAtTtl(handle, result)) {
     // A CI runner gets no later command that would clean up.
     const isWanted = !isOwn || isUnsaved(result) || (options.keepOnFailure && hasFailed)
-    return isCi(cli.io.environment) && !isWanted ? release() : leaveStopped(context)
+    return isCi(cli.io.environment) && !isWanted ? release() : leaveStopped(context, result)
   }
   const unfinished = isUnsaved(result) || (result.state === 'unknown' && !wasInterrupted)
   if (unfinished && !isGone(result.lease)) reportSpared(context)
@@ -106,13 +106,15 @@ const wasStoppedAtTtl = (handle: LeaseHandle, { lease, failure }: RunResult): bo
 }
 
 /** Never throws, so that the command's status is kept. */
-const leaveStopped = async ({ cli, handle }: Run): Promise<void> => {
+const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Promise<void> => {
   // After a suspend, this refused heartbeat may be the first since the TTL, and is what stops the box.
   await handle.mark('ready').catch(() => {})
   const lease = await getLease(handle.holder.client, handle.lease.id).catch(() => handle.lease)
   const until = lease.expired?.cleanupAt ? `at least ${lease.expired.cleanupAt}` : 'a cleanup deletes it'
   const next = isWakeable(lease) ? 'repeat the run to start it again' : `delete it with "leasehold stop ${lease.id}"`
-  cli.say(`lease ${lease.id} has expired, and its box stays until ${until}. ${copyAdvice(lease.id)}, or ${next}`)
+  // A failed --sync-back has its own advice, and repeating the run would replace its edits.
+  const advice = syncedBack.state === 'failed' ? '' : `. ${copyAdvice(lease.id)}, or ${next}`
+  cli.say(`lease ${lease.id} has expired, and its box stays until ${until}${advice}`)
 }
 
 /** Never throws, so that the command's status is kept. */
