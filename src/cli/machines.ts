@@ -65,7 +65,9 @@ const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<Mach
 
 export const define = (command: Command, cli: Cli): void => {
   command
-    .description('List every running machine, also those without a live lease. "leasehold explain" shows when one will be deleted.')
+    .description(
+      'List every machine, also those that are stopped or without a live lease. "leasehold explain" shows when one will be deleted.',
+    )
     .addOption(new Option('--kind <kind>', 'filter by kind; the words in the KIND column work too').choices(kinds).argParser(parseKind))
     .option('--owner <name>', 'filter by owner')
     .option('--project <project>', 'filter by project')

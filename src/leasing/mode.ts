@@ -32,7 +32,9 @@ export const listReminder = async (holder: Holder): Promise<string | null> => {
   const { direct, claims } = holder
   if (!direct) return claims.list().claims.some(isDirectClaim) ? 'this machine also has direct leases: "leasehold list --direct"' : null
   const expired = await direct.countExpired(autoCleanupMs(holder))
-  return expired > 0 ? 'some leases have expired; delete them with "leasehold cleanup"' : null
+  return expired > 0
+    ? 'some leases have expired; delete them with "leasehold cleanup", which also deletes the stopped boxes of work trees'
+    : null
 }
 
 /** Null unless this computer has a lease of the other mode with this id or slug, or with a box of this name or key. */
@@ -41,7 +43,8 @@ export const otherModeText = ({ direct, claims }: Holder, key: string): string |
   const others = claims.list().claims.filter((claim) => isDirectClaim(claim) !== (direct !== undefined))
   const claim = others.find(({ leaseID, slug, cloudID }) => [leaseID, slug, cloudID].includes(boxOfPartName(name) ?? name))
   if (claim === undefined) return null
-  if (direct) return `"${name}" belongs to a coordinator's lease, ${claim.leaseID}, unknown in direct mode: use --url ${claim.coordinator}`
+  if (direct)
+    return `"${name}" belongs to a coordinator's lease, ${claim.leaseID}, unknown in direct mode: use --url ${claim.coordinator}, without --direct`
   return `"${name}" belongs to a direct lease, ${claim.leaseID}, unknown to the coordinator: add --direct`
 }
 

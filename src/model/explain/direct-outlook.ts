@@ -76,7 +76,7 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   const willStop = hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
   const automatic: Cause[] = autoCleanupAt !== null && willStop ? [{ condition: 'next-box', dueAt: Math.max(autoCleanupAt, dueAt) }] : []
   const wakes = facts.wakes && facts.removal === 'none' && box !== null && (facts.canStart || !hasStopped)
-  const wake = wakes ? [step('warmup --reuse .', 'start it again, from its work tree and branch')] : []
+  const wake = wakes ? [step('warmup --reuse .', 'start it again, from its work tree and branch, with its options')] : []
   const next: Step[] = [
     ...(now < Math.min(expiredAt, facts.ttlEndsAt) ? start : wake),
     ...(guard[0]?.renewableUntil !== undefined && dueAt > now ? [step(`heartbeat ${id}`, 'renew the lease')] : []),
@@ -89,7 +89,10 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
       'These times include a grace period, because a command is running or its client died. It ends when a command finishes.',
       `A client that is still attached ${facts.keepsFiles ? 'stops' : 'deletes'} the box at its TTL, ${iso(facts.ttlEndsAt)}.`,
     )
-  if (wakes) notes.push("Until it is deleted, its work tree's next run starts it again, with its files and its services' data.")
+  if (wakes)
+    notes.push(
+      "Until it is deleted, its work tree's next run starts it again, with its files and its services' data, if the branch and options are the same.",
+    )
   if (automatic.length > 0 && (facts.graceMs ?? Infinity) > storedWaitMs(claim))
     notes.push('The box was leased with a shorter autoCleanup than is set here, and commands without your setting apply that one.')
   if (unsavedUntil > now) notes.push('A run did not finish saving its results, so its files stay for a week.')

@@ -230,7 +230,9 @@ const enderNames: Record<End['by'], string> = {
 /** The first end in a few words, for a table. */
 const briefText = ({ ends, standing, blockedBy }: Forecast, now: number): string => {
   const end = toldEnds(ends).find(({ condition }) => condition !== 'coordinator-down')
-  const blocks = (end?.blockedBy ?? blockedBy).filter(({ until }) => until === null).map(({ kind }) => kind)
+  const blocks = (end?.blockedBy ?? blockedBy)
+    .filter(({ until }) => until === null)
+    .map(({ kind }) => (kind === 'sign' ? 'keep label or protection' : kind))
   const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? 'manual deletion'}${blocked}`
   if (end.condition === 'refusal-ends') return `a retry of its refused deletion${blocked}`
