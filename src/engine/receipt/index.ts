@@ -80,7 +80,9 @@ const removalsSummary = (removals: ReceiptView['removals'], more: number): strin
   const rest = more === 0 ? '' : `; request the ${more} older ones by ID`
   const unknown = removals.filter((one) => one.verdict === 'unknown').length
   const unclear = unknown === 0 ? '' : `, ${unknown} with missing audit records`
-  return `${removals.length} removals, ${deleted} of which deleted something${unclear}${rest}`
+  const called = removals.filter((one) => one.verdict === 'called').length
+  const partial = called === 0 ? '' : `, ${called} more that began deleting and did not finish`
+  return `${removals.length} removals, ${deleted} of which deleted something${partial}${unclear}${rest}`
 }
 
 /** @param torn the audit records of removals whose rows are missing, by ref */

@@ -77,7 +77,7 @@ export const watchedItem = (one: Watched, { waiting }: Watch, graceMs: number, n
   if (unit.mode === 'report') return { ...item(`report only: ${optIns[unit.rule]} is off`), stage: 'reported' }
   if (blockedBy !== null) return item(`blocked by ${blockedBy}`)
   if (unit.waitsFor !== null) return item(unit.waitsFor)
-  const reason = unit.needsPerson === null ? '' : `${unit.needsPerson}, so `
+  const reason = unit.needsPerson === null ? '' : `${unit.needsPerson}; `
   if (waiting?.entries.includes(one))
     return item(
       `${reason}its plan of ${counted(waiting.entries.length, 'removal')} needs approval: ${approveCommand(waiting.id)} --reason TEXT`,

@@ -37,7 +37,7 @@ export const retentionText = ({ release, body }: PruneRemoval, until: number): s
   )
   return [
     `${data.map(objectText).join(', ')} will be deleted after ${iso(until)}`,
-    `to get the data back, declare release ${release} again`,
+    `to get back the data that still exists, declare release ${release} again`,
     ...volumeNodeTexts(body.volumeNodes ?? []),
     `to delete the data sooner, run ${commands.join(' and ')}, or lower --prune-volume-grace`,
   ].join('; ')
