@@ -20,7 +20,8 @@ beforeEach(() => {
   root = place.root
   busy = undefined
   shell('mkdir -p from/dir/sub to/there; echo a > from/a.txt; echo b > from/dir/sub/b; chmod 700 from/dir/sub/b; echo old > to/file')
-  how = (side, more = {}) => ({ box: localBox(join(root, side), { ...process.env, HOME: join(root, side) }), ...more })
+  const protection = { environment: process.env, sentFrom: () => new Map(), backups: join(root, 'replaced') }
+  how = (side, more = {}) => ({ box: localBox(join(root, side), { ...process.env, HOME: join(root, side) }), protection, ...more })
 })
 afterEach(() => place.remove())
 

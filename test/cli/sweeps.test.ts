@@ -270,7 +270,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(await json<ExplanationView>('explain', key)).toMatchObject({ key, verdict: 'orphan', tree: { source: 'verdict' } })
     const { status, out, err } = await box.run(['explain', 'nothing-of-that-name'])
     expect([status, out]).toEqual([4, ''])
-    expect(err).toMatch(/"nothing-of-that-name".*provider\/location\/native-id.*swarm explain" \(not_found\)\n$/)
+    expect(err).toMatch(/"nothing-of-that-name".*no record or backend has that name.*swarm explain" \(not_found\)\n$/)
   })
 
   it('findings that need review are shown after a sweep, whatever its outcome', async () => {

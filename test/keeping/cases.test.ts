@@ -163,10 +163,12 @@ describe('what is kept', () => {
     expect(await events(e, 'finding.standing')).toHaveLength(1)
   })
 
-  it('is explained while its lease is active, in one sentence', async () => {
+  it('is explained while its lease is active, in one line', async () => {
     const e = await simulated()
     const box = await e.box()
-    expect(await answer(e, box.lease.id)).toEqual([expect.stringMatching(/^Will be deleted when the lease expires at \S+\.$/)])
+    expect(await answer(e, box.lease.id)).toEqual([
+      expect.stringMatching(/^Will be deleted when the lease expires at \S+\. This is its TTL[^.]*\.$/),
+    ])
     box.labelMember('DoNotDelete', 'true')
     expect(await answer(e, box.lease.id)).toEqual([expect.stringMatching(/^Will not be deleted, even when its lease ends/)])
   })

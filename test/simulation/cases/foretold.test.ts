@@ -10,8 +10,8 @@ import { release } from '../removals/support.ts'
 import { keyedTag, openCases, type Case } from './support.ts'
 
 const cli = createCli({ colours: false } as never)
-const ask = async (one: Case, key: string) =>
-  explanationText(cli, await explainKey(one.engine.context, root, key, new AbortController().signal), false)
+const ask = async (one: Case, key: string, verbose = false) =>
+  explanationText(cli, await explainKey(one.engine.context, root, key, new AbortController().signal), verbose)
 const keyOf = (id: string) => `simulated/sim-a/${id}`
 const hold = (one: Case, targetType, targetID: string, durationSeconds?: number) =>
   addHold(one.engine.context, root, { targetType, targetID, reason: 'debugging', durationSeconds })
@@ -37,7 +37,9 @@ eachStore('explain', (open) => {
     await one.advance(11)
     expect(one.isRunning(lease.cloudID)).toBe(true)
     await one.moveClock(2)
-    expect(await ask(one, lease.slug)).toMatch(/^Result: +Will be deleted at .*12:00:13.*\n.*\nReason: .*hold hd_\w+, which has ended/m)
+    expect(await ask(one, lease.slug)).toMatch(
+      /^Result: +Will be deleted at .*12:00:13.*\n.*\nFiles: .*\nReason: .*hold hd_\w+, which has ended/m,
+    )
     await one.advance(0)
     expect(one.isRunning(lease.cloudID)).toBe(false)
   })
@@ -71,7 +73,7 @@ eachStore('explain', (open) => {
     await one.advance(600)
     one.cloud.end(lease.cloudID)
     await one.sweep()
-    expect(await ask(one, lease.id)).toMatch(/^Result: +Is probably gone already/m)
+    expect(await ask(one, lease.id)).toMatch(/^Result: +Will be cleaned up after one more check, .* probably gone already/m)
   })
 
   it('gives the start and the deadline of an accepted deletion', async () => {
@@ -167,7 +169,7 @@ eachStore('explain', (open) => {
     const one = await start({ group: 'full', cascade: 'delete' })
     const { cloudID } = await one.orphan()
     await one.sweep()
-    expect(await ask(one, keyOf(cloudID))).toMatch(
+    expect(await ask(one, keyOf(cloudID), true)).toMatch(
       new RegExp(`sweeps only report.*delete it at the provider: leasehold admin simulate remove ${cloudID}`, 's'),
     )
   })
