@@ -38,7 +38,7 @@ it('lists machines with their cost and what ends them', async () => {
   serve([machine('calm-otter'), machine('lost', { kind: 'orphan', owner: null, backend: 'lab', price: null })])
   expect(await box.run(['machines'])).toEqual({
     status: 0,
-    out: `NAME        KIND      OWNER  BACKEND  AGE      COST/H  ENDED BY
+    out: `NAME        KIND      OWNER  BACKEND  AGE      COST/H  WILL END BY
 calm-otter  leased    ana    ec2      5m   0.7680 USD  release or expiry
 lost        orphaned  -      lab      5m      unknown  a sweep in delete mode
 `,

@@ -43,7 +43,7 @@ it('shows what needs review in status, with a command that dismisses it for late
   expect(out).toMatch(/^needs review +1 finding, .* 5m$/m)
   expect(out).toMatch(/^ +contradiction: process\/here\/clone, .* 5m$/m)
   expect(out).toContain('Check who owns')
-  expect((await run(`explain ${id}`)).out).toContain(`findings dismiss ${id} --reason`)
+  expect((await run(`explain ${id} --verbose`)).out).toContain(`findings dismiss ${id} --reason`)
   const command = /^ +\$ leasehold (.*)$/m.exec(out)?.[1] ?? ''
   expect(await run(command)).toMatchObject({ status: 0, out: expect.stringContaining(`Dismissed finding ${id}`) })
   await sweep()

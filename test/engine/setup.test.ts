@@ -7,7 +7,7 @@ import { parseFleets } from '../../src/model/settings/declared.ts'
 import { drain } from '../support/drain.ts'
 import { ann, leaseWhen, manualEngine, root } from '../support/engine.ts'
 import { wipingProvider } from '../support/scripted-provider.ts'
-import { eachStore } from '../support/stores.ts'
+import { advance, eachStore } from '../support/stores.ts'
 
 eachStore('a setup script', (open) => {
   const begin = async (more = { runsSetup: true }) => {
@@ -39,6 +39,9 @@ eachStore('a setup script', (open) => {
     const { engine, context, setups, add, lease, folderOf } = await begin()
     await add(ofBackend)
     await createFleet(context, root, { name: 'ci', backend: 'lab', size: 1, setup })
+    await drain(engine)
+    // A box with a script is ready only after its first check.
+    await advance(context.store, 10_000)
     await drain(engine)
     expect(setups.map((one) => /of the \w+/.exec(one?.program)?.[0])).toEqual([script])
     const taken = await lease({ fleet: 'ci' })

@@ -186,11 +186,11 @@ export const forecastText = (forecast: Forecast, now: number): string[] => {
     ...(goneAt === null ? [] : [`Deletion was verified at ${iso(goneAt)}.`]),
     ...notes,
     ...(readAt === null ? [] : [`This is based on a read of the provider at ${iso(readAt)}.`]),
-    ...(stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []),
   ]
+  const spared = stays.length > 0 ? [`Leasehold will not delete ${stays.join(' or ')}.`] : []
   // A fleet has only notes, one for each box.
-  if (lines.length === 0) return [...remarks, ...fallbacks.flat()]
-  return [...lines, remarks, ...fallbacks].map((sentences) => sentences.join(' ')).filter((line) => line !== '')
+  if (lines.length === 0) return [...remarks, ...fallbacks.flat(), ...spared]
+  return [...lines, remarks, ...fallbacks, spared].map((sentences) => sentences.join(' ')).filter((line) => line !== '')
 }
 
 /** What a box contains. `shared`: its commands work in the user's own folder. */

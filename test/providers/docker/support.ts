@@ -49,7 +49,7 @@ export const byHand = (engine: DockerEngine): Hand => {
     })
     if (method === 'POST') made.push(...madeBy(`POST ${before}`, JSON.stringify(answer.body)))
     const [, stopped] = /^\/containers\/([^/]+)\/(stop|kill)$/.exec(before) ?? []
-    if (stopped) await untilStopped(engine.host, stopped)
+    if (stopped && !query.includes('signal=')) await untilStopped(engine.host, stopped)
     return answer.body
   }
   return {
