@@ -358,7 +358,17 @@ const docker = [
     [...checkout, `${warm} --idle 90m`, pass(88), 'run --id one --sync-back -- sleep 2'],
     { coordinator: 'extend' },
   ],
-  ['a run that its TTL ended', ['run --ttl 8s -- echo 1 > result; sleep 60'], { direct: 'cp stop' }],
+  [
+    'a run that its TTL ended',
+    [
+      async ({ cli }) => {
+        const { err } = await cli('run --ttl 8s -- echo 1 > result; sleep 60')
+        // The earlier advice to extend the lease applied only before the TTL.
+        return { err: err.trim().split('\n').at(-1) }
+      },
+    ],
+    { direct: 'cp stop' },
+  ],
   ['a heartbeat of a box that wakes', [...checkout, 'run --reuse . -- echo 1 > result', pass(120), 'heartbeat .'], { direct: 'warmup cp' }],
   [
     'a wait for a stopped service',
