@@ -9,7 +9,7 @@ import type { SyncSession } from './session.ts'
 /** The box writes it after each change of its list. */
 const marker = `${stateFolder}/applied`
 
-/** Reads only the files whose inode has changed since. @param looksUnchanged whether the box's file has the signature in `sent` */
+/** Reads only the files whose inode may have changed since. @param looksUnchanged whether the box's file has the signature in `sent` */
 export const findHiddenEdits = async (
   session: SyncSession,
   sent: ReadonlyMap<string, Sent>,
@@ -22,7 +22,7 @@ export const findHiddenEdits = async (
   // Version 0.4 wrote no marker.
   if (appliedAt === undefined) return new Map()
   const suspects = paths
-    .filter((path) => (times.get(path) ?? '') > appliedAt)
+    .filter((path) => !times.has(path) || (times.get(path) ?? '') > appliedAt)
     .map((path): [string, Signature] => [path, sent.get(path)?.signature ?? ''])
   const { hashes } = await readFiles(session, suspects)
   return new Map(suspects.filter(([path]) => !isSameFile(hashes.get(path) ?? '', sent.get(path)?.installed ?? sent.get(path)?.hash ?? '')))

@@ -168,7 +168,9 @@ export const installedToRestore = (
   { isInstalled }: { isInstalled: boolean },
 ): string[] => {
   const installed: string[] = []
-  sent.forEach((file, path) => file.installed === undefined || installed.push(path))
+  sent.forEach((file, path) => {
+    if (file.installed !== undefined) installed.push(path)
+  })
   const isReplaced = (path: string): boolean => changed.has(path) || onBox.has(path) || !local.has(path)
   return !isInstalled || installed.some(isReplaced) ? installed : []
 }

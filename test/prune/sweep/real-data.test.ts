@@ -78,7 +78,7 @@ serviceOr(
   const withData = (db) => ({ services: { db: { ...db, volumes: ['data:/data'] } }, volumes: { data: {} } })
   const linked = (compose) => ({ ...compose, networks: { default: { external: true, name: 'link' } } })
 
-  it('needs a person twice in an ordinary month', long, async () => {
+  it('needs manual review twice in an ordinary month', long, async () => {
     const w = await world('month')
     const worker = w.run({}, onFailure)
     const ca = { ca: { file: 'ca.txt' } }
