@@ -1,6 +1,7 @@
 /** A run returns its own command's edits, and names what stays behind. A folder of this machine is the box. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
@@ -12,6 +13,11 @@ let root, remove, run, back, fetch, unsaved
 const home = (script) => sh(join(root, 'home'), script)
 const status = () => home('git status --short --ignored')
 const copyIn = ({ said }) => filesIn(/A copy is saved for a week in ([^\s,]+)/.exec(said)[1])
+/** Makes the box's program fail if it gets this argument. */
+const failOn = (program, argument) => {
+  const check = `case "$*" in *'${argument}'*) echo 'Input/output error' >&2; exit 1 ;; esac`
+  writeFileSync(join(root, program), `#!/bin/sh\n${check}\nPATH=\${PATH#*:}\nexec ${program} "$@"`, { mode: 0o755 })
+}
 
 beforeEach(() => {
   ;({ folder: root, remove } = scratchFolder())
@@ -20,7 +26,7 @@ beforeEach(() => {
   ;({ run, back, fetch, unsaved } = runnerAt(
     join(root, 'home'),
     standInLease(),
-    localBox(join(root, 'there'), { PATH: process.env.PATH, HOME: root }),
+    localBox(join(root, 'there'), { PATH: `${root}:${process.env.PATH}`, HOME: root }),
   ))
 })
 afterEach(() => remove())
@@ -80,7 +86,14 @@ it('names and saves moved and no longer ignored files within the limit, but no o
   expect(ran.said).toContain('large.gen (above the limit')
 })
 
-it('notices a file that was replaced by one of the same size and time', async () => {
+it('warns if the search for moved files is incomplete', async () => {
+  expect((await back('rm b')).said).not.toContain('could not check')
+  failOn('find', '-type f -print0')
+  expect((await back('mkdir out; mv a out')).said).toMatch(/could not check every ignored folder.*Input\/output error/)
+})
+
+it.each(['readable', 'unreadable'])('notices a replacement of the same size and time, with %s change times', async (times) => {
+  if (times === 'unreadable') failOn('stat', '%z %n')
   const replace = 'touch -r b a; mv a b'
   await run(replace)
   expect((await run(':')).said).toContain('made in the box: b.')

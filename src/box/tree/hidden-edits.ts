@@ -9,6 +9,12 @@ import type { SyncSession } from './session.ts'
 /** The box writes it after each change of its list. */
 const marker = `${stateFolder}/applied`
 
+const hasMarker = async (session: SyncSession): Promise<boolean> => {
+  const found = new Map<string, Signature | null>()
+  await session.list([marker], new Map(), found)
+  return found.has(marker)
+}
+
 /** Reads only the files whose inode may have changed since. @param looksUnchanged whether the box's file has the signature in `sent` */
 export const findHiddenEdits = async (
   session: SyncSession,
@@ -18,9 +24,9 @@ export const findHiddenEdits = async (
   const paths = [...sent.keys()].filter((path) => !isInGitFolder(path) && sent.get(path)?.signature && looksUnchanged(path))
   if (paths.length === 0) return new Map()
   const times = parseStat((await session.query('ctimes', [marker, ...paths])).output.toString())
-  const appliedAt = times.get(marker)
   // Version 0.4 wrote no marker.
-  if (appliedAt === undefined) return new Map()
+  if (!times.has(marker) && !(await hasMarker(session))) return new Map()
+  const appliedAt = times.get(marker) ?? ''
   const suspects = paths
     .filter((path) => !times.has(path) || (times.get(path) ?? '') > appliedAt)
     .map((path): [string, Signature] => [path, sent.get(path)?.signature ?? ''])

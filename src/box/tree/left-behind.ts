@@ -36,11 +36,12 @@ const unignoredFiles = async (session: SyncSession, { tree, box, base, baseline 
   return found.map(([path, signature]) => ({ path, signature, why: wasIgnored }))
 }
 
-const movedFiles = async (session: SyncSession, { box, base, baseline }: Sides): Promise<Withheld[]> => {
+const movedFiles = async (session: SyncSession, { box, base, baseline }: Sides, warn: (text: string) => void): Promise<Withheld[]> => {
   const deleted = [...base.sent].filter(([path, { signature }]) => signature && !box.files.has(path) && !path.startsWith('.git/'))
   if (deleted.length === 0) return []
   const byName = Map.groupBy(deleted, ([path]) => posix.basename(path))
-  const { output } = await session.query('paths', [])
+  const { output, problem } = await session.query('paths', [])
+  if (problem !== null) warn(`could not check every ignored folder for files that were moved there: ${problem}`)
   const paths = output
     .toString()
     .split('\0')
@@ -63,17 +64,18 @@ export const saveLeftBehind = async (
   { backups, limitBytes }: Keeping & { limitBytes: number },
 ): Promise<string[]> => {
   const left = new Map<string, Withheld>()
+  const warnings: string[] = []
   const add = (files: Iterable<Withheld>): void => {
     for (const file of files) left.set(file.path, file)
   }
   const named = (): string => `--sync-back did not return ${someOf(Array.from(left.values(), ({ path, why }) => `${path} (${why})`))}`
   try {
     add([...withheld, ...listedFiles(sides)])
-    add(await movedFiles(session, sides))
+    add(await movedFiles(session, sides, (text) => warnings.push(text)))
     if (applied.some((path) => posix.basename(path) === '.gitignore')) add(await unignoredFiles(session, sides))
-    if (left.size === 0) return []
+    if (left.size === 0) return warnings
     const files = new Map(Array.from(left.values(), ({ path, signature }) => [path, signature]))
-    return [`${named()}. ${await saveFiles(session, files, newBackupFolder(backups), limitBytes)}`]
+    return [...warnings, `${named()}. ${await saveFiles(session, files, newBackupFolder(backups), limitBytes)}`]
   } catch (error) {
     return [...(left.size === 0 ? [] : [named()]), `could not save the files that --sync-back does not return: ${messageOf(error)}`]
   }
