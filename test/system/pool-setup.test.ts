@@ -15,6 +15,10 @@ it.each([
   expect(classifySetup(output, ageMs).kind).toBe(kind)
 })
 
+it("hides a secret that is longer than the log's excerpt", () => {
+  expect(classifySetup(`ended 1\ntoken=${'x'.repeat(400)} was refused`, 0).why).toMatch(/: token=\*\*\* was refused$/)
+})
+
 withDocker('a Docker pool', () =>
   it('keeps its box while the setup script fails on a new image', slow, async () => {
     const { root, ok, json, docker } = await openWorkTree('coordinator')

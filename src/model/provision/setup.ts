@@ -1,4 +1,5 @@
 /** The `setup` script of a backend or fleet: the shell programs that run it in a box and that wait for its result. */
+import { redact } from '../../lib/redact.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { LeaseholdError } from '../errors.ts'
 import type { BootVerdict } from './boot.ts'
@@ -99,7 +100,8 @@ export const classifySetup = (output: string | undefined, ageMs: number): BootVe
   if (result === undefined) return { kind: ageMs < unreadMs ? 'wait' : 'ready' }
   if (result === '0') return { kind: 'ready' }
   const end = result === 'killed' ? 'was killed' : `exited with status ${result}`
-  const lines = log
+  // Redact first, because the cut could separate a secret from the word that marks it.
+  const lines = redact(log)
     .trim()
     .replaceAll(/\p{C}+/gu, ' | ')
     .slice(-300)
