@@ -43,17 +43,19 @@ export const ensureServicesOf = async (context: BoxContext, lease: LeaseView, si
   if (lease.provider === 'docker') await ensureServices(context, { lease, access: await accessOf(context, lease) }, signal)
 }
 
-/** Waits for services that are starting, and starts none. Null if the box has none, or the caller may not enter it, which is a warning. */
-export const awaitServicesOf = async (context: BoxContext, lease: LeaseView, waitMs: number): Promise<ServicesState | null> => {
+/** Waits for services that are starting, and starts none. Null if the box has none. */
+export const awaitServicesOf = async (
+  context: BoxContext,
+  lease: LeaseView,
+  waitMs: number,
+): Promise<ServicesState | { kind: 'unknown'; why: string } | null> => {
   if (lease.provider !== 'docker') return null
   try {
     const access = await accessOf(context, lease)
     return hasServices(access) ? await (await docker()).readServices(access, waitMs, new AbortController().signal) : null
   } catch (error) {
-    const why = `the services of ${lease.id} could not be checked: ${messageOf(error)}`
-    if (!(error instanceof ApiError && error.status === 403)) return { kind: 'failed', why }
-    context.reporter.warn(why)
-    return null
+    if (error instanceof ApiError && error.status === 403 && lease.services === undefined) return null
+    return { kind: 'unknown', why: `its services could not be checked: ${messageOf(error)}` }
   }
 }
 

@@ -158,7 +158,7 @@ const runInLease = async (context: Run): Promise<number> => {
     cli.say('the job ran without your files; to send them, add "sync: true" to .leasehold.yml, or pass --sync')
   if (result.status === notFoundStatus && options.sync && !options.install && !options.skipsInstall && handle.lease.provider !== 'process')
     for (const hint of missingInstallHint(repositoryRoot(holder.folder))) cli.say(hint)
-  reportSyncBack(context, result)
+  await reportSyncBack(context, result)
   await releaseOrKeep(context, result)
   if (result.endedBy === 'timeout' && result.state !== 'unknown') return exitCodes.timedOut
   return isUnsaved(result) && result.status === 0 ? exitCodes.runFailed : result.status
@@ -168,7 +168,7 @@ const retrySyncBack = async (context: Run, sync: SyncOptions): Promise<number> =
   const { handle, options, interrupts } = context
   const syncedBack = await syncBackOnly(handle, { ...prepareOptions(options), sync, signal: interrupts.abortOnNext() })
   await leaveIdle(handle)
-  reportSyncBack(context, { syncedBack, lease: handle.lease })
+  await reportSyncBack(context, { syncedBack, lease: handle.lease })
   if (syncedBack.state !== 'saved') return exitCodes.runFailed
   // With other options or on another branch, a reuse name means another box than the one with the edits.
   const elsewhere = options.id === undefined && syncedBack.edits === 'saved' ? await reportEarlierEdits(handle.holder) : []

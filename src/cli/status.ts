@@ -65,6 +65,7 @@ const ofLease = async (cli: Cli, flags: Flags, identifier: string): Promise<void
   if (lease.state !== 'active') return
   const services = await holder.reporter.during('services', awaitServicesOf(holder, lease, deadline - performance.now()))
   if (services === null || services.kind === 'ready') return
+  if (services.kind === 'unknown') throw new CliError(`lease ${lease.id} is active, but ${services.why}`)
   const problem = `lease ${lease.id} is active, but not ready: ${services.why}`
   if (services.kind === 'starting') throw new CliError(problem, exitCodes.waitTimeout)
   throw new CliError(`${problem}. "leasehold run --id ${lease.id} -- true" starts its services again`)

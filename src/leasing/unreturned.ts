@@ -3,8 +3,7 @@ import { getLease, isGone } from '../box/lease/get.ts'
 import { retryAdvice } from '../box/tree/index.ts'
 import { hasAbandonedEdits } from '../box/tree/pairing.ts'
 import { messageOf } from '../client/errors.ts'
-import { isInGrace, notesOf } from '../model/direct/auto-cleanup.ts'
-import { isWakeable } from '../model/direct/wake.ts'
+import { isInGrace } from '../model/direct/auto-cleanup.ts'
 import { hardEnd } from '../model/lease/clocks.ts'
 import { keepsFiles } from '../model/lease/stopped.ts'
 import { unsavedText } from '../model/repo/unsaved.ts'
@@ -18,16 +17,11 @@ const isStillUsable = ({ claims }: Holder, { id, createdAt, expiresAt, ttlSecond
   return read.kind === 'claim' && isInGrace(read.claim, { expiresAt: Date.parse(expiresAt), ttlEndsAt }, Date.now())
 }
 
-const canWake = ({ claims }: Holder, lease: LeaseView): boolean => {
-  const read = claims.read(lease.id)
-  return isWakeable(lease) && read.kind === 'claim' && notesOf(read.claim).replacedAt === undefined
-}
-
 /** After the expiry a copy can still read the box, but only a work tree's box can run a command again. */
 export const fetchAdvice = (holder: Holder, lease: LeaseView): string => {
   if (!isOverdue(holder, lease) || !keepsFiles(lease) || isStillUsable(holder, lease)) return retryAdvice(lease.id)
   const copy = `its files, but not its deletions, with "leasehold cp ${lease.id}:. ."`
-  return canWake(holder, lease)
+  return lease.expired?.wakes
     ? `Retry with "leasehold run --reuse . --sync-back" and the same image, services and options, but no job or command, or copy ${copy}`
     : `Copy ${copy}`
 }

@@ -46,6 +46,18 @@ withEachEngine('waking', () =>
       expect(await boxes()).toEqual({})
     })
 
+    it('is offered for a retry of --sync-back only while no hold prevents its start', async () => {
+      const { cli, ok, pass, begin } = await open()
+      await (await begin('--sync-back')).kill()
+      // Ends the grace period of the killed run.
+      await ok('run -- true')
+      await pass(2 * day)
+      expect((await cli('stop --reuse .')).err).toContain('Retry with "leasehold run --reuse . --sync-back"')
+      await ok('hold add . --reason evidence')
+      expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
+      await ok('hold remove .')
+    })
+
     it('is renewed while it still runs, and a typed cleanup deletes it once it has expired', async () => {
       const { ok, pass, boxes, begin } = await open()
       await (await begin('--no-sync')).kill()
@@ -72,7 +84,7 @@ withEachEngine('waking', () =>
       await change(computer)
       expect((await ok('run -- test ! -e /notes')).err).toContain(why)
       await pass(2)
-      expect((await json(`status ${id}`)).expired).toEqual(expired)
+      expect((await json(`status ${id}`)).expired).toEqual({ ...expired, wakes: false })
       expect((await json('cleanup')).decisions).toContainEqual(expect.objectContaining({ leaseID: id, outcome: 'gone' }))
     })
 

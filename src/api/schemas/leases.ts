@@ -130,12 +130,14 @@ export const Lease = component(
     price: described(price(), 'Null: unknown.'),
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
     machine: may(described(Machine, 'Present if the lease or its fleet chose a machine.')),
+    services: may(described(Type.Array(text()), 'The names of the services beside the box. Present if it has any.')),
     cleanup: Cleanup,
     expired: may(
       described(
         closed({
           box: oneOf(['stopped', 'running', 'unknown']),
           cleanupAt: timeOrNull({ description: 'From when automatic cleanup may delete it. Null if it is blocked, or left to the user.' }),
+          wakes: flag({ description: 'A run in its work tree, with unchanged options, starts it again.' }),
         }),
         'Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup.',
       ),

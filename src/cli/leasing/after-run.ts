@@ -11,7 +11,6 @@ import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
 import { iso } from '../../lib/iso-time.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
-import { isWakeable } from '../../model/direct/wake.ts'
 import { copyAdvice, keepsFiles } from '../../model/lease/stopped.ts'
 import { isCloud } from '../../providers/registry.ts'
 import type { Cli, Flags } from '../support/cli.ts'
@@ -32,13 +31,20 @@ export interface Run {
 export const isUnsaved = ({ downloaded, syncedBack }: RunResult): boolean =>
   [downloaded, syncedBack].some(({ state }) => state !== 'saved' && state !== 'not-wanted')
 
-export const reportSyncBack = ({ cli, handle }: Run, { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>): void => {
+export const reportSyncBack = async (
+  { cli, handle }: Run,
+  { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>,
+): Promise<void> => {
   if (!('why' in syncedBack)) return
   cli.say(`--sync-back failed: ${syncedBack.why}`)
   if (isGone(lease)) return
   const copy = `leasehold cp ${lease.slug}:PATH .`
   const byHand = `Copy the files that you need with "${copy}". Edits that a sync replaced are in the box's ${stateFolder}/replaced-*.tar`
-  cli.say(syncedBack.state === 'failed' ? fetchAdvice(handle.holder, lease) : byHand)
+  if (syncedBack.state !== 'failed') return cli.say(byHand)
+  const { holder } = handle
+  // Only a view from after the expiry says whether the box can start again.
+  const latest = isOverdue(holder, lease) ? await getLease(holder.client, lease.id).catch(() => lease) : lease
+  cli.say(fetchAdvice(holder, latest))
 }
 
 /** Prints the lease of a detached command, which then lives until its TTL. */
@@ -111,7 +117,7 @@ const leaveStopped = async ({ cli, handle }: Run, { syncedBack }: RunResult): Pr
   await handle.mark('ready').catch(() => {})
   const lease = await getLease(handle.holder.client, handle.lease.id).catch(() => handle.lease)
   const until = lease.expired?.cleanupAt ? `at least ${lease.expired.cleanupAt}` : 'a cleanup deletes it'
-  const next = isWakeable(lease) ? 'repeat the run to start it again' : `delete it with "leasehold stop ${lease.id}"`
+  const next = lease.expired?.wakes ? 'repeat the run to start it again' : `delete it with "leasehold stop ${lease.id}"`
   // A failed --sync-back has its own advice, and repeating the run would replace its edits.
   const advice = syncedBack.state === 'failed' ? '' : `. ${copyAdvice(lease.id)}, or ${next}`
   cli.say(`lease ${lease.id} has expired, and its box stays until ${until}${advice}`)

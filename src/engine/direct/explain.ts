@@ -3,7 +3,7 @@ import { notesOf } from '../../model/direct/auto-cleanup.ts'
 import type { BoxRead } from '../../model/direct/cleanup.ts'
 import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
-import { isWakeable } from '../../model/direct/wake.ts'
+import { canWake } from '../../model/direct/wake.ts'
 import { directOutlook } from '../../model/explain/direct-outlook.ts'
 import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
@@ -59,7 +59,7 @@ const outlookOf = async (
     canStart: (await readStopped(runtime.context, record))?.why === null,
     unsavedUntil: runtime.claims.unsavedUntil(claim),
     ttlEndsAt: hardEnd(facts),
-    wakes: isWakeable(lease) && lease.reuse_key !== null && blocks.length === 0,
+    wakes: canWake(lease, { hasName: lease.reuse_key !== null, isBlocked: blocks.length > 0 }),
     autoCleanupAt: dueAtOf(runtime, { ...record, claim }),
     graceMs,
   })

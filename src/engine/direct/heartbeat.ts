@@ -1,6 +1,6 @@
 /** Renews a direct lease: updates the box's labels, and writes a new revision of the claim. */
 import { type AutoCleanup, notesOf, waitNotes, withNotes } from '../../model/direct/auto-cleanup.ts'
-import { isWakeable, wakeAdvice } from '../../model/direct/wake.ts'
+import { canWake, isWakeable, wakeAdvice } from '../../model/direct/wake.ts'
 import { expiresAt, hardEnd } from '../../model/lease/clocks.ts'
 import { type Claim, claimRefusal, claimTime, claimUse, isReady } from '../../model/direct/claim-file.ts'
 import type { MovingFacts } from '../../model/direct/labels.ts'
@@ -82,7 +82,7 @@ const endExpired = async (
     await orderExpiry(runtime, record, { why, claimRevision: claim.revision, at })
     await finish(runtime, file, claim, 0)
   }
-  const next = isWakeable(lease) && lease.reuse_key !== null && !isBlocked ? `. ${wakeAdvice}` : '; create a new lease'
+  const next = canWake(lease, { hasName: lease.reuse_key !== null, isBlocked }) ? `. ${wakeAdvice}` : '; create a new lease'
   const files = box.keepsFiles ? `. ${copyAdvice(lease.id)}` : ''
   return new LeaseholdError('lease_expired', `cannot renew ${lease.id}: ${why}${next}${files}`)
 }

@@ -3,6 +3,7 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { isoOrNull } from '../../lib/iso-time.ts'
 import { isReady } from '../../model/direct/claim-file.ts'
 import { surelyReached } from '../../model/direct/time.ts'
+import { canWake } from '../../model/direct/wake.ts'
 import { isExpired } from '../../model/lease/clocks.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import { blockedBy } from '../../model/removal/blocks.ts'
@@ -17,9 +18,9 @@ import { type DirectRuntime, timeOf } from './runtime.ts'
 /** A list must not wait long for an Engine that is down. */
 const stateMs = 2000
 
-const cleanupAtOf = async (runtime: DirectRuntime, record: LeaseRecord): Promise<number | null> => {
+const cleanupAtOf = (runtime: DirectRuntime, record: LeaseRecord): number | null => {
   const read = runtime.claims.read(record.lease.id)
-  if (read.kind !== 'claim' || (await deletionBlock(runtime, record)) !== null) return null
+  if (read.kind !== 'claim') return null
   try {
     return dueAtOf(runtime, { ...record, claim: read.claim })
   } catch {
@@ -37,7 +38,10 @@ const withExpiry = async (runtime: DirectRuntime, lease: LeaseView): Promise<Lea
   )
   const state = (await reading.catch(() => null)) ?? 'unknown'
   const box = state === 'lost' ? 'stopped' : state
-  return { ...lease, expired: { box, cleanupAt: isoOrNull(await cleanupAtOf(runtime, record)) } }
+  const isBlocked = (await deletionBlock(runtime, record)) !== null
+  const cleanupAt = isBlocked ? null : isoOrNull(cleanupAtOf(runtime, record))
+  const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isBlocked })
+  return { ...lease, expired: { box, cleanupAt, wakes } }
 }
 
 /** Shows an active lease as provisioning until its claim is ready. */

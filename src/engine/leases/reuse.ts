@@ -174,7 +174,7 @@ export const takeNamed = async (tx: Tx, reuse: Reuse, examined: Examined | null)
   }
   const { id } = named.lease
   const box = `the box ${isTreeName(reuse.name) ? 'of this work tree' : `"${reuse.name}"`} (${id})`
-  const next = `For a new box, choose another name, or delete this one with "leasehold stop ${id}"`
+  const next = `For a new box, ${isTreeName(reuse.name) ? '' : 'choose another name, or '}delete this one with "leasehold stop ${id}"`
   if (decision.kind === 'conflict') {
     const { differences, onlyKeyDiffers } = decision
     throw new LeaseholdError('reuse_conflict', `${box} cannot be reused: ${differences.join('; ')}. ${next}`, {

@@ -12,7 +12,7 @@ import { rowsIn } from '../../store/bulk.ts'
 import { waitsUntil } from '../../store/due.ts'
 import { openUnderRefs } from '../../store/findings.ts'
 import { leftByFork, readInstallation, type InstallationRow } from '../../store/installation.ts'
-import { instancesByIds, machineOf, type InstanceRow } from '../../store/instances.ts'
+import { instancesByIds, machineOf, servicesOf, type InstanceRow } from '../../store/instances.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { removalsOfInstances, type RemovalRow } from '../../store/removals.ts'
 import type { Session } from '../../store/store.ts'
@@ -190,6 +190,7 @@ export const leaseView = (
     ...(lease.state === 'provisioning' && lease.progress !== null ? { progress: lease.progress } : {}),
     fleet: lease.fleet,
     ...(instance?.machine ? { machine: machineOf(instance) } : {}),
+    ...(instance?.services ? { services: Object.keys(servicesOf(instance)) } : {}),
     cleanup: remaining.length === 0 ? cleanup : { ...cleanup, remaining },
     ...(destroyedAt === null ? {} : { destroyedAt: iso(destroyedAt) }),
     ...flat(cleanup),

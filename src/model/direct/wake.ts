@@ -6,8 +6,22 @@ import type { MovingFacts } from './labels.ts'
 /** How long automatic cleanup leaves such a box, unless `autoCleanup` is set. It covers a weekend. */
 export const wakeWindowMs = 3 * 86_400_000
 
-export const isWakeable = ({ provider, reuse }: { provider: string; reuse?: string | null | undefined }): boolean =>
-  provider === 'docker' && isTreeName(reuse ?? '')
+interface Reusable {
+  provider: string
+  reuse?: string | null | undefined
+}
+
+export const isWakeable = ({ provider, reuse }: Reusable): boolean => provider === 'docker' && isTreeName(reuse ?? '')
+
+interface WakeFacts {
+  /** False once a newer box has taken the work tree's name. */
+  hasName: boolean
+  /** A hold or freeze preserves the box as it is. */
+  isBlocked: boolean
+}
+
+/** Whether a run with unchanged options would start the expired box again. */
+export const canWake = (lease: Reusable, { hasName, isBlocked }: WakeFacts): boolean => isWakeable(lease) && hasName && !isBlocked
 
 export const wakeAdvice = 'To start it again, repeat your run in its work tree, or use "leasehold warmup --reuse ." with the same options'
 

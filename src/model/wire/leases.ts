@@ -91,12 +91,16 @@ export interface LeaseView {
   fleet: string | null
   /** Present if the lease or its fleet chose a machine. */
   machine?: MachineSpec
+  /** The names of the services beside the box. Present if it has any. */
+  services?: string[]
   cleanup: CleanupView
   /** Only in direct mode: the lease of this Docker or process box is past its expiry, and stays active until a cleanup. */
   expired?: {
     box: 'stopped' | 'running' | 'unknown'
     /** From when automatic cleanup may delete it. Null if it is blocked, or left to the user. */
     cleanupAt: string | null
+    /** A run in its work tree, with unchanged options, starts it again. */
+    wakes: boolean
   }
   /** When the backstop destroys the box and its disk. Present only if it should have been postponed, and could not be. */
   destroyedAt?: string

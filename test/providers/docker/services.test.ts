@@ -104,6 +104,15 @@ withEachEngine('services beside a box', () => {
       await world.json('stop', id)
     })
 
+    it.runIf(mode === 'coordinator')('are not reported ready to a caller who may not check them', async () => {
+      const { secret } = await world.json('admin', 'token', 'create', 'watcher', '--role', 'reader')
+      const wait = ({ id }) => world.cli(['status', id, '--wait'], { env: { LEASEHOLD_TOKEN: secret } })
+      configure({})
+      expect(await wait(await world.json('warmup'))).toMatchObject({ status: 0, err: '' })
+      configure({ services: { cache } })
+      expect(await wait(await world.json('warmup'))).toMatchObject({ status: 1, err: expect.stringContaining('could not be checked') })
+    })
+
     it('hold their box, and explain it, by any name that Docker shows for a part', async () => {
       configure({ services: { cache } })
       const { id, cloudID } = await world.json('warmup')
