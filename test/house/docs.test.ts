@@ -152,3 +152,9 @@ describe('the documents', () => {
     expect(commandsIn(text)).toEqual(['dance'])
   })
 })
+
+it('has a header above every table', () => {
+  const headless = /^(?!\|).*\n(\|.*)\n(?!\|[ :]*-)/gm
+  const rows = documents.flatMap((file) => Array.from(read(file).matchAll(headless), ([, row]) => `${file}: ${row}`))
+  expect(rows).toEqual([])
+})
