@@ -279,7 +279,8 @@ const local = [
   ['a retention during a run', [duringRun('--slug one', tryTo(retain))], { coordinator: 'stop' }],
   ['unreadable labels', [warm, damageLabels, 'cleanup'], { direct: 'stop' }],
   ['an unarmed guard', [warm, damageLabels, `${warm} --json`], { direct: 'stop' }],
-  ['a box that automatic cleanup leaves', [warm, pass(180), awaitCleaning], { direct: 'cleanup' }],
+  // Only the records' clock moves, so the box still runs.
+  ['a box that automatic cleanup leaves', [warm, sql('update clock set offset_ms = 3 * 3600000'), awaitCleaning], { direct: 'cleanup' }],
 ]
 
 const docker = [

@@ -62,7 +62,8 @@ serviceOr(
       run,
       write,
       settled,
-      exporter: run({ command: ['false'] }, { restart_policy: { delay: '10s' } }),
+      // The health check keeps it from ever being `running`. On the simulated clock, that moment could last a whole grace period.
+      exporter: run({ command: ['false'], healthcheck: { test: ['CMD', 'false'] } }, { restart_policy: { delay: '10s' } }),
       open: async () => (await w.sweep()).items.filter(({ stage }) => stage !== 'spared'),
       why: async (key: string) => (await w.prune().service.explain(`${name}-${key}`))[0].why,
       override: (app: string) => w.prune().service.letPass(app, { actor: root, reason: 'it is meant' }),
