@@ -83,7 +83,7 @@ withOwnDocker('advice', () => {
     const left = messages.filter(({ text }) => !patternOf(text).test(output)).map(({ file, text }) => `${file}: ${text}`)
     const exempt = Object.values(exemptions).flat()
     const missing = left.filter((message) => !exempt.some((part) => message.includes(part)))
-    expect(missing.length, `no situation prints:\n${missing.join('\n')}\n`).toBe(0)
+    expect.soft(missing.length, `no situation prints:\n${missing.join('\n')}\n`).toBe(0)
     expect(
       exempt.filter((part) => left.filter((message) => message.includes(part)).length !== 1),
       'exemptions without exactly one message',

@@ -370,6 +370,12 @@ const docker = [
     ],
     { direct: 'cp stop' },
   ],
+  [
+    'explain: a box that wakes',
+    [...checkout, 'run --reuse . -- echo 1 > result', pass(120), 'explain .'],
+    { direct: 'cleanup warmup cp stop explain' },
+    { fixFor: { cleanup: [pass(120)] } },
+  ],
   ['a heartbeat of a box that wakes', [...checkout, 'run --reuse . -- echo 1 > result', pass(120), 'heartbeat .'], { direct: 'warmup cp' }],
   [
     'a wait for a stopped service',
