@@ -21,10 +21,16 @@ const longest = 2000
 /** Whether `redact` would mask something in it. */
 export const holdsSecret = (text: string): boolean => patterns.some(([pattern]) => text.search(pattern) >= 0)
 
-/** Without secrets, cut at 2000 characters, and storable everywhere: PostgreSQL refuses NUL and half characters. */
-export const redact = (text: string): string => {
+/** Without secrets and NUL, at its full length. */
+export const maskSecrets = (text: string): string => {
   let clean = text.replaceAll('\0', '')
   for (const [pattern, replacement] of patterns) clean = clean.replace(pattern, replacement)
+  return clean
+}
+
+/** Without secrets, cut at 2000 characters, and storable everywhere: PostgreSQL refuses NUL and half characters. */
+export const redact = (text: string): string => {
+  const clean = maskSecrets(text)
   return (clean.length > longest ? `${clean.slice(0, longest)}…` : clean).toWellFormed()
 }
 

@@ -46,8 +46,8 @@ withEachEngine('waking', () =>
       expect(await boxes()).toEqual({})
     })
 
-    it('is offered for a retry of --sync-back only while no hold prevents its start', async () => {
-      const { cli, ok, pass, begin } = await open()
+    it('is offered for a retry of --sync-back only while it can start', async () => {
+      const { cloudID, docker, cli, ok, pass, begin } = await open()
       await (await begin('--sync-back')).kill()
       // Ends the grace period of the killed run.
       await ok('run -- true')
@@ -56,6 +56,8 @@ withEachEngine('waking', () =>
       await ok('hold add . --reason evidence')
       expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
       await ok('hold remove .')
+      await docker('rm', cloudID)
+      expect((await cli('stop --reuse .')).err).toContain('bring home. Copy its files')
     })
 
     it('is renewed while it still runs, and a typed cleanup deletes it once it has expired', async () => {

@@ -19,6 +19,10 @@ it("hides a secret that is longer than the log's excerpt", () => {
   expect(classifySetup(`ended 1\ntoken=${'x'.repeat(400)} was refused`, 0).why).toMatch(/: token=\*\*\* was refused$/)
 })
 
+it('keeps the end of a long log', () => {
+  expect(classifySetup(`ended 1\n${'.'.repeat(3000)}\ndisk full`, 0).why).toMatch(/disk full$/)
+})
+
 withDocker('a Docker pool', () =>
   it('keeps its box while the setup script fails on a new image', slow, async () => {
     const { root, ok, json, docker } = await openWorkTree('coordinator')

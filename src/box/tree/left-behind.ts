@@ -77,6 +77,7 @@ export const saveLeftBehind = async (
     const files = new Map(Array.from(left.values(), ({ path, signature }) => [path, signature]))
     return [...warnings, `${named()}. ${await saveFiles(session, files, newBackupFolder(backups), limitBytes)}`]
   } catch (error) {
-    return [...(left.size === 0 ? [] : [named()]), `could not save the files that --sync-back does not return: ${messageOf(error)}`]
+    if (left.size > 0) warnings.push(named())
+    return [...warnings, `could not save the files that --sync-back does not return: ${messageOf(error)}`]
   }
 }

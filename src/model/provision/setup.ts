@@ -1,5 +1,5 @@
 /** The `setup` script of a backend or fleet: the shell programs that run it in a box and that wait for its result. */
-import { redact } from '../../lib/redact.ts'
+import { maskSecrets } from '../../lib/redact.ts'
 import { quote } from '../../lib/shell-variables.ts'
 import { LeaseholdError } from '../errors.ts'
 import type { BootVerdict } from './boot.ts'
@@ -101,7 +101,7 @@ export const classifySetup = (output: string | undefined, ageMs: number): BootVe
   if (result === '0') return { kind: 'ready' }
   const end = result === 'killed' ? 'was killed' : `exited with status ${result}`
   // Redact first, because the cut could separate a secret from the word that marks it.
-  const lines = redact(log)
+  const lines = maskSecrets(log)
     .trim()
     .replaceAll(/\p{C}+/gu, ' | ')
     .slice(-300)
