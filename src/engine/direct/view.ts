@@ -40,7 +40,7 @@ const withExpiry = async (runtime: DirectRuntime, lease: LeaseView): Promise<Lea
   const box = state === 'lost' ? 'stopped' : state
   const isBlocked = (await deletionBlock(runtime, record)) !== null
   const cleanupAt = isBlocked ? null : isoOrNull(cleanupAtOf(runtime, record))
-  const wakes = state !== 'lost' && canWake(lease, { hasName: record.lease.reuse_key !== null, isBlocked })
+  const wakes = canWake(lease, { hasName: record.lease.reuse_key !== null, isBlocked, isLost: state === 'lost' })
   return { ...lease, expired: { box, cleanupAt, wakes } }
 }
 

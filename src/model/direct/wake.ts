@@ -18,10 +18,13 @@ interface WakeFacts {
   hasName: boolean
   /** A hold or freeze preserves the box as it is. */
   isBlocked: boolean
+  /** A read of the box found its container removed. */
+  isLost?: boolean
 }
 
 /** Whether a run with unchanged options would start the expired box again. */
-export const canWake = (lease: Reusable, { hasName, isBlocked }: WakeFacts): boolean => isWakeable(lease) && hasName && !isBlocked
+export const canWake = (lease: Reusable, { hasName, isBlocked, isLost }: WakeFacts): boolean =>
+  isWakeable(lease) && hasName && !isBlocked && !isLost
 
 export const wakeAdvice = 'To start it again, repeat your run in its work tree, or use "leasehold warmup --reuse ." with the same options'
 
