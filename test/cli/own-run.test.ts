@@ -9,7 +9,7 @@ import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
 import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
 
-let root, remove, run, back, fetch, unsaved
+let root, remove, run, back, fetch, unsaved, backups
 const home = (script) => sh(join(root, 'home'), script)
 const status = () => home('git status --short --ignored')
 const copyIn = ({ said }) => filesIn(/A copy is saved for a week in ([^\s,]+)/.exec(said)[1])
@@ -23,7 +23,7 @@ beforeEach(() => {
   ;({ folder: root, remove } = scratchFolder())
   sh(root, 'git init -qb main home')
   home('echo a > a; echo b > b; touch -r a b; printf "out/\\n*.gen\\n" > .gitignore; git add .; git commit -qm one')
-  ;({ run, back, fetch, unsaved } = runnerAt(
+  ;({ run, back, fetch, unsaved, backups } = runnerAt(
     join(root, 'home'),
     standInLease(),
     localBox(join(root, 'there'), { PATH: `${root}:${process.env.PATH}`, HOME: root }),
@@ -90,6 +90,14 @@ it('warns if the search for moved files is incomplete', async () => {
   expect((await back('rm b')).said).not.toContain('could not check')
   failOn('find', '-type f -print0')
   expect((await back('mkdir out; mv a out')).said).toMatch(/could not check every ignored folder.*Input\/output error/)
+})
+
+it('keeps its other warnings if the files that stay behind cannot be saved', async () => {
+  failOn('find', '-type f -print0')
+  const blockBackups = () => writeFileSync(backups, '')
+  const ran = await back('rm b', { install: { run: 'touch lock', files: ['a'] }, during: blockBackups })
+  expect(ran.said).toMatch(/could not check every ignored folder.*did not return lock .*could not save the files.*EEXIST/s)
+  expect(status()).toBe(' D b\n')
 })
 
 it.each(['readable', 'unreadable'])('notices a replacement of the same size and time, with %s change times', async (times) => {
