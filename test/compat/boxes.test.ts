@@ -11,7 +11,7 @@ import { scratchFolder } from '../support/git.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 
 withOwnDocker('a box of an earlier version', () => {
-  const cases = ['1adfa845', '19407c6b', 'b56a9557'].flatMap((commit) => [
+  const cases = ['1adfa845', '19407c6b', 'b56a9557', '331abfa1'].flatMap((commit) => [
     [commit, 'process'],
     [commit, 'docker'],
   ])
