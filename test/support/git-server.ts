@@ -1,10 +1,11 @@
 /** Git over HTTPS, served by git's http-backend with a throwaway certificate. */
 import { execFileSync, spawn } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { commandLines } from './leftovers.ts'
 
 export interface GitServer {
   /** `https://localhost:<port>` */
@@ -38,7 +39,7 @@ export const startGitServer = async ({ folder, basic, instead }: GitServerOption
   const requests: string[] = []
   const server = createServer({ key: readFileSync(key), cert: readFileSync(cert) }, (request, response) => {
     requests.push(`${request.method} ${request.url}`)
-    seen += allCommandLines()
+    seen += commandLines().join('\n')
     if (instead?.(request, response)) return
     const given = request.headers.authorization
     if (basic !== undefined && given !== `Basic ${Buffer.from(basic).toString('base64')}`) {
@@ -59,18 +60,6 @@ export const startGitServer = async ({ folder, basic, instead }: GitServerOption
     },
   }
 }
-
-const allCommandLines = (): string =>
-  readdirSync('/proc')
-    .filter((one) => /^\d+$/.test(one))
-    .map((one) => {
-      try {
-        return readFileSync(`/proc/${one}/cmdline`, 'utf8')
-      } catch {
-        return ''
-      }
-    })
-    .join('\n')
 
 const backend = (folder: string, request: IncomingMessage, response: ServerResponse): void => {
   const [path = '', query = ''] = (request.url ?? '').split('?')

@@ -19,12 +19,15 @@ const procFile = (pid: number, name: string): string => {
   }
 }
 
+/** Of every process on the machine. Beside other suites, the output of `ps` can overflow the buffer of `execFileSync`. */
+export const commandLines = (): string[] => (listPids() ?? []).map((pid) => procFile(pid, 'cmdline'))
+
 const processesUsing = (folder: string): number[] =>
   (listPids() ?? []).filter((pid) => pid !== process.pid && ['cmdline', 'environ'].some((name) => procFile(pid, name).includes(folder)))
 
 /** Automatic cleanup outlives the command that started it, so every teardown of a direct mode's data folder awaits this first. */
 export const cleaningEnds = (data: string): Promise<unknown> =>
-  until(() => (listPids() ?? []).every((pid) => !procFile(pid, 'cmdline').includes(`${data} --due`)), 'automatic cleanup ends')
+  until(() => commandLines().every((line) => !line.includes(`${data} --due`)), 'automatic cleanup ends')
 
 /** Memory saves the tests' many flushes. It must have room for the services, and allow programs; containers also need devices and setuid. */
 const scratchRoot = (): string => {

@@ -13,6 +13,7 @@ import { freePort, killCoordinators, startCoordinator } from '../support/coordin
 import { apiKey, refusal, startDaytona } from '../support/daytona/fake.ts'
 import { startGateway, withGateway } from '../support/daytona/gateway.ts'
 import { addBackend, deletionIsVerified, runSynced } from '../support/guest/cloud.ts'
+import { commandLines } from '../support/leftovers.ts'
 import { until } from '../support/until.ts'
 
 withGateway('daytona', () => {
@@ -67,14 +68,14 @@ withGateway('daytona', () => {
       gateway.folder,
       ...box.prefix,
     ]).ended
-    const sessions = () => execFileSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).includes(join(gateway.folder, '../../relay'))
+    const sessions = () => commandLines().some((line) => line.includes(join(gateway.folder, '../../relay')))
     await until(() => !sessions(), 'no session is left in the sandbox')
 
     const running = box.start([...box.prefix, 'sh', '-c', 'sleep 60 & trap "kill -KILL $!; echo caught; exit 9" TERM; echo ready; wait'])
     await running.printed('ready')
     const [token] = daytona.tokens.values()
-    const processes = execFileSync('ps', ['-eww', '-o', 'args'], { encoding: 'utf8' }).split('\n')
-    expect(processes.filter((line) => line.includes(token) && !line.startsWith('sshd'))).toEqual([])
+    expect(sessions()).toBe(true)
+    expect(commandLines().filter((line) => line.includes(token) && !line.startsWith('sshd'))).toEqual([])
     daytona.tokens.clear()
     running.child.kill('SIGTERM')
     expect(await running.ended).toMatchObject({ out: 'ready\ncaught\n' })
