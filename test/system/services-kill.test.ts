@@ -6,9 +6,10 @@ import { executable } from '../support/coordinator.ts'
 import { startDockerProxy } from '../support/docker-proxy.ts'
 import { dockerEngine, withOwnDocker } from '../support/services/docker-suite.ts'
 import { cache, clientImage, importServiceImages } from '../support/services/service-images.ts'
+import { patience } from '../support/until.ts'
 
 withOwnDocker('a client that is killed', () => {
-  it('leaves nothing after cleanup, and foreign objects stay', { timeout: 1_800_000 }, async () => {
+  it('leaves nothing after cleanup, and foreign objects stay', { timeout: 1_800_000 * patience }, async () => {
     const { host } = await dockerEngine()
     const docker = (line) => execFileSync('docker', ['--host', host, ...line.split(' ')], { encoding: 'utf8' }).trim()
     importServiceImages(host)

@@ -1,6 +1,7 @@
 /** `LEASEHOLD_FORECAST_SEED` is the first of `LEASEHOLD_FORECASTS` worlds. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { tier } from '../../support/tiers.ts'
+import { patience } from '../../support/until.ts'
 import { openWorldDatabase, type WorldDatabase } from './database.ts'
 import { playWorld } from './world.ts'
 
@@ -25,7 +26,7 @@ it.runIf(tier === 'release').each([
   expect((await playWorld(database, seed, { ending: 'forecast' })).violations).toEqual([])
 })
 
-it(`every forecast comes true in ${worlds} worlds`, { timeout: 60_000 + worlds * 3_000 }, async () => {
+it(`every forecast comes true in ${worlds} worlds`, { timeout: (60_000 + worlds * 3_000) * patience }, async () => {
   const totals: Record<string, number> = {}
   const broken: string[] = []
   for (let seed = first; seed < first + worlds; seed++) {
