@@ -113,6 +113,7 @@ it('keeps the last 12 to 20 MB of the output, in order, and says that the rest i
 
 it.each([
   ['signals its own process group', 'trap "" TERM; kill 0; echo after; exit 5', 5],
+  ['is ended by a signal to its process group', 'echo after; kill 0; exit 5', 143],
   ['leaves a process that holds its output', 'sleep 600 & echo after', 0],
   ['is killed with its supervisor', 'echo after; until [ -e seen ]; do sleep 0.05; done; kill -KILL 0', 125],
 ])('reports the end of a command that %s', async (_, script, status) => {

@@ -28,7 +28,6 @@ _lh_append() {
 # dd passes on each read at once, unlike head. It gets a pipe by name, because that of Rust coreutils may buffer or truncate its stdout.
 # A segment has 4 to 5 MB, and four are kept. If dd fails, the last one takes the rest.
 _lh_store() {
-  trap '' HUP INT QUIT TERM
   cd "$_lh_job" || exit
   segment=0 size=0
   while :; do
@@ -48,7 +47,9 @@ _lh_store() {
 
 _lh_read_boot
 echo "$_lh_init" 1<> "$_lh_job/init" && echo "$$ $_lh_boot" 1<> "$_lh_job/pid" || exit
-trap : HUP INT QUIT TERM
+# The output writer must inherit this, because the command may signal it before it could set its own trap.
+# _lh_watch_box undoes it for the command.
+trap '' HUP INT QUIT TERM
 echo started
 exec > /dev/null
 _lh_run "$@" | _lh_store
