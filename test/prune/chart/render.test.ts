@@ -15,6 +15,7 @@ import { archiveOf, helmPath, siteChart, under, withHelm } from '../../support/c
 import { makeRepository, scratchFolder } from '../../support/git.ts'
 import { mentions } from '../../support/mentions.ts'
 import { memoryTree } from '../../support/releases.ts'
+import { patience } from '../../support/until.ts'
 
 const releases = 'releases: [{name: web, chart: ./site, values: [own.yaml]}]'
 const filesWith = (chart: object, own = '') => ({
@@ -25,7 +26,8 @@ const filesWith = (chart: object, own = '') => ({
 
 const renderTree = async (tree, helmOptions = {}) => {
   const loaded = await loadReleases(tree, 'r.yaml')
-  const helm = createHelm({ folder: tmpdir(), searchPath: helmPath, ...helmOptions })
+  // On a busy machine, the default time limit could expire before Helm reaches the memory limit.
+  const helm = createHelm({ folder: tmpdir(), searchPath: helmPath, timeoutMs: 60_000 * patience, ...helmOptions })
   const allow = { hostPaths: [], secrets: [], configs: [], volumes: [], networks: [] }
   const { rendered, faults } = await renderReleases({
     tree,
