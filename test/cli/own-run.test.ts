@@ -100,7 +100,7 @@ it('keeps its other warnings if the files that stay behind cannot be saved', asy
   expect(status()).toBe(' D b\n')
 })
 
-it.each(['readable', 'unreadable'])('notices a replacement of the same size and time, with %s change times', async (times) => {
+it.each(['readable', 'unreadable'])('notices a replacement of the same size and time, if its change time was %s', async (times) => {
   if (times === 'unreadable') failOn('stat', '%z %n')
   const replace = 'touch -r b a; mv a b'
   await run(replace)

@@ -3,6 +3,7 @@
  * justify a change on this machine.
  *
  * The list is a journal, so that a small sync sends little. An entry is NUL, rows as JSON, NUL, and the output of `stat` for new files.
+ * An entry without rows completes the one before: it is written once the files are in place, and has their change times.
  */
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
@@ -34,7 +35,7 @@ export const isTreePath = (path: string): boolean => !path.includes('\0') && !/(
 export const listEntry = (paths: Iterable<string>, sent: ReadonlyMap<string, Sent>): Buffer => {
   const rows = Array.from(paths, (path) => {
     const file = sent.get(path)
-    return file ? [path, file.hash, file.signature, file.installed] : [path]
+    return file ? [path, file.hash, file.signature, file.installed, file.changedAt] : [path]
   })
   return Buffer.from(`\0${JSON.stringify(rows)}\0`)
 }
@@ -48,23 +49,38 @@ const parseRows = (text: string): unknown[][] | null => {
   }
 }
 
+export interface BoxList {
+  sent: Map<string, Sent>
+  /** The paths of a last entry that was not completed, each with its row before that entry. Null: it had none. */
+  unconfirmed: Map<string, Sent | null>
+}
+
+const stringOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
+
 /** @returns null if the list is damaged */
-export const parseList = (text: string): Map<string, Sent> | null => {
+export const parseList = (text: string): BoxList | null => {
   const parts = text.split('\0')
   if (parts[0] !== '' || parts.length < 3) return null
-  const sent = new Map<string, Sent>()
+  const list: BoxList = { sent: new Map(), unconfirmed: new Map() }
+  const { sent } = list
   for (let at = 1; at < parts.length; at += 2) {
     const rows = parseRows(parts[at] ?? '')
     if (rows === null) return null
-    const signatures = parseStat(parts[at + 1] ?? '')
-    for (const [path, hash, listed, installed] of rows) {
+    const statOutput = parseStat(parts[at + 1] ?? '')
+    const isLast = at + 2 >= parts.length
+    if (rows.length === 0) for (const [path, changedAt] of statOutput) Object.assign(sent.get(path) ?? {}, { changedAt })
+    for (const [path, hash, listed, installed, changedAt] of rows) {
       if (typeof path !== 'string' || !isTreePath(path)) return null
-      const signature = signatures.get(path) ?? (typeof listed === 'string' ? listed : null)
-      if (typeof hash !== 'string') sent.delete(path)
-      else sent.set(path, { version: '', hash, signature, installed: typeof installed === 'string' ? installed : undefined })
+      if (typeof hash !== 'string') {
+        sent.delete(path)
+        continue
+      }
+      if (isLast && statOutput.has(path)) list.unconfirmed.set(path, sent.get(path) ?? null)
+      const signature = statOutput.get(path) ?? stringOf(listed) ?? null
+      sent.set(path, { version: '', hash, signature, installed: stringOf(installed), changedAt: stringOf(changedAt) })
     }
   }
-  return sent
+  return list
 }
 
 /** The first word is for the box's script: the checkout that synced last. */

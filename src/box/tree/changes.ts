@@ -112,8 +112,8 @@ export const fetchChanges = async (
 ): Promise<{ changes: Change[]; withheld: Withheld[] }> => {
   const { tree, base } = sides
   const visible = candidatesOf(sides)
-  const hidden = await findHiddenEdits(session, base.sent, (path) => sides.box.files.get(path) === base.sent.get(path)?.signature)
-  const paths = [...visible, ...hidden.keys()]
+  const hidden = await findHiddenEdits(session, base.sent, await session.list([], base.sent, new Map()))
+  const paths = [...new Set([...visible, ...hidden.edited.keys()])]
   paths.forEach(nameChecker(tree.root))
   const { present, hashes, withheld } = await readCandidates(session, sides, paths, stage, limitBytes)
   const changes: Change[] = []

@@ -4,7 +4,7 @@ import type { WorkTree } from '../transfer/work-tree.ts'
 import { findHiddenEdits } from './hidden-edits.ts'
 import { listTree } from './read-box.ts'
 import type { SyncRecord } from './record.ts'
-import type { Run, SyncSession } from './session.ts'
+import type { SyncSession } from './session.ts'
 import { type Survey, survey } from './survey.ts'
 import type { Pairing } from './turn.ts'
 import { readList } from './update.ts'
@@ -15,7 +15,11 @@ export interface BoxSurvey extends Survey {
   warnings: string[]
 }
 
-export type Steps = SyncSteps & { reinstalls: boolean }
+export interface Steps extends SyncSteps {
+  reinstalls: boolean
+  /** The unedited files that have a new change time. */
+  verified: string[]
+}
 
 const imageGitWarning = "the working folder has the image's .git, so git in the box shows the image's commit; --sync-git sends yours"
 
@@ -62,20 +66,21 @@ export const surveyBox = async (
   return { ...latest, imageFiles, warnings }
 }
 
-export const plan = async (session: SyncSession, { sent }: SyncRecord, found: Survey, run: Run | undefined): Promise<Steps> => {
+export const plan = async (session: SyncSession, { sent }: SyncRecord, found: Survey): Promise<Steps> => {
   const { time, isInstalled } = await session.facts
   const { tree, changed, touched, onBox } = found
-  // The search costs a round trip, so a plain sync needs a sign that a command has edited the tree.
-  if (run?.kind === 'returning' || [...onBox.keys()].some((path) => sent.has(path) && !path.startsWith('.git/')))
-    for (const [path, signature] of await findHiddenEdits(session, sent, (one) => !onBox.has(one))) {
-      onBox.set(path, signature)
-      Object.assign(sent.get(path) ?? {}, { signature: '' })
-    }
+  const { edited, unedited: verified } = await findHiddenEdits(session, sent, found.changeTimes)
+  for (const [path, signature] of edited) {
+    onBox.set(path, signature)
+    Object.assign(sent.get(path) ?? {}, { signature: '' })
+  }
   const restored = installedToRestore({ local: tree.files, changed, sent, onBox }, { isInstalled })
-  const reinstalls = restored.length > 0
   for (const path of restored) changed.add(path)
   const steps = planSync({ local: tree.files, changed, touched, sent, onBox, boxTime: time })
-  if (steps.kind === 'go') return { ...steps, reinstalls: reinstalls || steps.send.some((path) => sent.get(path)?.installed !== undefined) }
+  if (steps.kind === 'go') {
+    const reinstalls = restored.length > 0 || steps.send.some((path) => sent.get(path)?.installed !== undefined)
+    return { ...steps, reinstalls, verified }
+  }
   await session.endTurn('leave')
   const [here, there] = steps.here === 'folder' ? ['a folder', 'a link or a file'] : ['a link or a file', 'a folder']
   throw new Error(`${steps.by} is ${here} here, but ${there} on the box; move or delete it there. Nothing was changed`)

@@ -32,6 +32,7 @@ type Row = [
   signature?: string | null,
   modifiedMs?: number | null | undefined,
   installed?: string | null | undefined,
+  changedAt?: string | null | undefined,
 ]
 
 /** @param earlier the one record that versions up to 0.3 kept for all checkouts, which has only the rows. A sync deletes it, so it is the newer one if it exists */
@@ -47,14 +48,15 @@ export const parseRecord = (json: unknown): SyncRecord => {
   // Destructuring each row is slow in code that is not optimised yet.
   rows.forEach((row) => {
     const signature = row[3] === undefined ? '' : row[3]
-    sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature, modifiedMs: row[4], installed: row[5] ?? undefined })
+    const installed = row[5] ?? undefined
+    sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature, modifiedMs: row[4], installed, changedAt: row[6] ?? undefined })
   })
   return { checkout: hex(8), history: [], listRows: 0, excludes: [], foreign: [], savedCommits: [], ...rest, sent }
 }
 
 export const writeRecord = (file: string, { sent, ...rest }: SyncRecord): void => {
   const rows: Row[] = []
-  sent.forEach((one, path) => rows.push([path, one.version, one.hash, one.signature, one.modifiedMs, one.installed]))
+  sent.forEach((one, path) => rows.push([path, one.version, one.hash, one.signature, one.modifiedMs, one.installed, one.changedAt]))
   replaceFile(file, JSON.stringify({ ...rest, rows }))
 }
 

@@ -14,11 +14,13 @@ set -- "$first_place" "$second_place"
 if stat -c %s / > /dev/null 2>&1; then
   stat="stat -c '%f %s %y %n//'"
   ctimes() { xargs -0 stat -c '%z %n//'; }
+  listing() { xargs -0 stat -c '%f %s %y %n//%z' . 2> /dev/null; }
 else
   stat="stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//'"
   ctimes() { xargs -0 stat -f '%Fc %N//'; }
+  listing() { xargs -0 stat -t '%Y-%m-%d %H:%M:%S' -f '%Xp %z %Sm %Fm %N//%Fc' . 2> /dev/null; }
 fi
-# These read names on stdin. Each batch of `signatures` begins with the working folder, which shows that stat works.
+# These read names on stdin. Each batch of `listing` and `signatures` begins with the working folder, which shows that stat works.
 signatures() { eval "xargs -0 $stat ." 2> /dev/null; }
 existing() { eval "xargs -0 $stat" 2> /dev/null; }
 children() {
@@ -33,7 +35,7 @@ checked() {
 }
 answer() {
   case $request in
-    list) signatures ;;
+    list) listing ;;
     children | ctimes) checked "$request" ;;
     paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
     read) checked xargs -0 cat ;;
@@ -91,7 +93,7 @@ settle_clock() {
 }
 
 # The history changes first, so that no client takes its record for current after an interruption. The list changes after the deletions
-# and before the new files, so that it has every sent file at any time.
+# and before the new files, so that it has every sent file at any time. The files' change times follow once all are in place.
 apply() {
   if ! { { parts | receive "$stage"; } 3>&1 && true > "$stage/began"; }; then
     [ -d "$stage" ] || echo 'it made no progress, so a sync from another checkout took its turn' >&2
@@ -113,15 +115,12 @@ apply() {
   [ ! -f "$stage/changes" ] || [ -z "$detached" ] || true > "$_lh_job/replaced"
   [ ! -s "$stage/steps" ] || remove < "$stage/steps" || return
   (cd "$stage/new" && set_times && { signatures < ../names > ../signatures || [ -s ../signatures ]; }) || return
-  if [ -f "$stage/list" ]; then
-    cat "$stage/signatures" >> "$stage/list" && mv -f "$stage/list" $state/list
-  else
-    cat "$stage/entry" "$stage/signatures" >> $state/list
-  fi || return
+  [ ! -f "$stage/list" ] || mv -f "$stage/list" $state/list || return
+  cat "$stage/entry" "$stage/signatures" >> $state/list && merge "$stage/new" . || return
+  { printf '\0[]\0'; ctimes < "$stage/placed"; } > "$stage/ctimes" 2> /dev/null
+  { cat "$stage/ctimes" >> $state/list; } 2> /dev/null
   printf %s "$mark"
-  pack < "$stage/signatures" && merge "$stage/new" . || return
-  { true > $state/applied; } 2> /dev/null
-  return 0
+  cat "$stage/signatures" "$stage/ctimes" | pack
 }
 
 await_ending_commands

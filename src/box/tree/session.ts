@@ -2,7 +2,7 @@
 import { hex } from '../../lib/ids.ts'
 import { shellScript } from '../../lib/shell-script.ts'
 import type { SyncEvent, TreeUser } from '../../model/repo/sharing.ts'
-import type { Sent, Signature } from '../../model/repo/sync.ts'
+import type { ChangeTimes, Sent, Signature } from '../../model/repo/sync.ts'
 import { type Dialogue, firstLines, type Shell, startDialogue } from '../script.ts'
 import { batched } from '../transfer/archive.ts'
 import { chooseCompression, compressBatches, compressionFunctions, listCompressors } from '../transfer/compression.ts'
@@ -19,6 +19,7 @@ const script = `${compressionFunctions}\n${turnFunctions}\n${mergeFunctions}\nli
 /**
  * Adds the paths whose signature is not that in `sent`, and null for the missing ones. The listing has the order of the request, which
  * spares a large tree a lookup for each file.
+ * @returns the new change times of the other paths in `sent`
  * @throws unless the listing has the working folder itself, because a failed `stat` must not look like an empty box
  */
 const parseSignatures = (
@@ -26,22 +27,29 @@ const parseSignatures = (
   others: readonly string[],
   sent: ReadonlyMap<string, Sent>,
   into: Map<string, Signature | null>,
-): void => {
-  if (!text.includes(' .//\n')) throw new Error('stat printed nothing in the box')
+): ChangeTimes => {
+  if (!text.includes(' .//')) throw new Error('stat printed nothing in the box')
+  const changeTimes: ChangeTimes = new Map()
   let at = 0
-  const take = (path: string, expected: Signature | null): void => {
+  const lineEnd = (from: number): number => Math.max(text.indexOf('\n', from), from)
+  const take = (path: string, expected: Signature | null, knownTime?: string): void => {
     let name = text.indexOf(' ./', at)
-    while (name !== -1 && text.startsWith('/\n', name + 3)) {
-      at = name + 5
+    while (name !== -1 && text[name + 3] === '/') {
+      at = lineEnd(name) + 1
       name = text.indexOf(' ./', at)
     }
-    const exists = name !== -1 && text.startsWith('//\n', name + 3 + path.length) && text.slice(name + 3, name + 3 + path.length) === path
+    const nameEnd = name + 3 + path.length
+    const exists = name !== -1 && text.startsWith('//', nameEnd) && text.slice(name + 3, nameEnd) === path
     const signature = exists ? text.slice(at, name) : null
     if (signature !== expected) into.set(path, signature)
-    if (exists) at = name + path.length + 6
+    if (!exists) return
+    at = lineEnd(nameEnd) + 1
+    const changedAt = text.slice(nameEnd + 2, at - 1)
+    if (signature === expected && changedAt !== knownTime) changeTimes.set(path, changedAt)
   }
   for (const path of others) take(path, null)
-  sent.forEach(({ signature }, path) => take(path, signature))
+  sent.forEach(({ signature, changedAt }, path) => take(path, signature, changedAt))
+  return changeTimes
 }
 
 export interface TreeUse {
@@ -115,6 +123,7 @@ export interface Caller {
 export interface Applied {
   /** Of the files that were sent or touched. */
   signatures: Map<string, Signature>
+  changeTimes: ChangeTimes
   /** The displaced folders that were not empty, and the folder to which they were moved. */
   moved: string[]
   to: string
@@ -125,8 +134,11 @@ export interface SyncSession {
   introduce(caller: Caller): void
   /** Resolves when the session has its turn. */
   facts: Promise<BoxFacts>
-  /** Adds to `onBox` those of `others` that exist, and the `sent` paths that are not as they were left. */
-  list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<void>
+  /**
+   * Adds to `onBox` those of `others` that exist, and the `sent` paths whose signature has changed.
+   * @returns the `sent` paths of which only the change time differs
+   */
+  list(others: readonly string[], sent: ReadonlyMap<string, Sent>, onBox: Map<string, Signature | null>): Promise<ChangeTimes>
   /** Lists folders, inode change times or the paths of all files, or reads files or links. `problem` is set if the output is incomplete. */
   query(
     request: 'children' | 'ctimes' | 'paths' | 'read' | 'readlink',
@@ -212,9 +224,16 @@ export const startSession = (shell: Shell): SyncSession => {
       const moved = (await dialogue.reply()).toString()
       if (moved === 'outdated') return null
       const unpack = { zstd: zstdDecompressSync, gzip: gunzipSync, none: (same: Buffer) => same }[compression]
-      const signatures = parseStat(unpack(await dialogue.reply()).toString())
+      const [signatures = '', , changeTimes = ''] = unpack(await dialogue.reply())
+        .toString()
+        .split('\0')
       if (!hasRun) dialogue.cancel()
-      return { signatures, moved: moved.split('\0').flatMap((path) => (path === '' ? [] : [path.slice(2)])), to }
+      return {
+        signatures: parseStat(signatures),
+        changeTimes: parseStat(changeTimes),
+        moved: moved.split('\0').flatMap((path) => (path === '' ? [] : [path.slice(2)])),
+        to,
+      }
     },
     async endTurn(how) {
       await say(how)

@@ -1,7 +1,7 @@
 /** Compares the work tree and the box with what was sent. */
 import { readlinkSync, realpathSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { foldersOf, isFolder, parentOf, type Sent, type Signature } from '../../model/repo/sync.ts'
+import { type ChangeTimes, foldersOf, isFolder, parentOf, type Sent, type Signature } from '../../model/repo/sync.ts'
 import { hashOf, isLfsPointer } from '../transfer/archive.ts'
 import { someOf } from '../transfer/report.ts'
 import { sourceOf, type WorkTree } from '../transfer/work-tree.ts'
@@ -10,6 +10,7 @@ import type { SyncSession } from './session.ts'
 export interface Survey extends ReturnType<typeof compare> {
   tree: WorkTree
   onBox: Map<string, Signature | null>
+  changeTimes: ChangeTimes
 }
 
 /** The sent paths are listed while the work tree is still being read. New paths need a second listing only if their folder exists. */
@@ -18,7 +19,7 @@ export const survey = async (session: SyncSession, sent: ReadonlyMap<string, Sen
   const topLevel = async (): Promise<Set<string>> => new Set([...(await reading).files.keys()].map((path) => path.split('/', 1)[0] ?? ''))
   const asked = sent.size > 0 ? foldersOf(sent.keys()) : await topLevel()
   const comparing = reading.then((tree) => ({ tree, ...compare(tree, sent) }))
-  const [, local] = await Promise.all([session.list([...asked], sent, onBox), comparing])
+  const [changeTimes, local] = await Promise.all([session.list([...asked], sent, onBox), comparing])
   const mayExist = (path: string): boolean => {
     const parent = parentOf(path)
     return parent === '' || (asked.has(parent) || sent.has(parent) ? isFolder(onBox.get(parent)) : mayExist(parent))
@@ -26,7 +27,7 @@ export const survey = async (session: SyncSession, sent: ReadonlyMap<string, Sen
   const isUnknown = (path: string): boolean => !sent.has(path) && !asked.has(path) && mayExist(path)
   const unknown = [...local.changed, ...foldersOf(local.changed)].filter(isUnknown)
   if (unknown.length > 0) await session.list(unknown, new Map(), onBox)
-  return { ...local, onBox }
+  return { ...local, onBox, changeTimes }
 }
 
 /** A file whose times changed but not its content, as after switching to a branch and back, is only `touched`. */

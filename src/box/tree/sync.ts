@@ -154,7 +154,7 @@ const applySteps = async (
   record.excludes = tree.excludes
   const needsPrefix = tree.prefix !== '' && !foldersOf(tree.files.keys()).has(tree.prefix)
   const folders = [...(needsPrefix ? [tree.prefix] : []), ...tree.absent.submodules]
-  const rows = [...steps.send, ...steps.touch, ...steps.left]
+  const rows = [...new Set([...steps.send, ...steps.touch, ...steps.left, ...steps.verified])]
   if (rows.length + folders.length === 0 && isCurrent(record, (await session.facts).history)) {
     await session.endTurn('end')
     if (isRecordOld || foreign !== record.foreign || excludes.join('\n') !== tree.excludes.join('\n')) writeRecord(pairing.record, record)
@@ -184,7 +184,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
   const { session, record, pairing, run } = turn
   const found = await surveyBox(session, record, reading, pairing)
   const { tree } = found
-  const steps = await plan(session, record, found, run)
+  const steps = await plan(session, record, found)
   const wait = await giveWay(turn, steps)
   if (wait) return wait
 

@@ -1,9 +1,9 @@
 /** Reads the box's list of sent files, and changes the box's files and that list together. */
 import { hex } from '../../lib/ids.ts'
 import { type SyncEvent, withEvent } from '../../model/repo/sharing.ts'
-import { noSteps, type Sent, type SyncSteps } from '../../model/repo/sync.ts'
+import { noSteps, type Sent, type Signature, type SyncSteps } from '../../model/repo/sync.ts'
 import { endOfArchive, folderEntry, textEntry } from '../transfer/archive.ts'
-import { historyLine, listEntry, parseList, stateFolder } from './box-list.ts'
+import { type BoxList, historyLine, listEntry, parseList, stateFolder } from './box-list.ts'
 import type { SyncRecord } from './record.ts'
 import { type Applied, nameList, type SyncSession } from './session.ts'
 
@@ -11,13 +11,24 @@ import { type Applied, nameList, type SyncSession } from './session.ts'
 export const isCurrent = (record: SyncRecord, history: readonly SyncEvent[]): boolean =>
   history.length > 0 && history.at(-1)?.id === record.history.at(-1)?.id
 
+/** A sync that failed has listed files that never arrived. Those get their earlier rows back. */
+const confirmRows = async (session: SyncSession, { sent, unconfirmed }: BoxList): Promise<Map<string, Sent>> => {
+  if (unconfirmed.size === 0) return sent
+  const onBox = new Map<string, Signature | null>()
+  await session.list([...unconfirmed.keys()], new Map(), onBox)
+  const undelivered = [...unconfirmed].filter(([path, before]) => (onBox.get(path) ?? null) === (before?.signature ?? null))
+  applyChanges(sent, new Map(undelivered))
+  return sent
+}
+
 /** @returns `record.sent` itself if that is current, and null if the box has no usable list */
 export const readList = async (session: SyncSession, record: SyncRecord): Promise<Map<string, Sent> | null> => {
   const { history } = await session.facts
   if (history.length === 0) return null
   if (isCurrent(record, history)) return record.sent
   const { output, problem } = await session.query('read', [`${stateFolder}/list`])
-  return problem === null ? parseList(output.toString()) : null
+  const list = problem === null ? parseList(output.toString()) : null
+  return list && confirmRows(session, list)
 }
 
 export interface Update {
@@ -41,6 +52,7 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
   const history = withEvent(facts.history, { id: hex(8), checkout: record.checkout, changedFiles })
   const listRows = record.listRows + rows.length + 1
   const appends = isCurrent(record, facts.history) && listRows < 2 * record.sent.size + 100
+  const newList = appends ? null : listEntry(record.sent.keys(), record.sent)
   const removals = Object.entries({ f: [...discard, ...remove], d: emptied, m: displaced })
   // Names are relative to the staged tree, two levels below the working folder.
   const unsent = new Set(touch)
@@ -58,7 +70,9 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
       removals.flatMap(([step, paths]) => paths.map((path) => `${step}./${path}\0`)),
     )
     yield text('history', [historyLine(history)])
-    yield textEntry(appends ? 'entry' : 'list', listEntry(appends ? rows : record.sent.keys(), record.sent))
+    if (newList) yield textEntry('list', newList)
+    yield textEntry('entry', listEntry(rows, record.sent))
+    yield textEntry('placed', nameList([...send, ...touch]))
     if (changedFiles) yield text('changes', [])
     if (save) yield textEntry('save', nameList(save.paths))
     if (targets.length > 0) {
@@ -74,7 +88,7 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
   if (applied === null) return null
   for (const [path, signature] of applied.signatures) {
     const file = record.sent.get(path)
-    if (file) file.signature = signature
+    if (file) Object.assign(file, { signature, changedAt: applied.changeTimes.get(path) })
   }
   record.history = history
   record.listRows = appends ? listRows : record.sent.size

@@ -3,6 +3,9 @@
 /** A path as `stat` shows it on the box: its mode in hex, its size and its modification time in UTC, separated by spaces. */
 export type Signature = string
 
+/** By path: when a file's inode last changed in the box. No program can set that time, and it is only compared for equality. */
+export type ChangeTimes = Map<string, string>
+
 /** What the last sync left on the box under one path. An empty field is unknown. */
 export interface Sent {
   /** Of the local file. While it is the same, so is the hash. */
@@ -11,6 +14,8 @@ export interface Sent {
   hash: string
   /** Null if the install deleted the file. */
   signature: Signature | null
+  /** The box's change time at which the file had this content. */
+  changedAt?: string | undefined
   /** Set if the install changed the file: the hash of the result, which `signature` then describes. */
   installed?: string | undefined
   /** Of the local file. Version 0.2 did not record it. */
