@@ -45,11 +45,22 @@ export const raiseIdleTimeout = (context: BoxContext, lease: LeaseView): Promise
     return beat(context.client, lease.id, { idleTimeoutSeconds }, { signal })
   })
 
+/** A record that cannot be read may have some. */
+const mayHaveEdits = ({ claims }: BoxContext, { id }: LeaseView): boolean => {
+  try {
+    return claims.unsavedResults(id).some(({ kind }) => kind === 'edits')
+  } catch {
+    return true
+  }
+}
+
+/** Does nothing while the box has unsaved edits. */
 export const restoreIdleTimeout = async (context: BoxContext, lease: LeaseView): Promise<LeaseView> => {
   const note = noteOf(context, lease)
-  if (!existsSync(note)) return lease
+  const isDue = (): boolean => existsSync(note) && !mayHaveEdits(context, lease)
+  if (!isDue()) return lease
   return changeIdle(context, lease, 'restore', async (latest, signal) => {
-    if (!existsSync(note) || context.claims.unsavedResults(lease.id).some(({ kind }) => kind === 'edits')) return latest
+    if (!isDue()) return latest
     const isAsRaised = latest.idleTimeoutSeconds === Number(readFileSync(note, 'utf8'))
     const restored = isAsRaised ? await beat(context.client, lease.id, { idleTimeoutSeconds: defaultIdleSeconds }, { signal }) : latest
     rmSync(note)

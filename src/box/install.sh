@@ -1,9 +1,9 @@
 # shellcheck shell=sh disable=SC2154
-# Follows the functions of turns.ts. Arguments: the record's folder, a digest of the command, whether an earlier install has changed
-# sent files, and the command. Stdin has the files or patterns, one on a line.
+# Follows the functions of turns.ts. Arguments: the record's folder, a digest of the command, whether a due install must wait for
+# another sync, and the command. Stdin has the files or patterns, one on a line.
 # The files are read in the box and under the lock, because another client may have synced since. The background
 # loop keeps the lock from being taken over. Only the script writes to stdout, once, before it runs the command.
-_lh_record=$1 _lh_digest=$2 _lh_patched=$3
+_lh_record=$1 _lh_digest=$2 _lh_waits=$3
 shift 3
 _lh_files=$(cat) || exit
 _lh_state() (
@@ -25,7 +25,9 @@ done
 rm -f "$_lh_record/done" || exit
 # The result stays in `pending` until the client has recorded the changed files. A sync that may have undone them deletes that file.
 true > "$_lh_record/pending" || exit
-[ "$_lh_patched" = false ] || exit 75
+[ "$_lh_waits" = false ] || exit 75
+# The change time of this file tells the client when the install began.
+echo '*' > "$_lh_record/.gitignore"
 _lh_history=$(cat .leasehold-tree/history 2> /dev/null)
 while kill -0 $$ && echo >> "$_lh_turn/alive"; do sleep 2; done > /dev/null 2>&1 &
 echo installing

@@ -20,27 +20,26 @@ const mostOutputBytes = 16_000
 
 const installScript = `${turnFunctions}\n${shellScript('./install.sh', import.meta.url)}`
 
-const patchedStatus = 75
+const waitingStatus = 75
 
 interface InstallOptions {
   variables: Record<string, string>
   signal: AbortSignal
-  /** An earlier install has changed sent files. */
-  isPatched?: boolean
+  /** What to do if the install is due. Default: `run`. */
+  ifDue?: 'run' | 'sync-first'
   /** Called after the command has run, also if it failed. */
   onRun?: () => Promise<void>
 }
 
 /**
  * Runs at the repository's root. Parallel callers wait for one install.
- * @returns `sync-first` if the install is due, and a sync must first restore the files that the earlier one changed
  * @throws BoxError install_failed with the end of the output, a command's failure, or the reason of `signal`
  */
 export const installIfChanged = async (
   { folder, reporter }: BoxContext,
   connection: Connection,
   { run, files }: Install,
-  { variables, signal, isPatched = false, onRun }: InstallOptions,
+  { variables, signal, ifDue = 'run', onRun }: InstallOptions,
 ): Promise<'installed' | 'sync-first'> => {
   const { access } = connection
   const command = Array.isArray(run) ? run : ['sh', '-ec', run]
@@ -56,7 +55,7 @@ export const installIfChanged = async (
     },
   })
   const { result } = startCommand(connection, {
-    words: ['/bin/sh', '-c', installScript, 'install', record, sha256(JSON.stringify(command)), String(isPatched), ...command],
+    words: ['/bin/sh', '-c', installScript, 'install', record, sha256(JSON.stringify(command)), String(ifDue !== 'run'), ...command],
     variables,
     subfolder: isProcessBox(access) ? repositoryRoot(folder) : '',
     stdio: { stdin: Readable.from([Buffer.from(files.join('\n'))]), stdout, stderr: output.stream },
@@ -66,7 +65,7 @@ export const installIfChanged = async (
   const { status, problem, failure } = await reporter.during('install', result)
   if (failure?.code !== 'kill_failed') signal.throwIfAborted()
   if (failure) throw new BoxError(failure.code, `the result of the install ${name} is unknown: ${problem}`)
-  if (status === patchedStatus && !hasStarted) return 'sync-first'
+  if (status === waitingStatus && !hasStarted) return 'sync-first'
   // The install's own failure is the more useful error.
   if (hasStarted) await (status === 0 ? onRun?.() : onRun?.().catch(() => {}))
   if (status === 0) return 'installed'

@@ -5,6 +5,7 @@ import type { Command } from 'commander'
 import type { BoxContext } from '../box/context.ts'
 import { copyOutOfStopped } from '../box/stopped-copy.ts'
 import { isProcessBox } from '../box/transport.ts'
+import { noteCopied } from '../box/tree/copied.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
 import { type CopiedBox, noteFetched } from '../box/unsaved.ts'
 import type { LeaseHandle } from '../leasing/handle.ts'
@@ -14,7 +15,7 @@ import { withConnectTimeout } from './run.ts'
 import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, messageOf, usageError } from './support/errors.ts'
 import { alsoKnownAs, examples, withConnection, withJson } from './support/options.ts'
-import { copyIn, copyOut, type Copied } from '../box/transfer/copy.ts'
+import { copyIn, copyOut, type Copied, type Copy } from '../box/transfer/copy.ts'
 
 export const define = (command: Command, cli: Cli): void => {
   command
@@ -72,10 +73,11 @@ const copy = async (cli: Cli, flags: Flags, words: string[]): Promise<void> => {
     cli.show(flags, { files }, () => '')
   }
   const inRunning = ({ context, connection, signal }: UsedBox): Promise<void> => {
-    const how = {
+    const how: Copy = {
       box: connection.shell(signal),
       sharesFiles: isProcessBox(connection.access),
       protection: protectionOf(context, connection.lease),
+      onCopiedIn: (sizes) => noteCopied(context, connection, sizes),
       intoFolder,
     }
     return copyEach(context, connection, (path) => (from ? copyOut(how, path, target) : copyIn(how, local(path), destination.path)))

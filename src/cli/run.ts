@@ -7,9 +7,10 @@ import { hasEnded } from '../client/leases.ts'
 import { leaveIdle } from '../leasing/handle.ts'
 import type { Holder } from '../leasing/holder.ts'
 import { reportMode } from '../leasing/mode.ts'
-import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run.ts'
+import { detachInBox, type PrepareOptions, runInBox, type RunResult, syncBackOnly } from '../leasing/run/index.ts'
 import { wakeIfExpired } from '../leasing/stopped.ts'
 import { reportEarlierEdits } from '../leasing/unreturned.ts'
+import type { Refused } from '../leasing/use.ts'
 import { withTreeName } from '../leasing/work-tree.ts'
 import { formatDuration } from '../lib/duration.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
@@ -129,31 +130,42 @@ const wakeReused = async (holder: Holder, flags: Flags, intent: 'use' | 'reclaim
 
 const notFoundStatus = 127
 
+/** A warm run prints one line, which is the sync's summary if there is one. */
+const announceLease = ({ cli, handle, options }: Run, lease: LeaseView): void => {
+  const { reporter } = handle.holder
+  const hasSummary = options.sync !== null && lease.provider !== 'process'
+  if (handle.origin === 'created') reporter.info(`lease ${lease.id} (${lease.slug})`)
+  else if (!hasEnded(lease) && !hasSummary) reporter.info(`reusing lease ${lease.id} (${lease.slug})`)
+  if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
+}
+
+const approveAndRun = async (context: Run): Promise<RunResult | Refused> => {
+  const { handle, options } = context
+  try {
+    await options.approve?.(handle.holder, handle.lease.provider)
+  } catch (error) {
+    if (handle.origin === 'attached') return { kind: 'refused', error }
+    throw error
+  }
+  const prepare: Prepare = { ...prepareOptions(options), onTaken: (lease) => announceLease(context, lease) }
+  return options.detach ? detach(context, prepare) : runToEnd(context, prepare)
+}
+
+const failBeforeCommand = async (context: Run, error: unknown): Promise<never> => {
+  if (!hasEnded(context.handle.lease)) await endUnusedLease(context, error)
+  if (!hasCode(error, 'install_failed')) throw error
+  for (const line of error.message.split(/\r?\n/)) context.cli.say(line.replaceAll('\t', '  '))
+  throw new CliError('the command was not run, because the install failed; --no-install skips it')
+}
+
 const runInLease = async (context: Run): Promise<number> => {
   const { cli, handle, options } = context
-  const { holder, isNew } = handle
-  if (!isNew) warnOfUnusedFlags(context, handle.lease)
-  let wasTaken = isNew
-  const onTaken = (lease: LeaseView): void => {
-    wasTaken = true
-    // A warm run prints one line, which is the sync's summary if there is one.
-    const hasSummary = options.sync !== null && lease.provider !== 'process'
-    if (isNew && !handle.reused) holder.reporter.info(`lease ${lease.id} (${lease.slug})`)
-    else if (!hasEnded(lease) && !hasSummary) holder.reporter.info(`reusing lease ${lease.id} (${lease.slug})`)
-    if (lease.accessWarning !== null) cli.warn(lease.accessWarning)
-  }
-  let result: RunResult
-  try {
-    await options.approve?.(holder, handle.lease.provider)
-    result = await (options.detach ? detach : runToEnd)(context, { ...prepareOptions(options), onTaken })
-  } catch (error) {
-    if (wasTaken && !hasEnded(handle.lease)) await endUnusedLease(context, error)
-    if (!hasCode(error, 'install_failed')) throw error
-    for (const line of error.message.split(/\r?\n/)) cli.say(line.replaceAll('\t', '  '))
-    throw new CliError('the command was not run, because the install failed; --no-install skips it')
-  }
+  const { holder } = handle
+  if (handle.origin === 'attached') warnOfUnusedFlags(context, handle.lease)
+  const result = await approveAndRun(context).catch((error: unknown) => failBeforeCommand(context, error))
+  if (result.kind === 'refused') throw result.error
   if (options.detach && result.status === 0) return leaveRunning(context, result)
-  const lacksFiles = isNew && !handle.reused && options.sync === null && handle.lease.provider !== 'process'
+  const lacksFiles = handle.origin === 'created' && options.sync === null && handle.lease.provider !== 'process'
   if (result.status !== 0 && options.job !== undefined && lacksFiles)
     cli.say('the job ran without your files; to send them, add "sync: true" to .leasehold.yml, or pass --sync')
   if (result.status === notFoundStatus && options.sync && !options.install && !options.skipsInstall && handle.lease.provider !== 'process')
@@ -203,7 +215,7 @@ const prepareOptions = (options: RunOptions): Prepare => ({
   failedSetup: options.purpose === 'inspect' ? 'warn' : 'fail',
 })
 
-const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prepare): Promise<RunResult> => {
+const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prepare): Promise<RunResult | Refused> => {
   const { downloads: paths, downloadTo, timeout } = options
   const to = downloadTo ?? newDownloadFolder(cli.io.folder, handle.lease)
   const missing = options.downloadsAreOptional ? 'skip' : 'fail'
@@ -214,6 +226,7 @@ const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prep
     timeoutMs: timeout,
     download: paths.length === 0 ? null : { paths, to, isNewFolder: downloadTo === null, missing, confinement: options.confinement },
   })
+  if (result.kind === 'refused') return result
   const { downloaded } = result
   if (result.endedBy === 'timeout') cli.say(`the command timed out after ${formatDuration(timeout ?? 0)}`)
   if (downloaded.state === 'skipped')
@@ -223,12 +236,15 @@ const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prep
   return result
 }
 
-const detach = async ({ cli, handle, options, interrupts }: Run, prepare: Prepare): Promise<RunResult> => {
+const detach = async ({ cli, handle, options, interrupts }: Run, prepare: Prepare): Promise<RunResult | Refused> => {
   const ifRunning = options.replace ? 'replace' : 'fail'
-  const { subfolder, unconfirmed } = await detachInBox(handle, { ...prepare, ifRunning, signal: interrupts.abortOnNext() })
+  const detached = await detachInBox(handle, { ...prepare, ifRunning, signal: interrupts.abortOnNext() })
+  if (detached.kind === 'refused') return detached
+  const { subfolder, unconfirmed } = detached
   if (unconfirmed !== null) cli.say(unconfirmed)
   const status = unconfirmed === null ? 0 : exitCodes.runFailed
   return {
+    kind: 'ran',
     state: 'unknown',
     status,
     problem: unconfirmed,

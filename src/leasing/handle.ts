@@ -13,7 +13,7 @@ import { type Created, cancelUnsent } from './create.ts'
 import type { Holder } from './holder.ts'
 import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
-import { type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
+import { type Acquired, type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
 import { reportEarlierEdits } from './unreturned.ts'
 import { reportNewVariant, resolveThisTree, withTreeName } from './work-tree.ts'
 
@@ -23,7 +23,7 @@ export interface Extension {
   signal?: AbortSignal | undefined
 }
 
-export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'reused'> {
+export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken'> {
   holder: Holder
   /** The lease was created for this caller alone, who releases it when it is done. */
   isOwn: boolean
@@ -33,6 +33,8 @@ export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'r
   /** Whether the box stops at its expiry even if no command is run. */
   endsByItself(): boolean
   /** Renews the lease and connects to its box. A dead box that a pool has just handed out is replaced, which changes `lease`. */
+  acquire(options: UseOptions): Promise<Acquired>
+  /** Like `acquire`, but throws a refusal. */
   use(options: UseOptions): Promise<BoxUse>
   /** Like `use`, replaces a dead box that a pool has just handed out, but asks only the provider and does not connect. */
   verify(signal: AbortSignal): Promise<void>
@@ -50,6 +52,12 @@ export interface LeaseHandle extends LeaseState, Pick<Created, 'leaseToken' | 'r
 /** How many dead boxes of a pool one handle replaces. */
 const mostReplacements = 5
 
+const stateOf = ({ lease, leaseToken, reused }: Created): Pick<LeaseHandle, 'lease' | 'leaseToken' | 'origin'> => ({
+  lease,
+  leaseToken,
+  origin: reused ? 'reused' : 'created',
+})
+
 /** @param createAgain null for a lease that existed before */
 const handleOf = (holder: Holder, created: Created, createAgain: ((signal: AbortSignal) => Promise<Created>) | null): LeaseHandle => {
   const { client, direct, reporter, notify } = holder
@@ -59,26 +67,37 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
       try {
         return await work()
       } catch (error) {
-        if (!hasCode(error, 'box_dead') || !createAgain || handle.reused || lease.fleet === null || replaced === mostReplacements)
+        if (
+          !hasCode(error, 'box_dead') ||
+          !createAgain ||
+          handle.origin === 'reused' ||
+          lease.fleet === null ||
+          replaced === mostReplacements
+        )
           throw error
         notify({ code: 'box_replaced', lease, why: error.why })
       }
       await handle
         .release({ box: 'delete', ifInUse: 'release', wait: 'never' })
         .catch((error: unknown) => reporter.warn(`failed to release lease ${lease.id}: ${messageOf(error)}`))
-      Object.assign(handle, await createAgain(signal))
+      Object.assign(handle, stateOf(await createAgain(signal)))
     }
   }
   const handle: LeaseHandle = {
-    ...created,
+    ...stateOf(created),
+    ...(createAgain === null && { origin: 'attached' }),
     holder,
-    isNew: createAgain !== null,
     isOwn: createAgain !== null && created.lease.reuse === undefined,
     isUnrenewed: false,
     collector: collectorOf(holder),
     endsAt: () => hardEnd({ createdAt: Date.parse(handle.lease.createdAt), ttlSeconds: handle.lease.ttlSeconds }),
     endsByItself: () => !direct || !(handle.lease.keep || handle.lease.accessWarningCode === 'guard_unarmed'),
-    use: (options) => withLiveBox(() => startUse(holder, handle, options), options.signal),
+    acquire: (options) => withLiveBox(() => startUse(holder, handle, options), options.signal),
+    async use(options) {
+      const acquired = await handle.acquire(options)
+      if (acquired.kind === 'refused') throw acquired.error
+      return acquired.use
+    },
     verify: (signal) => withLiveBox(() => requireLivePoolBox(client, handle.lease), signal),
     checkTimeout(timeoutMs = 0) {
       const leftMs = Math.max(0, Math.round((handle.endsAt() - Date.now()) / 1000) * 1000)

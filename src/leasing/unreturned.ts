@@ -1,12 +1,13 @@
 /** What a caller is told about results that are still only in a box. */
 import { getLease, isGone } from '../box/lease/get.ts'
-import { retryAdvice } from '../box/tree/index.ts'
-import { hasAbandonedEdits } from '../box/tree/pairing.ts'
+import { unreturnedEdits } from '../box/tree/pairing.ts'
+import { retryAdvice } from '../box/tree/return.ts'
+import { copyUnsavedAdvice } from '../box/tree/unsaved-edits.ts'
 import { messageOf } from '../client/errors.ts'
 import { isInGrace } from '../model/direct/auto-cleanup.ts'
 import { hardEnd } from '../model/lease/clocks.ts'
 import { keepsFiles } from '../model/lease/stopped.ts'
-import { unsavedText } from '../model/repo/unsaved.ts'
+import { type UnsavedEdits, unsavedPaths, unsavedText } from '../model/repo/unsaved.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 import { isOverdue } from './mode.ts'
@@ -26,18 +27,27 @@ export const fetchAdvice = (holder: Holder, lease: LeaseView): string => {
     : `Copy ${copy}`
 }
 
-export const unreturnedText = (holder: Holder, lease: LeaseView): string =>
-  `${lease.id} may have edits that --sync-back did not bring home. ${fetchAdvice(holder, lease)}`
+const needsFetch = ({ state }: UnsavedEdits): boolean => state !== 'reported'
+
+export const unreturnedText = (holder: Holder, lease: LeaseView, edits: readonly UnsavedEdits[]): string => {
+  const paths = [...new Set(edits.filter((one) => !needsFetch(one)).flatMap(unsavedPaths))]
+  const sentences = [`${lease.id} may have edits that --sync-back did not bring home`]
+  if (paths.length > 0) sentences.push(copyUnsavedAdvice(lease.id, paths))
+  if (edits.some(needsFetch)) sentences.push(fetchAdvice(holder, lease))
+  return sentences.join('. ')
+}
 
 const uncheckedText = (subject: string, error: unknown): string => `could not check ${subject} for unsaved results: ${messageOf(error)}`
 
 /** @returns whether the box has edits that can still be fetched */
 export const warnOfEdits = async (holder: Holder, id: string): Promise<boolean> => {
-  if (!(await hasAbandonedEdits(holder, { id }))) return false
+  const edits = await unreturnedEdits(holder, { id })
+  if (edits.length === 0) return false
+  const branchAdvice = edits.some(needsFetch) ? '. If you have changed branch, switch back first' : ''
   const lease = await getLease(holder.client, id)
   // Dropping the claim of an expired lease reports the loss.
   if (isGone(lease)) await holder.keeper.settle(lease)
-  else holder.reporter.warn(`${unreturnedText(holder, lease)}. If you have changed branch, switch back first`)
+  else holder.reporter.warn(unreturnedText(holder, lease, edits) + branchAdvice)
   return !isGone(lease)
 }
 

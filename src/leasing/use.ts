@@ -30,8 +30,8 @@ export interface UseOptions extends Omit<ConnectOptions, 'isNew'> {
 export interface LeaseState {
   /** As last read or renewed. */
   lease: RenewedLease
-  /** The handle has just created the lease, or reused and renewed it by name. */
-  readonly isNew: boolean
+  /** `reused`: found by its reuse name, and renewed. `attached`: found by its id or slug, and not yet changed. */
+  readonly origin: 'created' | 'reused' | 'attached'
   /** The last heartbeat or read failed, so the lease may have expired. */
   isUnrenewed: boolean
 }
@@ -49,6 +49,14 @@ export interface BoxUse {
   /** Aborts the calls, waits for them, and stops the heartbeats. */
   end(reason?: BoxError): Promise<void>
 }
+
+/** An attached lease could not be claimed, started or renewed, so the caller must leave it as it is. */
+export interface Refused {
+  kind: 'refused'
+  error: unknown
+}
+
+export type Acquired = { kind: 'acquired'; use: BoxUse } | Refused
 
 /** After this time without a call, a shared SSH connection may have closed, or an access token expired. */
 const staleMs = 100_000
@@ -103,8 +111,10 @@ const callsOn = (connection: Connection, ended: AbortSignal, onEnd: (why: string
   }
 }
 
-export const startUse = async (holder: Holder, state: LeaseState, options: UseOptions): Promise<BoxUse> => {
+/** @throws if the lease is the caller's, but its box cannot be entered */
+export const startUse = async (holder: Holder, state: LeaseState, options: UseOptions): Promise<Acquired> => {
   const { id, slug } = state.lease
+  const isAttached = state.origin === 'attached'
   const ended = new AbortController()
   const calls = new Set<Promise<unknown>>()
   const cleanups: (() => void)[] = []
@@ -126,17 +136,23 @@ export const startUse = async (holder: Holder, state: LeaseState, options: UseOp
   try {
     // A retained box has no lease left to renew.
     const renews = options.as !== 'reader' && !hasEnded(state.lease)
-    if (renews && options.claim && !state.isNew && !holder.direct) await holder.keeper.use(state.lease, options.claim)
+    if (renews && options.claim && isAttached && !holder.direct) await holder.keeper.use(state.lease, options.claim)
     if (options.as !== 'reader') cleanups.push(await markInUse(holder, id, options.as === 'command' ? 'run' : 'session'))
-    if (!state.isNew) await startIfStopped(holder, state.lease, options)
+    if (isAttached) await startIfStopped(holder, state.lease, options)
     if (renews) {
-      if (!state.isNew) state.lease = await renew(holder, state.lease, options)
+      if (isAttached) state.lease = await renew(holder, state.lease, options)
       const isBusy = (): boolean => options.as === 'command' || calls.size > 0
       cleanups.push(keepBeating(holder.client, state.lease, onEnd, onFailure, onRenewal, isBusy).stop)
     }
+  } catch (error) {
+    await end()
+    if (isAttached) return { kind: 'refused', error }
+    throw error
+  }
+  try {
     options.onTaken?.(state.lease)
     const signal = AbortSignal.any([options.signal, ended.signal])
-    const connecting = connectUnchecked(holder, () => state.lease, { ...options, isNew: state.isNew, signal })
+    const connecting = connectUnchecked(holder, () => state.lease, { ...options, isNew: !isAttached, signal })
     const connection = await holder.reporter.during('connect', connecting)
     const spare = setTimeout(() => calls.size > 0 || connection.close(), spareMs).unref()
     cleanups.push(() => {
@@ -152,7 +168,7 @@ export const startUse = async (holder: Holder, state: LeaseState, options: UseOp
         spare.refresh()
       })
     }
-    return { connection, ended: ended.signal, call, end }
+    return { kind: 'acquired', use: { connection, ended: ended.signal, call, end } }
   } catch (error) {
     await end()
     throw error

@@ -101,10 +101,19 @@ export interface SyncOptions extends Abortable {
 export interface SyncBackResult {
   written: string[]
   deleted: string[]
-  /** Paths that changed on both sides, or changed their type. If there are any, nothing was written or deleted. */
+  /**
+   * Paths that changed on both sides or changed their type, or all edits after a switch of branch or a later sync that changed files. If
+   * there are any, nothing was written or deleted.
+   */
   conflicts: string[]
   /** After a conflict: a folder, kept for a week, with the box's files in `changed`, and its deletions in `deleted.txt`. */
   savedTo: string | null
+  /** Unignored files that stayed in the box. `savedTo` has a copy in `changed` for a week, and is null if there is none. */
+  notReturned: { path: string; reason: string; savedTo: string | null }[]
+  /** Uncommitted files that were replaced or deleted. `savedTo` has their previous content under the same path, for a week. */
+  backups: { path: string; savedTo: string }[]
+  /** The result in words. After a conflict, it gives the cause and says where the edits are. */
+  message: string
 }
 
 export interface BoxTunnel extends AsyncDisposable {

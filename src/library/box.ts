@@ -67,7 +67,9 @@ export const boxOf = async (handle: LeaseHandle, opening: Opening): Promise<Box>
     },
   }
   try {
-    await use.call(opening.signal, 'login_failed', (signal) => (handle.isNew ? use.connection.check(signal) : requireFolder(use, signal)))
+    await use.call(opening.signal, 'login_failed', (signal) =>
+      handle.origin === 'attached' ? requireFolder(use, signal) : use.connection.check(signal),
+    )
     if (!handle.isOwn) await inUse.call(opening.signal, (signal) => ensureServices(use.context, use.connection, signal))
     use.calls = 0
   } catch (error) {

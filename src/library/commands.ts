@@ -1,11 +1,11 @@
 /** `exec` and `spawn`. */
 import { PassThrough, Readable, Writable } from 'node:stream'
-import { type CommandOptions, startCommand } from '../box/command.ts'
-import { warnOfStoppedServices } from '../box/services.ts'
+import type { CommandOptions } from '../box/command.ts'
 import { keepTail } from '../box/tail.ts'
 import { replacedWarning } from '../box/transfer/report.ts'
 import { messageOf } from '../client/errors.ts'
-import { warnBeforeTtl } from '../leasing/ttl-warning.ts'
+import { start } from '../leasing/run/start.ts'
+import { awaitCommand } from '../leasing/run/supervise.ts'
 import { unlessAborted } from '../lib/deadline.ts'
 import { droppedOutput, failedStatus, mostUnreadBytes, type Stdio } from '../lib/remote/transport.ts'
 import { lookUpCommand } from '../lib/shell-lookup.ts'
@@ -28,20 +28,25 @@ const checked = (command: readonly string[], { cwd, env, timeoutMs }: SpawnOptio
   timeoutMs: timeoutMs === undefined ? undefined : checkNumber('timeoutMs', timeoutMs, 1),
 })
 
-/** @param kill terminates the command like `signal`, but leaves it a result */
-const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal, kill?: AbortSignal): Promise<Exit> => {
-  use.handle.checkTimeout(command.timeoutMs)
-  const { synced } = use
-  const either = kill ? AbortSignal.any([signal, kill]) : signal
+interface Spawning {
+  /** Terminates the command like `signal`, but leaves it a result. */
+  kill: AbortSignal
+  onStart: () => void
+}
+
+const run = async (use: Use, command: Checked, stdio: Stdio, signal: AbortSignal, spawning?: Spawning): Promise<Exit> => {
+  const { handle, connection, subfolder, synced } = use
+  const either = spawning ? AbortSignal.any([signal, spawning.kill]) : signal
   const variables = { ...use.variables, ...command.variables }
-  const { result } = startCommand(use.connection, { ...command, variables, subfolder: use.subfolder, stdio, signal: either })
-  use.connection.prepareCommand()
+  const started = await start(handle, connection, { subfolder, variables }, { ...command, stdio, signal: either }, signal)
+  spawning?.onStart()
+  connection.prepareCommand()
   if (synced && !use.handle.isOwn && !signal.aborted) use.replacements.prepare()
-  const { status, problem, failure, endedBy } = await result.finally(warnBeforeTtl(use.handle))
+  const { end } = await awaitCommand(handle, connection, started.command.result).finally(() => started.close())
+  const { status, problem, failure, endedBy } = end
   if (failure) throw failure
   if (problem !== null) use.context.reporter.warn(problem)
   if (endedBy === 'abort') signal.throwIfAborted()
-  await warnOfStoppedServices(use.context, use.connection)
   const exit = { exitCode: endedBy === 'timeout' ? timedOutStatus : status, timedOut: endedBy === 'timeout' }
   if (!synced || use.handle.isOwn) return exit
   const warnUnknown = (error: unknown): void =>
@@ -106,8 +111,8 @@ export const spawn = async (use: Use, words: readonly string[], options: SpawnOp
   const killing = new AbortController()
   const started = Promise.withResolvers<void>()
   const running = use.call(options.signal, 'start_failed', (signal) => {
-    started.resolve()
-    return run(use, { ...command, onTerminate }, { stdin, stdout: out.writer, stderr: err.writer }, signal, killing.signal)
+    const stdio = { stdin, stdout: out.writer, stderr: err.writer }
+    return run(use, { ...command, onTerminate }, stdio, signal, { kill: killing.signal, onStart: started.resolve })
   })
   const exited = running.finally(() => {
     // Input that arrives later is discarded, so that its writer finishes.

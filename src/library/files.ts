@@ -8,10 +8,11 @@ import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts
 import { readBoxFile } from '../box/transfer/read-file.ts'
 import { writeBoxFile } from '../box/transfer/write-file.ts'
 import { isProcessBox } from '../box/transport.ts'
-import { syncBack, takeTree } from '../box/tree/index.ts'
+import { noteCopied } from '../box/tree/copied.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
+import { syncBack } from '../box/tree/return.ts'
 import { noteFetched } from '../box/unsaved.ts'
-import { sharingOf } from '../leasing/run.ts'
+import { prepareTree } from '../leasing/run/prepare.ts'
 import { findYamlFile } from '../leasing/settings/config-file.ts'
 import { readRepoFile } from '../leasing/repo/file.ts'
 import { installApproval, isApproved } from '../leasing/settings/approvals.ts'
@@ -30,6 +31,7 @@ const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<C
       sharesFiles: isProcessBox(connection.access),
       intoFolder: true,
       protection: protectionOf(use.context, connection.lease),
+      onCopiedIn: (sizes) => noteCopied({ ...use.context, folder: use.synced?.folder ?? use.context.folder }, connection, sizes),
     }),
   )
   for (const warning of copied.warnings) use.context.reporter.warn(warning)
@@ -47,7 +49,6 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
   const folder = resolve(checkPath('the folder', given))
   if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) throw invalidInput(`${folder} is not a folder on this machine`)
   const variables = checkVariables(options.env)
-  const context = { ...use.context, folder }
   const isLocal = isProcessBox(connection.access)
   await use.call(options.signal, 'sync_failed', async (signal) => {
     const { file, defaults } = await readDefaults(use, folder)
@@ -62,17 +63,17 @@ const sync = async (use: Use, given: string, options: SyncOptions): Promise<void
     const git = options.git ?? defaults.sync === 'git'
     const settings = { git, excludes, limitBytes: defaults.syncLimit }
     use.variables = { ...gitVariables(connection, git), ...use.variables }
-    const { isUnused, waits } = sharingOf(use.handle)
-    const { subfolder, record } = await takeTree(context, connection, {
+    const { subfolder, record } = await prepareTree(use.handle, connection, {
+      folder,
       sync: settings,
       install: install || undefined,
       variables: { ...use.variables, ...variables },
-      isUnused: isUnused && use.calls === 1,
-      waits,
+      turn: use.calls === 1 ? 'first' : 'later',
       signal,
     })
     use.subfolder = isLocal ? folder : subfolder
     if (record) use.synced = { folder, settings, record }
+    await restoreIdleTimeout(use.context, connection.lease)
   })
 }
 
@@ -85,16 +86,16 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
     return await use.call(options.signal, 'transfer_failed', async (signal) => {
       const settings = own?.settings ?? { git: false, limitBytes: (await readDefaults(use, folder)).defaults.syncLimit }
       const returned = await syncBack({ ...use.context, folder }, use.connection, {
+        by: { kind: 'fetch', synced: own?.record },
         sync: settings,
-        base: own?.record,
         wasAlone: use.handle.isOwn,
         signal,
       })
       if ('refusal' in returned)
         throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. Use download() instead`)
       await restoreIdleTimeout(use.context, use.connection.lease)
-      const { written, deleted, conflicts, savedTo } = returned
-      return { written, deleted, conflicts, savedTo }
+      const { written, deleted, conflicts, savedTo, notReturned, backups, summary } = returned
+      return { written, deleted, conflicts, savedTo, notReturned, backups, message: summary }
     })
   },
   async readFile(path, options = {}) {

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { hex } from '../lib/ids.ts'
-import { tryFileLock } from './claim-lock.ts'
+import { isFileLocked, tryFileLock } from './claim-lock.ts'
 
 /** `run`: a command is running. `session`: a program has the box open, and may be idle. */
 export type RunKind = 'run' | 'session'
@@ -16,12 +16,15 @@ const discard = (file: string, release: () => void): void => {
 }
 
 /** @returns what to call, once, when the command has ended */
-export const lockRun = async (folder: string, leaseID: string, kind: RunKind = 'run'): Promise<() => void> => {
-  const file = join(folder, `${leaseID}.${hex(8)}.${kind}`)
+export const lockRun = async (folder: string, leaseID: string, kind: RunKind = 'run', runID = hex(8)): Promise<() => void> => {
+  const file = join(folder, `${leaseID}.${runID}.${kind}`)
   const release = await tryFileLock(file)
   if (release === null) throw new Error(`${file} could not be locked`)
   return () => discard(file, release)
 }
+
+export const isRunLocked = (folder: string, leaseID: string, runID: string): Promise<boolean> =>
+  isFileLocked(join(folder, `${leaseID}.${runID}.run`))
 
 /** Also removes the files of runs that died. */
 export const hasLiveRun = async (folder: string, leaseID: string, kind: RunKind = 'run'): Promise<boolean> => {

@@ -5,11 +5,10 @@ import { Transform } from 'node:stream'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
-import { tier } from '../support/tiers.ts'
 import { patience } from '../support/until.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { busyBox, localBox } from './boxes/local.ts'
-import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
+import { interrupted, runnerAt, standInLease, syncSeeds } from './boxes/runner.ts'
 
 /** Ends the input of each script after this many bytes. */
 const cutOff = (box, limit) => ({
@@ -41,8 +40,6 @@ const step = fc.record({
   inBox: fc.tuple(change, change),
   cut: fc.constantFrom(...Array.from({ length: 20 }, () => null), 150, 300, 600),
 })
-const firstSeed = Number(process.env.LEASEHOLD_SYNC_SEED ?? 1)
-const seeds = Array.from({ length: Number(process.env.LEASEHOLD_SYNC_RUNS ?? (tier === 'release' ? 8 : 1)) }, (_, at) => firstSeed + at)
 
 const install = { run: 'cat lock >> patched; mkdir -p deps; cp lock deps', files: ['lock'] }
 const differing = (a, b) => Object.keys({ ...a, ...b }).filter((name) => a[name] !== b[name])
@@ -185,7 +182,7 @@ const runCommand = async (world, checkout, { action, meanwhile, atHome, inBox })
   checkBackups(world, checkout, seen.home, ran.said)
 }
 
-it.each(seeds)(
+it.each(syncSeeds)(
   'a run changes at home only what it was asked to, and loses no edit (seed %i)',
   { timeout: 120_000 * patience },
   async (seed) => {

@@ -3,7 +3,6 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { copyOut } from '../../src/box/transfer/copy.ts'
-import { newEdits } from '../../src/box/tree/unsaved-edits.ts'
 import { archivesToDelete } from '../../src/model/repo/archives.ts'
 import { runToWaitFor, wereReplacedSince } from '../../src/model/repo/sharing.ts'
 import { scratchFolder } from '../support/git.ts'
@@ -218,10 +217,11 @@ describe('--sync-back', () => {
     sh(root, 'cp home.record copy')
     home.sh('echo newer > a')
     await home.sync()
-    expect(await home.back({ base: record })).toMatchObject({ written: [], conflicts: [] })
+    const by = { kind: 'fetch', synced: record }
+    expect(await home.back({ by })).toMatchObject({ written: [], conflicts: [] })
     inBox('echo stale > a')
     sh(root, 'runs=checkouts/home.record/synced.json.runs; mkdir -p $runs; mv copy $runs/1-a')
-    expect([await home.back({ base: record }), await home.back()]).toMatchObject([{ conflicts: ['a'] }, { conflicts: ['a'] }])
+    expect([await home.back({ by }), await home.back()]).toMatchObject([{ conflicts: ['a'] }, { conflicts: ['a'] }])
   })
 
   it('makes a parallel sync wait that would replace its edits', async () => {
@@ -231,22 +231,13 @@ describe('--sync-back', () => {
     home.pairing.info = waiting.resolve
     const syncing = home.sync()
     expect(await Promise.race([waiting.promise, syncing])).toContain('waiting for the running --sync-back')
-    expect(await home.back({ base: record, run: { ...returning, hadCompany: () => false } })).toMatchObject({
+    expect(await home.back({ by: { kind: 'run', synced: record, baseline: returning.baseline, hadCompany: () => false } })).toMatchObject({
       written: ['a'],
       deleted: ['src/b'],
     })
     await session.release()
     returning.unlock()
     expect((await syncing).warnings).toEqual([])
-  })
-
-  it('is named once by the next sync if it did not finish, and its new files still return', async () => {
-    await home.sync()
-    inBox('echo made > new')
-    home.pairing.unsaved.add(newEdits(home.pairing, home.folder))
-    expect((await home.sync()).warnings).toEqual([expect.stringContaining('did not finish')])
-    expect((await home.sync()).warnings).toEqual([])
-    expect(await home.back()).toMatchObject({ written: ['new'] })
   })
 
   it('writes nothing that is ignored, excluded or inside .git', async () => {

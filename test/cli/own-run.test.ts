@@ -37,24 +37,17 @@ it("leaves an earlier command's deletions, links and growing log in the box", as
   const ran = await back('echo same > again', { sync: { limitBytes: 1000 } }).finally(() => watcher.kill())
   await once(watcher, 'close')
   expect([ran.syncedBack.state, status()]).toEqual(['saved', '?? again\n'])
-  expect(ran.said).toMatch(/stay in the box: link, made\n.*did not return log /)
+  expect(ran.said).toMatch(/did not return log .*\n.*exist only in the box: link, made\. Fetch them with "leasehold cp box:made \S+"/)
 })
 
 it('returns earlier edits by id, and lists them apart', async () => {
   await run('echo early > a')
-  expect((await back('echo late > b', { isNew: false })).said).toMatch(/1 earlier edit: a\n.*1 file: b\n/s)
-})
-
-it('saves the edits of an unfinished --sync-back before a sync replaces them, and keeps its entry', async () => {
-  await back('echo edit > a; rm b; touch new', { during: () => interrupted })
-  expect(copyIn(await back(':'))).toEqual({ 'changed/a': 'edit\n', 'deleted.txt': 'b\n' })
-  expect([status(), unsaved().length]).toEqual(['', 1])
-  await fetch()
-  expect([status(), unsaved()]).toEqual(['?? new\n', []])
+  expect((await back('echo late > b', { origin: 'attached' })).said).toMatch(/1 earlier edit: a\n.*1 file: b\n/s)
 })
 
 it('takes another branch for a conflict, also in a retry, which the next sync ends', async () => {
-  const ran = await back('rm a; touch new', { during: () => void home('git checkout -qb other') })
+  home('git branch other')
+  const ran = await back('rm a; touch new', { during: () => void home('git checkout -q other; git commit -q --allow-empty -m other') })
   for (const { said } of [ran, await fetch()]) expect(said).toContain('made on main, which is no longer checked out')
   expect([status(), unsaved().length > 0]).toEqual(['', true])
   await run(':')

@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream'
 import { silentReporter } from '../../src/box/context.ts'
 import { attachLease } from '../../src/leasing/handle.ts'
 import { createHolder } from '../../src/leasing/holder.ts'
-import { runInBox } from '../../src/leasing/run.ts'
+import { runInBox } from '../../src/leasing/run/index.ts'
 import { openSharedSession } from '../../src/leasing/shared-session.ts'
 import { attachBox } from '../../src/library/index.ts'
 import { executable } from '../support/coordinator.ts'
@@ -23,7 +23,7 @@ const handle = async ({ options: { environment }, root, folder }, id, words) => 
   const holder = createHolder(session, { environment, folder, now: Date.now, reporter: silentReporter, notify() {} })
   const stdio = { stdin: null, stdout: new PassThrough(), stderr: new PassThrough().resume() }
   const running = runInBox(await attachLease(holder, id), { words, stdio, signal: new AbortController().signal })
-  const outcome = running.then(({ failure, status }) => failure?.code ?? status, codeOf)
+  const outcome = running.then(({ error, failure, status }) => (error ? codeOf(error) : (failure?.code ?? status)), codeOf)
   return {
     stdout: stdio.stdout,
     outcome: thenClose(

@@ -62,7 +62,15 @@ export const worksFromCode = (mode, prepare, { hasConnection = true, deleted = t
     it('brings its edits back to the work tree', async () => {
       await box.exec(sh('rm -rf ./-new again; echo made > returned'))
       const written = box.cwd === world.folder ? [] : ['returned']
-      expect(await box.syncBack()).toEqual({ written, deleted: [], conflicts: [], savedTo: null })
+      expect(await box.syncBack()).toEqual({
+        written,
+        deleted: [],
+        conflicts: [],
+        savedTo: null,
+        notReturned: [],
+        backups: [],
+        message: expect.any(String),
+      })
       expect(readFileSync(join(world.folder, 'returned'), 'utf8')).toBe('made\n')
     })
 

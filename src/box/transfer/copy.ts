@@ -28,6 +28,8 @@ export interface Copy {
   intoFolder: boolean
   /** For a copy out of the box. */
   protection: Protection
+  /** After a copy into the box. @param sizes by absolute path there */
+  onCopiedIn?: (sizes: Map<string, number>) => Promise<void>
 }
 
 /**
@@ -100,7 +102,8 @@ umask 0
 mkdir -m 700 "$stage" && receive "$stage" && merge "$stage/new" .`
 
 /** A source that is a link is followed. Links below it are sent as links. @param source absolute, with any final `/.` */
-export const copyIn = async ({ box, sharesFiles, intoFolder }: Copy, source: string, destination: string): Promise<Copied> => {
+export const copyIn = async (how: Copy, source: string, destination: string): Promise<Copied> => {
+  const { box, sharesFiles, intoFolder } = how
   const { path, kind, compression } = await resolveOnBox(box, destination, nameOf(source), intoFolder ? 'into' : '')
   const isFolder = statSync(source).isDirectory()
   if (kind === 'other') throw notReplaced(path)
@@ -110,8 +113,10 @@ export const copyIn = async ({ box, sharesFiles, intoFolder }: Copy, source: str
   if (sharesFiles && isSame(source, join(folder, top))) return alreadyThere(source)
   const found: { name: string; from: string; mode: number | null }[] = []
   const skipped: string[] = []
+  const sizes = new Map<string, number>()
   const list = (name: string, from: string): void => {
     const stat = lstatSync(from)
+    if (!stat.isDirectory()) sizes.set(posix.join(folder, name), stat.size)
     if (stat.isFile() || stat.isSymbolicLink()) found.push({ name, from, mode: null })
     else if (!stat.isDirectory()) skipped.push(from)
     else {
@@ -134,6 +139,7 @@ export const copyIn = async ({ box, sharesFiles, intoFolder }: Copy, source: str
   }
   const input = pipeline(Readable.from(batched(archive()), { highWaterMark: 2 }), compressor(compression), () => {})
   await runScript({ ...box, folder }, unpackScript, [compression, `.leasehold-copy.${hex(6)}`], { input })
+  await how.onCopiedIn?.(sizes)
   const warnings = skipped.length === 0 ? [] : [`cp skipped special files: ${someOf(skipped)}`]
   return { files, summary: `copied ${counted(files, 'file')} to ${posix.join(folder, top)} in the box`, warnings }
 }

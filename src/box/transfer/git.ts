@@ -51,10 +51,3 @@ export const gitIn =
         .stdin?.on('error', () => {})
         .end(input)
     })
-
-/** The name of the branch that is checked out, or the commit of a detached HEAD. */
-export const readBranch = async ({ root, environment }: { root: string; environment: Environment }): Promise<string> => {
-  const git = gitIn(root, environment)
-  const name = await git(['symbolic-ref', '-q', 'HEAD']).catch(() => git(['rev-parse', 'HEAD']))
-  return name.trim().replace(/^refs\/heads\//, '')
-}

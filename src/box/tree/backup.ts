@@ -45,11 +45,23 @@ export const newBackupFolder = (backups: string): string => {
   return mkdtempSync(join(backups, `${day(Date.now())}-`))
 }
 
-/** @param paths existing files and links. @returns a message that says where the copies are, unless git's index has all the content */
-export const backUp = async (checkout: Checkout, paths: readonly string[], backups: string): Promise<string[]> => {
+export interface Backup {
+  path: string
+  /** The folder that has the copy under that path. */
+  savedTo: string
+}
+
+/** @param paths existing files and links. Those whose content git's index has are not copied */
+export const backUp = async (checkout: Checkout, paths: readonly string[], backups: string): Promise<Backup[]> => {
   const unique = await notInIndex(checkout, paths)
   if (unique.length === 0) return []
-  const folder = newBackupFolder(backups)
-  for (const path of unique) cpSync(join(checkout.root, path), join(folder, path), { verbatimSymlinks: true })
-  return [`your previous content of ${someOf(unique)} is saved for a week in ${folder}`]
+  const savedTo = newBackupFolder(backups)
+  for (const path of unique) cpSync(join(checkout.root, path), join(savedTo, path), { verbatimSymlinks: true })
+  return unique.map((path) => ({ path, savedTo }))
+}
+
+/** @param backups from one call of `backUp` */
+export const backupWarnings = (backups: readonly Backup[]): string[] => {
+  const [first] = backups
+  return first ? [`your previous content of ${someOf(backups.map(({ path }) => path))} is saved for a week in ${first.savedTo}`] : []
 }

@@ -1,7 +1,4 @@
 /** Finds the work in a box that a sync would replace, and plans its archive. */
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { hex } from '../../lib/ids.ts'
 import { shellWord } from '../../lib/shell-variables.ts'
 import { archiveLimits, archivesToDelete } from '../../model/repo/archives.ts'
 import { compareFile } from '../../model/repo/compare.ts'
@@ -11,6 +8,7 @@ import { someOf } from '../transfer/report.ts'
 import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { stateFolder } from './box-list.ts'
 import { commitsInBox, fetchCommand } from './commits.ts'
+import { newCopyFolder } from './copy-advice.ts'
 import { listFolders, readFiles } from './read-box.ts'
 import type { SyncRecord } from './record.ts'
 import type { SyncSession } from './session.ts'
@@ -54,6 +52,8 @@ export const findBoxEdits = async (session: SyncSession, tree: WorkTree, record:
   }
 }
 
+const syncBackHint = ". To bring a command's edits home, run it with --sync-back"
+
 const archivePath = (number: number): string => `${stateFolder}/replaced-${number}.tar`
 
 /**
@@ -65,7 +65,8 @@ export const planArchive = async (
   { replaced }: SyncSteps,
   slug: string,
 ): Promise<{ save?: Update['save']; discard: string[]; warnings: string[]; notes: string[] }> => {
-  const warnings = deleted.length === 0 ? [] : [`the sync restored files that were deleted in the box: ${someOf(deleted)}`]
+  const restored = `the sync restored files that were deleted in the box: ${someOf(deleted)}${edited.length === 0 ? syncBackHint : ''}`
+  const warnings = deleted.length === 0 ? [] : [restored]
   const paths = [...edited, ...installed, ...(hasCommits ? ['.git'] : [])]
   if (paths.length === 0) return { discard: [], warnings, notes: [] }
   const { found, problem } = await listFolders(session, [stateFolder])
@@ -78,9 +79,10 @@ export const planArchive = async (
   const archive = archivePath(number)
   const bytes = paths.reduce((sum, path) => sum + (sizeOf(replaced.get(path) ?? '') || 0), 0)
   const discard = archivesToDelete(existing, bytes).map((one) => archivePath(one.number))
-  const folder = shellWord(join(tmpdir(), `leasehold-${slug}-${hex(3)}`))
+  const folder = shellWord(newCopyFolder(slug))
   const get = `leasehold cp ${slug}:${archive} ${folder}/ && tar -xf ${folder}/replaced-${number}.tar -C ${folder}`
-  if (edited.length > 0) warnings.push(`the sync replaced edits that were made in the box: ${someOf(edited)}. Get them with "${get}"`)
+  if (edited.length > 0)
+    warnings.push(`the sync replaced edits that were made in the box: ${someOf(edited)}. Get them with "${get}"${syncBackHint}`)
   if (hasCommits)
     warnings.push(`the sync replaced commits that were made in the box. Get them with "${get} && ${fetchCommand(`${folder}/.git`)}"`)
   if (discard.length > 0)

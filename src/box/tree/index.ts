@@ -1,5 +1,5 @@
-/** A caller's use of the tree in a box: the sync and the install, and afterwards `--sync-back`. */
-import { existsSync, statSync } from 'node:fs'
+/** A caller's use of the tree in a box: the sync and the install. */
+import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,21 +9,23 @@ import { repositoryRoot } from '../../lib/git-root.ts'
 import type { Install } from '../../model/repo/defaults.ts'
 import { wereReplacedSince } from '../../model/repo/sharing.ts'
 import { isReadCurrent } from '../../model/repo/sync.ts'
+import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
 import { installIfChanged } from '../install.ts'
-import { reportTransfer, returnedText } from '../transfer/report.ts'
-import { defaultLimitBytes, readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
-import { readWorkTree, type WorkTree } from '../transfer/work-tree.ts'
+import { reportTransfer } from '../transfer/report.ts'
+import { readSyncTree, type SyncOptions } from '../transfer/sync-options.ts'
+import type { WorkTree } from '../transfer/work-tree.ts'
 import { isProcessBox } from '../transport.ts'
 import { recordInstall } from './installed.ts'
-import { checkoutFolder, pairingOf, protectionOf } from './pairing.ts'
-import { type SyncRecord, withLock } from './record.ts'
-import type { Returned } from './return-files.ts'
+import { checkoutFolder, pairingOf } from './pairing.ts'
+import type { SyncRecord } from './record.ts'
+import { isReturning, waitForReturn, withInstallLock } from './return-lock.ts'
+import { returnEarlierEdits } from './return.ts'
 import { watchPlainCommands } from './running.ts'
 import type { Run } from './session.ts'
-import { type OwnRun, syncBackTree, type SyncBackOptions } from './sync-back.ts'
+import type { OwnRun } from './sync-back.ts'
 import { type Synced, syncTree } from './sync.ts'
 import { newEdits } from './unsaved-edits.ts'
 
@@ -37,7 +39,7 @@ export interface TreeOptions {
   /** The sync waits for the runs of other checkouts. */
   waits: boolean
   /** Other checkouts see the caller as a run, until `release`. */
-  run?: Pick<Run, 'program' | 'withoutClient'>
+  run?: Pick<Run, 'program' | 'withoutClient' | 'client'>
   /** With `sync.back`: what becomes of the edits that the box has already. Default: `stay`. */
   earlierEdits?: 'return' | 'stay'
   signal: AbortSignal
@@ -50,61 +52,18 @@ export interface Tree {
   record?: SyncRecord
   /** For the run's command. */
   processFile?: string
-  /** For the run's `syncBack`. */
-  ownRun?: OwnRun | undefined
+  /** Names the lock that the run needs while its command runs. */
+  client?: string | undefined
+  /** With `sync.back`: for the return, and the entry that protects the edits until then. */
+  returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
   /**
-   * Never rejects, and can be called again. `edits` says what became of those of `--sync-back`.
+   * Never rejects, and can be called again.
    * @returns whether another checkout has replaced files; null if the box did not answer or has lost its history
    */
-  release(edits?: Returned['state']): Promise<boolean | null>
+  release(): Promise<boolean | null>
   /** Releases without waiting for the box. */
   abandon(): void
 }
-
-type ReturnOptions = Pick<SyncBackOptions, 'base' | 'wasAlone' | 'run'> & Pick<TreeOptions, 'sync' | 'signal'>
-
-/** A process box already edits the checkout. @param noun for the list of returned paths, instead of the summary */
-export const syncBack = async (
-  context: BoxContext,
-  connection: Connection,
-  { sync, signal, ...more }: ReturnOptions,
-  noun?: string,
-): Promise<Returned | { refusal: string }> => {
-  if (isProcessBox(connection.access))
-    return { written: [], deleted: [], conflicts: [], savedTo: null, state: 'saved', summary: '', warnings: [] }
-  const options: SyncBackOptions = {
-    ...more,
-    ...protectionOf(context, connection.lease),
-    limitBytes: sync.limitBytes ?? defaultLimitBytes,
-    readTree: (excludes) => readWorkTree(context, Infinity, [...excludes, ...(sync.excludes ?? [])]),
-  }
-  const returning = connection.retrying(signal, (shell) => syncBackTree(shell, pairingOf(context, connection), options))
-  const returned = await context.reporter.during('download', returning)
-  if ('refusal' in returned) return returned
-  if (returned.written.length + returned.deleted.length > 0)
-    context.reporter.info((noun && returnedText(returned, noun)) ?? returned.summary)
-  for (const text of returned.warnings) context.reporter.warn(text, 'transfer')
-  return returned
-}
-
-/** Edits that may be another checkout's stay in the box, where the sync archives those that it replaces. */
-const returnEarlierEdits = async (context: BoxContext, connection: Connection, { sync, signal }: TreeOptions): Promise<void> => {
-  const { record, slug } = pairingOf(context, connection)
-  if (!existsSync(record)) return
-  try {
-    const returned = await syncBack(context, connection, { sync, signal }, 'earlier edit')
-    if ('refusal' in returned) context.reporter.info(`earlier edits in the box were not synced back: ${returned.refusal}`)
-    else if (returned.conflicts.length > 0) throw new Error(returned.summary)
-  } catch (error) {
-    if (hasCode(error, 'invalid_input', 'box_dead', 'login_failed', 'setup_failed')) throw error
-    const why =
-      `the box's earlier edits could not be synced back: ${messageOf(error)}. ${retryAdvice(slug)}, ` +
-      "or send your files over the box's by adding --no-sync-back --sync to your command"
-    throw new Error(why, { cause: error })
-  }
-}
-
-export const retryAdvice = (lease: string): string => `Retry with "leasehold run --id ${lease} --sync-back"`
 
 /** The tree that was read to check the sync, for one use. */
 const takeCheckedTree = (sync: SyncOptions, record: string): WorkTree | null => {
@@ -128,7 +87,7 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
   signal.addEventListener('abort', abort)
   try {
     signal.throwIfAborted()
-    if (sync.back && options.earlierEdits === 'return') await returnEarlierEdits(context, connection, options)
+    if (run?.kind === 'returning' && options.earlierEdits === 'return') await returnEarlierEdits(context, connection, { sync, signal, run })
     const readTree = async (): Promise<WorkTree> => takeCheckedTree(sync, pairing.record) ?? (await readSyncTree(context, sync, gitFolder))
     const syncing = connection.retrying(session.signal, (shell) => syncTree(shell, readTree, pairing, run))
     const synced = await context.reporter.during('sync', syncing)
@@ -136,7 +95,7 @@ const send = async (context: BoxContext, connection: Connection, options: TreeOp
     return synced
   } catch (error) {
     signal.throwIfAborted()
-    if (hasCode(error, 'invalid_input', 'box_dead', 'login_failed', 'setup_failed')) throw error
+    if (hasCode(error, 'invalid_input', 'box_dead', 'login_failed', 'setup_failed', 'sync_failed')) throw error
     throw new BoxError('sync_failed', `--sync failed, so the command was not run: ${messageOf(error)}`, { why: messageOf(error) })
   } finally {
     signal.removeEventListener('abort', abort)
@@ -162,53 +121,66 @@ const keepRunAlive = ({ session, record, returning }: Synced, signal: AbortSigna
 /** Where `stat` shows whole seconds, an edit in the second of the sync could keep its signature. */
 const hasCoarseTimes = ({ sent }: SyncRecord): boolean => [...sent.values()].every(({ signature }) => /\.0{9}\b/.test(signature ?? ''))
 
-const ownRunOf = async (
+const returningOf = async (
   context: BoxContext,
-  { lease }: Connection,
-  { session, returning }: Synced,
+  connection: Connection,
+  { session, record, returning }: Synced,
   options: TreeOptions,
-): Promise<OwnRun | undefined> => {
+): Promise<Tree['returning']> => {
   if (!returning) return undefined
   const { own } = await session.facts
-  const hasPlainRun = await watchPlainCommands(context, lease.id)
+  const hasPlainRun = await watchPlainCommands(context, connection.lease.id)
   const baseline = options.earlierEdits === 'return' ? undefined : returning.baseline
-  return { branch: returning.branch, baseline, hadCompany: () => own.length > 0 || hasPlainRun() }
+  const before = { files: [...returning.baseline.earlier], problem: returning.baseline.problem }
+  return {
+    by: { kind: 'run', synced: record, baseline, hadCompany: () => own.length > 0 || hasPlainRun() },
+    entry: { ...newEdits(pairingOf(context, connection), repositoryRoot(context.folder)), before },
+  }
 }
 
-const syncAndInstall = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Tree> => {
-  const { install, sync, signal } = options
-  const synced = await send(context, connection, options)
-  const { record } = synced
+/** A due install needs the files that an earlier one changed restored, and must not write into another run's `--sync-back`. */
+const installAfter = async (
+  context: BoxContext,
+  connection: Connection,
+  synced: Synced,
+  { install, variables, signal }: TreeOptions,
+): Promise<'installed' | 'sync-first'> => {
+  if (!install) return 'installed'
   const pairing = pairingOf(context, connection)
+  const isPatched = [...synced.record.sent.values()].some(({ installed }) => installed !== undefined)
+  const isOtherReturning = !synced.returning && (await isReturning(pairing.record))
+  const ifDue = isPatched || isOtherReturning ? 'sync-first' : 'run'
+  const onRun = (): Promise<void> => recordInstall(connection.shell(signal), pairing, synced)
+  return installIfChanged(context, connection, install, { variables, signal, ifDue, onRun })
+}
+
+const syncAndInstall = async (context: BoxContext, connection: Connection, options: TreeOptions): Promise<Tree | 'sync-first'> => {
+  const { sync, signal } = options
+  const synced = await send(context, connection, options)
+  const { record, session } = synced
   const endRun = options.run ? keepRunAlive(synced, signal) : () => Promise.resolve(false)
+  let releasing: Promise<boolean | null> | undefined
+  const release: Tree['release'] = () => {
+    releasing ??= endRun()
+    return releasing
+  }
+  const abandon = (): void => {
+    void release()
+    session.cancel()
+  }
   try {
     if (sync.back && hasCoarseTimes(record)) await sleep(1000, undefined, { signal })
-    const isPatched = install !== undefined && [...record.sent.values()].some(({ installed }) => installed !== undefined)
-    const onRun = (): Promise<void> => recordInstall(connection.shell(signal), pairing, synced)
-    const outcome = install && (await installIfChanged(context, connection, install, { ...options, isPatched, onRun }))
-    if (outcome !== 'sync-first') {
-      const ownRun = await ownRunOf(context, connection, synced, options)
-      const { processFile } = await synced.session.facts
-      const edits = { ...newEdits(pairing, repositoryRoot(context.folder)), branch: ownRun?.branch }
-      const entry = sync.back ? await pairing.unsaved.open(edits) : null
-      let releasing: Promise<boolean | null> | undefined
-      const release: Tree['release'] = (state = 'unfinished') => {
-        entry?.close(state === 'saved' ? null : { ...edits, state })
-        releasing ??= endRun()
-        return releasing
-      }
-      const abandon = (): void => {
-        void release()
-        synced.session.cancel()
-      }
-      return { subfolder: synced.prefix, record, processFile, ownRun, release, abandon }
+    if ((await installAfter(context, connection, synced, options)) === 'sync-first') {
+      await release()
+      return 'sync-first'
     }
+    const returning = await returningOf(context, connection, synced, options)
+    const { processFile } = await session.facts
+    return { subfolder: synced.prefix, record, processFile, client: options.run?.client, returning, release, abandon }
   } catch (error) {
-    await endRun()
+    await release()
     throw error
   }
-  await endRun()
-  return syncAndInstall(context, connection, options)
 }
 
 /**
@@ -222,8 +194,11 @@ export const takeTree = async (context: BoxContext, connection: Connection, opti
     if (install) await installIfChanged(context, connection, install, options)
     return { subfolder: '', release: () => Promise.resolve(false), abandon() {} }
   }
-  if (!install) return syncAndInstall(context, connection, options)
-  // A second caller would wait for the install anyway, and its sync would undo the install's changes.
-  const onWait = (): void => context.reporter.info('waiting for another sync or install of this lease')
-  return withLock(`${pairingOf(context, connection).record}.install`, signal, onWait, () => syncAndInstall(context, connection, options))
+  const pairing = pairingOf(context, connection)
+  const attempt = (): Promise<Tree | 'sync-first'> => syncAndInstall(context, connection, options)
+  for (;;) {
+    const tree = await (install || options.sync.back ? withInstallLock(pairing, signal, attempt) : attempt())
+    if (tree !== 'sync-first') return tree
+    if (await isReturning(pairing.record)) await waitForReturn(pairing, signal)
+  }
 }

@@ -3,15 +3,34 @@ import { isSameFile } from '../../model/repo/compare.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { runScript, type Shell } from '../script.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
+import type { WorkTree } from '../transfer/work-tree.ts'
 import { addInstall } from './baseline.ts'
-import { readFiles } from './read-box.ts'
-import { writeRecord } from './record.ts'
+import { parseStat } from './box-list.ts'
+import { listTree, readFiles } from './read-box.ts'
+import { type SyncRecord, writeRecord } from './record.ts'
+import type { SyncSession } from './session.ts'
 import type { Synced } from './sync.ts'
 import { inTurn, type Pairing } from './turn.ts'
 import { readList, recordChanges } from './update.ts'
 
+/** `install.sh` writes it just before the command. */
+const startMarker = '.leasehold-install/.gitignore'
+
+/** The unsent, unignored files that are as this install or an earlier one left them. */
+const findInstalledFiles = async (session: SyncSession, tree: WorkTree, record: SyncRecord): Promise<[string, Signature][]> => {
+  const { files } = await listTree(session, tree, record.sent)
+  const unsent = [...files].filter(([path]) => !record.sent.has(path))
+  if (unsent.length === 0) return []
+  const { output } = await session.query('ctimes', [startMarker, ...unsent.map(([path]) => path)])
+  const times = parseStat(output.toString())
+  const startedAt = times.get(startMarker)
+  const earlier = new Map(record.installedFiles)
+  const isNew = (path: string): boolean => startedAt !== undefined && (times.get(path) ?? '') >= startedAt
+  return unsent.filter(([path, signature]) => isNew(path) || earlier.get(path) === signature)
+}
+
 /** Advances the record and the baseline of the sync before the install. */
-export const recordInstall = async (shell: Shell, pairing: Pairing, { record: base, returning }: Synced): Promise<void> => {
+export const recordInstall = async (shell: Shell, pairing: Pairing, { tree, record: base, returning }: Synced): Promise<void> => {
   await inTurn(shell, pairing, undefined, async (session, record) => {
     const listed = await readList(session, record)
     const onBox = new Map<string, Signature | null>()
@@ -32,10 +51,11 @@ export const recordInstall = async (shell: Shell, pairing: Pairing, { record: ba
       const hash = hashes.get(path) ?? ''
       rows.set(path, { ...sent, signature, installed: isSameFile(hash, sent.hash) ? undefined : hash })
     }
-    if (returning) await addInstall(session, returning.tree, returning.baseline)
+    if (returning) await addInstall(session, tree, returning.baseline)
+    record.installedFiles = await findInstalledFiles(session, tree, record)
     await recordChanges(session, record, listed, rows)
     rows.forEach((row, path) => base.sent.set(path, row))
-    if (rows.size > 0) writeRecord(pairing.record, record)
+    writeRecord(pairing.record, record)
   })
   await runScript(shell, '[ ! -s .leasehold-install/pending ] || mv -f .leasehold-install/pending .leasehold-install/done')
 }

@@ -12,6 +12,13 @@ import { listTree } from './read-box.ts'
 import { saveFiles } from './save-files.ts'
 import type { SyncSession } from './session.ts'
 
+export interface NotReturned {
+  path: string
+  reason: string
+  /** The folder that has a copy in `changed`. Null: the file exists only in the box. */
+  savedTo: string | null
+}
+
 const byInstall = 'written by the install'
 const wasIgnored = 'ignored before the command'
 
@@ -56,28 +63,34 @@ const movedFiles = async (session: SyncSession, { box, base, baseline }: Sides, 
   })
 }
 
-/** Never throws, because the edits have returned. @returns warnings */
+/** Never throws, because the edits have returned. */
 export const saveLeftBehind = async (
   session: SyncSession,
   sides: Sides,
   { applied, withheld }: { applied: readonly string[]; withheld: readonly Withheld[] },
   { backups, limitBytes }: Keeping & { limitBytes: number },
-): Promise<string[]> => {
+): Promise<{ notReturned: NotReturned[]; warnings: string[] }> => {
   const left = new Map<string, Withheld>()
   const warnings: string[] = []
   const add = (files: Iterable<Withheld>): void => {
     for (const file of files) left.set(file.path, file)
   }
   const named = (): string => `--sync-back did not return ${someOf(Array.from(left.values(), ({ path, why }) => `${path} (${why})`))}`
+  const listed = (folderOf: (path: string) => string | null): NotReturned[] =>
+    Array.from(left.values(), ({ path, why }) => ({ path, reason: why, savedTo: folderOf(path) }))
   try {
     add([...withheld, ...listedFiles(sides)])
     add(await movedFiles(session, sides, (text) => warnings.push(text)))
     if (applied.some((path) => posix.basename(path) === '.gitignore')) add(await unignoredFiles(session, sides))
-    if (left.size === 0) return warnings
+    if (left.size === 0) return { notReturned: [], warnings }
     const files = new Map(Array.from(left.values(), ({ path, signature }) => [path, signature]))
-    return [...warnings, `${named()}. ${await saveFiles(session, files, newBackupFolder(backups), limitBytes)}`]
+    const folder = newBackupFolder(backups)
+    const { text, missing } = await saveFiles(session, files, folder, limitBytes)
+    const unsaved = new Set(missing)
+    return { notReturned: listed((path) => (unsaved.has(path) ? null : folder)), warnings: [...warnings, `${named()}. ${text}`] }
   } catch (error) {
     if (left.size > 0) warnings.push(named())
-    return [...warnings, `could not save the files that --sync-back does not return: ${messageOf(error)}`]
+    warnings.push(`could not save the files that --sync-back does not return: ${messageOf(error)}`)
+    return { notReturned: listed(() => null), warnings }
   }
 }

@@ -4,7 +4,9 @@ import { dirname, join } from 'node:path'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { hex } from '../../lib/ids.ts'
 import { sha256 } from '../../lib/sha256.ts'
+import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
+import { isRunLocked } from '../../store/run-locks.ts'
 import { checkoutsIn, recordIn, unsavedRecord } from '../../store/unsaved.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
@@ -12,6 +14,7 @@ import { placesOf } from '../detached/index.ts'
 import { unsavedOf } from '../unsaved.ts'
 import type { Protection } from './protect.ts'
 import { readRecord } from './record.ts'
+import { commandsIn } from './running.ts'
 import type { Pairing } from './turn.ts'
 import { abandonedEdits } from './unsaved-edits.ts'
 
@@ -33,6 +36,7 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
     ...recordFiles(context, lease, root),
     unsaved: unsavedOf(context, lease),
     checkout: checkoutName(root),
+    isClientAlive: (client) => isRunLocked(commandsIn(context, lease.id), lease.id, client),
     places: placesOf(connection),
     slug: lease.slug,
     createdMs: Date.parse(lease.createdAt),
@@ -43,10 +47,11 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
   }
 }
 
-/** Whether a `--sync-back` of the caller's checkout has ended without its edits. */
-export const hasAbandonedEdits = async (context: BoxContext, lease: Pick<LeaseView, 'id'>): Promise<boolean> => {
+/** What the `--sync-back` runs of the caller's checkout have left unsaved. */
+export const unreturnedEdits = async (context: BoxContext, lease: Pick<LeaseView, 'id'>): Promise<UnsavedEdits[]> => {
   const unsaved = unsavedRecord(context.claims.privateFiles(lease.id).folder)
-  return (await abandonedEdits({ unsaved, checkout: checkoutName(repositoryRoot(context.folder)) })).length > 0
+  const entries = await abandonedEdits({ unsaved, checkout: checkoutName(repositoryRoot(context.folder)) })
+  return entries.map(({ result }) => result)
 }
 
 export const newDownloadFolder = (parent: string, { slug }: LeaseView): string => join(parent, `leasehold-${slug}-${hex(3)}`)

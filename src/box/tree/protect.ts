@@ -9,7 +9,7 @@ import { hashOf } from '../transfer/archive.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import { withoutRepository } from '../transfer/git.ts'
 import { someOf } from '../transfer/report.ts'
-import { backUp, type Keeping } from './backup.ts'
+import { backUp, backupWarnings, type Keeping } from './backup.ts'
 import { commitsInCopy, saveRepository } from './commits.ts'
 import { ignoredIn, isObstructed } from './ignore.ts'
 
@@ -99,7 +99,7 @@ const protectEdits = async (delivery: Delivery, tops: string[], start: string, p
   const ignored = replaced.length === 0 ? [] : await ignoredIn(root, environment, outputs).catch(() => [])
   const overwritable = new Set(ignored.map((path) => path.replace(/\/$/, '')))
   const valuable = replaced.filter((path) => sent.has(path) || !isCovered(path, overwritable))
-  const saved = await backUp({ root, environment }, valuable, protection.backups)
+  const saved = backupWarnings(await backUp({ root, environment }, valuable, protection.backups))
   return kept.length === 0 ? saved : [`kept your version of ${someOf(kept)}, which no command in the box has changed`, ...saved]
 }
 

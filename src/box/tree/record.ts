@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hex } from '../../lib/ids.ts'
+import type { Head, Replacement } from '../../model/repo/return-check.ts'
 import type { SyncEvent } from '../../model/repo/sharing.ts'
 import type { Sent, Signature } from '../../model/repo/sync.ts'
 import { tryFileLock } from '../../store/claim-lock.ts'
@@ -12,12 +13,19 @@ export interface SyncRecord {
   checkout: string
   /** The box's history after the last sync. Empty before the first one. */
   history: SyncEvent[]
+  /** Of the checkout at the last sync. Versions up to 0.5 did not record it. */
+  head?: Head
   sent: Map<string, Sent>
+  /** The box's edits that the latest syncs replaced. */
+  replacements: Replacement[]
   /** How many rows the box's list has, including outdated ones. */
   listRows: number
   excludes: readonly string[]
-  /** The unsent files that the box had when this checkout took it over. Null if they are unknown. */
+  /** The unsent files that the box had when this checkout and branch took it over. Null if they are unknown. */
   foreign: [string, Signature][] | null
+  /** The unsent files that an install wrote, and the size of those that `cp` put there. */
+  installedFiles: [string, Signature][]
+  copiedFiles: [string, number][]
   /** Commits of the box that have been saved on this machine. */
   savedCommits: string[]
   /** The last check found no copy of the project in the image. */
@@ -51,7 +59,8 @@ export const parseRecord = (json: unknown): SyncRecord => {
     const installed = row[5] ?? undefined
     sent.set(row[0], { version: row[1], hash: row[2] ?? '', signature, modifiedMs: row[4], installed, changedAt: row[6] ?? undefined })
   })
-  return { checkout: hex(8), history: [], listRows: 0, excludes: [], foreign: [], savedCommits: [], ...rest, sent }
+  const lists = { history: [], replacements: [], excludes: [], foreign: [], installedFiles: [], copiedFiles: [], savedCommits: [] }
+  return { checkout: hex(8), listRows: 0, ...lists, ...rest, sent }
 }
 
 export const writeRecord = (file: string, { sent, ...rest }: SyncRecord): void => {

@@ -2,13 +2,14 @@
 import { chmodSync, cpSync, lstatSync, mkdirSync, renameSync, rmdirSync, unlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isRegularOrAbsent, isSameFile } from '../../model/repo/compare.ts'
-import { foldersOf, type Sent } from '../../model/repo/sync.ts'
+import { foldersOf, type Sent, type Signature } from '../../model/repo/sync.ts'
 import { afterChanges, returnedText, someOf, type Transferred } from '../transfer/report.ts'
 import { fileMode, withStage } from '../transfer/stage.ts'
-import { backUp, type Keeping, newBackupFolder } from './backup.ts'
+import { type Backup, backUp, backupWarnings, type Keeping, newBackupFolder } from './backup.ts'
 import { type Change, fetchChanges, localHash, type Sides } from './changes.ts'
-import { saveLeftBehind } from './left-behind.ts'
-import { saveDeletions } from './save-files.ts'
+import type { Conflict } from './check-return.ts'
+import { type NotReturned, saveLeftBehind } from './left-behind.ts'
+import { saveDeletions, saveFiles } from './save-files.ts'
 import type { SyncSession } from './session.ts'
 
 export interface Returned extends Transferred {
@@ -18,6 +19,9 @@ export interface Returned extends Transferred {
   conflicts: string[]
   /** After a conflict: the folder with the box's files in `changed`, and its deletions in `deleted.txt`. */
   savedTo: string | null
+  notReturned: NotReturned[]
+  /** Of the checkout's uncommitted content. */
+  backups: Backup[]
   /** `conflict`: `savedTo` has all the edits. `unfinished`: the box may have more. */
   state: 'saved' | 'conflict' | 'unfinished'
 }
@@ -71,26 +75,25 @@ const pathsOf = (changes: Change[]): string[] => changes.map(({ path }) => path)
 
 type Outcome = Returned & { rows: Map<string, Sent | null> }
 
-interface Conflict {
-  paths: string[]
-  why: string
-  advice: string
-}
+export const nothingReturned = (): Returned => ({
+  written: [],
+  deleted: [],
+  conflicts: [],
+  savedTo: null,
+  notReturned: [],
+  backups: [],
+  state: 'saved',
+  summary: '',
+  warnings: [],
+})
 
 export interface ReturnOptions extends Keeping {
   limitBytes: number
-  /** The branch from which the run synced, if the checkout has left it. */
-  leftBranch: () => Promise<string | undefined>
+  /** Finds a reason against the whole return. */
+  check: (edited: string[]) => Promise<Conflict | null>
 }
 
-const findConflict = (root: string, changes: Change[], leftBranch: string | undefined): Conflict | null => {
-  const edits = changes.filter(({ action }) => action !== 'nothing')
-  if (leftBranch !== undefined && edits.length > 0)
-    return {
-      paths: pathsOf(edits),
-      why: `a conflict: the edits to ${someOf(pathsOf(edits))} were made on ${leftBranch}, which is no longer checked out`,
-      advice: 'Switch back first',
-    }
+const findConflict = (root: string, edits: Change[]): Conflict | null => {
   const found = edits.filter(({ path, local, action }) => action === 'conflict' || localHash(root, path) !== local)
   if (found.length === 0) return null
   const names = found.map((change) => `${change.path} (${change.action === 'conflict' ? causeOf(change) : 'just changed here'})`)
@@ -98,26 +101,54 @@ const findConflict = (root: string, changes: Change[], leftBranch: string | unde
   return { paths: pathsOf(found), why: `a conflict in ${someOf(names.toSorted())}`, advice }
 }
 
-const saveConflict = ({ paths, why, advice }: Conflict, changes: Change[], stage: string, backups: string): Outcome => {
+/** An archive is deleted with its box. @returns a sentence, and whether the folder has them all */
+const saveArchives = async (
+  session: SyncSession,
+  archives: string[],
+  folder: string,
+  limitBytes: number,
+): Promise<{ text: string; isWhole: boolean }> => {
+  if (archives.length === 0) return { text: '', isWhole: true }
+  const found = new Map<string, Signature | null>()
+  await session.list(archives, new Map(), found)
+  const { text, missing } = await saveFiles(session, new Map(archives.map((path) => [path, found.get(path) ?? '0 0'])), folder, limitBytes)
+  return { text: `The replaced edits are in the box's ${someOf(archives)}. ${text}. `, isWhole: missing.length === 0 }
+}
+
+const saveConflict = async (
+  session: SyncSession,
+  { paths, why, advice, archives = [] }: Conflict,
+  { changes, stage }: { changes: Change[]; stage: string },
+  { backups, limitBytes }: ReturnOptions,
+): Promise<Outcome> => {
   const savedTo = newBackupFolder(backups)
   mkdirSync(join(stage, 'changed'), { recursive: true })
   cpSync(stage, savedTo, { recursive: true })
   saveDeletions(savedTo, pathsOf(changes.filter(({ box, action }) => box === null && action !== 'nothing')))
+  const archived = await saveArchives(session, archives, savedTo, limitBytes)
   const summary =
     `nothing was changed here, because of ${why}. ` +
-    `The box's files are saved for a week in ${savedTo}/changed, and its deletions in deleted.txt beside that. ${advice}`
+    `The box's files are saved for a week in ${savedTo}/changed, and its deletions in deleted.txt beside that. ${archived.text}${advice}`
   // A folder in a file's place is not read.
-  const state = changes.some(({ box }) => box === '') ? 'unfinished' : 'conflict'
-  return { written: [], deleted: [], conflicts: paths, savedTo, state, rows: new Map(), summary, warnings: [] }
+  const state = changes.some(({ box }) => box === '') || !archived.isWhole ? 'unfinished' : 'conflict'
+  return { ...nothingReturned(), conflicts: paths, savedTo, state, rows: new Map(), summary }
 }
 
-const applyOrSave = async (sides: Sides, changes: Change[], stage: string, { backups, leftBranch }: ReturnOptions): Promise<Outcome> => {
+const applyOrSave = async (
+  session: SyncSession,
+  sides: Sides,
+  changes: Change[],
+  stage: string,
+  options: ReturnOptions,
+): Promise<Outcome> => {
   const { root } = sides.tree
   const { write = [], delete: remove = [], conflict: both = [] } = Object.groupBy(changes, ({ action }) => action)
   const replaced = [...write, ...remove].filter(({ local }) => local !== null)
-  const warnings = both.length === 0 ? await backUp(sides.tree, pathsOf(replaced), backups) : []
-  const conflict = findConflict(root, changes, await leftBranch())
-  if (conflict) return saveConflict(conflict, changes, stage, backups)
+  const backups = both.length === 0 ? await backUp(sides.tree, pathsOf(replaced), options.backups) : []
+  const edits = [...write, ...remove, ...both]
+  const conflict = (await options.check(pathsOf(edits))) ?? findConflict(root, edits)
+  if (conflict) return saveConflict(session, conflict, { changes, stage }, options)
+  const warnings = backupWarnings(backups)
   applyLocally(sides, stage, write, remove, warnings)
   const paths = { written: pathsOf(write), deleted: pathsOf(remove) }
   const patched = paths.written.filter((path) => sides.base.sent.get(path)?.installed !== undefined)
@@ -125,7 +156,7 @@ const applyOrSave = async (sides: Sides, changes: Change[], stage: string, { bac
     warnings.push(`the install had also changed ${someOf(patched)}, and that change came back too; review it before you commit`)
   const rows = new Map(changes.map((change) => [change.path, rowOf(root, change)]))
   const summary = returnedText(paths, 'file') ?? `${sides.baseline ? 'the command made' : 'the box has'} no edits to sync back`
-  return { ...paths, conflicts: [], savedTo: null, state: 'saved', rows, summary, warnings }
+  return { ...nothingReturned(), ...paths, backups, rows, summary, warnings }
 }
 
 /**
@@ -135,8 +166,8 @@ const applyOrSave = async (sides: Sides, changes: Change[], stage: string, { bac
 export const returnFiles = (session: SyncSession, sides: Sides, options: ReturnOptions): Promise<Outcome> =>
   withStage(sides.tree.root, async (stage) => {
     const { changes, withheld } = await fetchChanges(session, sides, stage, options.limitBytes)
-    const outcome = await applyOrSave(sides, changes, stage, options)
+    const outcome = await applyOrSave(session, sides, changes, stage, options)
     const applied = [...outcome.written, ...outcome.deleted]
-    outcome.warnings.push(...(await saveLeftBehind(session, sides, { applied, withheld }, options)))
-    return outcome
+    const { notReturned, warnings } = await saveLeftBehind(session, sides, { applied, withheld }, options)
+    return { ...outcome, notReturned, warnings: [...outcome.warnings, ...warnings] }
   })

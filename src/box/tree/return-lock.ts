@@ -2,6 +2,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isFileLocked, tryFileLock } from '../../store/claim-lock.ts'
+import { withLock } from './record.ts'
+import type { Pairing } from './turn.ts'
 
 const pollMs = 100
 
@@ -27,3 +29,10 @@ export const waitForReturn = async (
   info(`waiting for the running --sync-back of this checkout (${name}); a run with --no-sync does not wait`)
   while (await isReturning(record)) await sleep(pollMs, undefined, { signal })
 }
+
+/**
+ * Covers a sync with its install, the sync of a `--sync-back`, and a fetch. A second sync would undo the install's changes, and a return
+ * would take them for edits.
+ */
+export const withInstallLock = <T>({ record, info }: Pairing, signal: AbortSignal, work: () => Promise<T>): Promise<T> =>
+  withLock(`${record}.install`, signal, () => info('waiting for another sync or install of this lease'), work)

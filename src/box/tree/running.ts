@@ -1,6 +1,7 @@
 /** Which other commands use a box's tree, for the warnings of `--sync-back` and the record of unsaved results. */
 import { mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { shellScript } from '../../lib/shell-script.ts'
 import { hasLiveRun, lockRun } from '../../store/run-locks.ts'
 import type { Connection } from '../connection.ts'
@@ -9,14 +10,31 @@ import { placesOf } from '../detached/index.ts'
 import { runScript } from '../script.ts'
 
 /** Has a lock for each attached command without `--sync-back`, so its time changes whenever one starts or ends. */
-const commandsFolder = ({ claims }: BoxContext, leaseID: string): string => {
-  const folder = join(claims.privateFiles(leaseID).folder, 'commands')
+export const commandsIn = ({ claims }: BoxContext, leaseID: string): string => join(claims.privateFiles(leaseID).folder, 'commands')
+
+const commandsFolder = (context: BoxContext, leaseID: string): string => {
+  const folder = commandsIn(context, leaseID)
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   return folder
 }
 
-/** It serves only a warning, so it never fails the command. @returns a function to call when the command has ended */
-export const notePlainCommand = async (context: BoxContext, leaseID: string): Promise<(() => void) | undefined> => {
+/** A starting `--sync-back` may take the new file for that of a dead run, so this retries. */
+const lockClient = async (folder: string, leaseID: string, client: string, tries = 10): Promise<() => void> => {
+  try {
+    return await lockRun(folder, leaseID, 'run', client)
+  } catch (error) {
+    if (tries === 1) throw error
+    await sleep(10)
+    return lockClient(folder, leaseID, client, tries - 1)
+  }
+}
+
+/**
+ * Records that a command without `--sync-back` is running, until the result is called.
+ * @param client from a run that synced, which would look abandoned without its lock. For other commands, errors are ignored
+ */
+export const notePlainCommand = async (context: BoxContext, leaseID: string, client?: string): Promise<(() => void) | undefined> => {
+  if (client !== undefined) return lockClient(commandsFolder(context, leaseID), leaseID, client)
   try {
     return context.claims.read(leaseID).kind === 'claim' ? await lockRun(commandsFolder(context, leaseID), leaseID) : undefined
   } catch {

@@ -20,13 +20,13 @@ export const writerInto =
 export const saveDeletions = (folder: string, paths: readonly string[]): void =>
   writeFileSync(join(folder, 'deleted.txt'), paths.map((path) => `${path}\n`).join(''))
 
-/** Saves the smallest files first. @returns a sentence that says where they are, and which are missing */
+/** Saves the smallest files first. @returns those without a copy, and a sentence that names them and the folder */
 export const saveFiles = async (
   session: SyncSession,
   files: ReadonlyMap<string, Signature>,
   folder: string,
   limitBytes: number,
-): Promise<string> => {
+): Promise<{ text: string; missing: string[] }> => {
   const fitting = new Map<string, Signature>()
   let bytes = 0
   for (const [path, signature] of [...files].toSorted(([, a], [, b]) => sizeOf(a) - sizeOf(b))) {
@@ -36,7 +36,8 @@ export const saveFiles = async (
   const { hashes, problem } = await readLatest(session, fitting, writerInto(folder))
   const whyNot = (path: string): string =>
     fitting.has(path) ? (problem ?? 'not a regular file') : `above the limit of ${byteSize(limitBytes)}`
-  const missing = [...files.keys()].filter((path) => !hashes.has(path)).map((path) => `${path} (${whyNot(path)})`)
-  if (missing.length > 0 && hashes.size === 0) return `No copy was saved of ${someOf(missing)}`
-  return `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${someOf(missing)}`}`
+  const missing = [...files.keys()].filter((path) => !hashes.has(path))
+  const names = someOf(missing.map((path) => `${path} (${whyNot(path)})`))
+  if (missing.length > 0 && hashes.size === 0) return { text: `No copy was saved of ${names}`, missing }
+  return { text: `A copy is saved for a week in ${folder}${missing.length === 0 ? '' : `, except of ${names}`}`, missing }
 }

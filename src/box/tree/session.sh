@@ -5,7 +5,7 @@ export TZ=UTC0
 for tool in tar stat find xargs head; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done
 
 mark=$1 state=.leasehold-tree
-{ read -r checkout kind without_client label && read -r first_place && read -r second_place; } || exit
+{ read -r checkout kind without_client client label && read -r first_place && read -r second_place; } || exit
 set -- "$first_place" "$second_place"
 . ../detached/locate.sh
 . ./users.sh
@@ -38,6 +38,7 @@ answer() {
     list) listing ;;
     children | ctimes) checked "$request" ;;
     paths) cat > /dev/null; checked find . -name node_modules -prune -o -name .git -prune -o -type f -print0 ;;
+    users) cat > /dev/null; await_ending_commands; print_users ;;
     read) checked xargs -0 cat ;;
     readlink) checked xargs -0 -n 1 readlink ;;
   esac
@@ -130,6 +131,10 @@ unset newer
 { echo '*' > "$stage/.gitignore"; } 2> /dev/null
 [ ! -f .leasehold-install/done ] || installed=yes
 printf '%s\0' "$(list_compressors)" "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR" "$run/command"
+for file in .leasehold-install/done .leasehold-install/pending; do
+  [ ! -f "$file" ] || while IFS= read -r line; do printf '%s\n' "$line"; done < "$file"
+done 2> /dev/null
+printf '\0'
 print_users
 printf %s "$mark"
 while read -r request format size second moved archive || exit; do

@@ -1,7 +1,7 @@
 /** One session of `session.sh`, which reads and changes the tree in a box. */
 import { hex } from '../../lib/ids.ts'
 import { shellScript } from '../../lib/shell-script.ts'
-import type { SyncEvent, TreeUser } from '../../model/repo/sharing.ts'
+import type { RunningCommand, SyncEvent, TreeUser } from '../../model/repo/sharing.ts'
 import type { ChangeTimes, Sent, Signature } from '../../model/repo/sync.ts'
 import { type Dialogue, firstLines, type Shell, startDialogue } from '../script.ts'
 import { batched } from '../transfer/archive.ts'
@@ -59,6 +59,7 @@ export interface TreeUse {
   others: TreeUser[]
   /** The commands of this checkout that are running, with or without a client. */
   own: TreeUser['kind'][]
+  commands: RunningCommand[]
 }
 
 export interface BoxFacts extends TreeUse {
@@ -67,6 +68,8 @@ export interface BoxFacts extends TreeUse {
   second: string
   time: string
   isInstalled: boolean
+  /** The lines of the install's record, among which are the names of its files. */
+  installRecord: string[]
   folder: string
   /** The working folder began with the image's files. */
   isOverImage: boolean
@@ -76,20 +79,27 @@ export interface BoxFacts extends TreeUse {
   processFile: string
 }
 
+const parseCommand = (line: string): RunningCommand[] => {
+  const [, whose, kind, target, session, client] = /^command (\w+) (\w+) (-?\d+) (\w+) ([\da-f]+$)?/.exec(line) ?? []
+  if (target === undefined) return []
+  return [{ isOwn: whose === 'own', kind: kind as TreeUser['kind'], target, session: session === 'open' ? 'open' : 'closed', client }]
+}
+
 const parseUse = (text: string): TreeUse => {
   const [history = '', ...lines] = text.split('\n')
   const others = lines.flatMap((line) => {
     const [, kind, label = ''] = /^(attached|returning|detached) ?(.*)/.exec(line) ?? []
     return kind === undefined ? [] : [{ kind: kind as TreeUser['kind'], label }]
   })
-  const own = lines.filter((line) => line.startsWith('own ')).map((line) => line.slice(4) as TreeUser['kind'])
-  return { history: parseHistory(history), others, own }
+  const commands = lines.flatMap(parseCommand)
+  const own = commands.filter(({ isOwn }) => isOwn).map(({ kind }) => kind)
+  if (lines.includes('own detached')) own.push('detached')
+  return { history: parseHistory(history), others, own, commands }
 }
 
 const parseFacts = (reply: Buffer): BoxFacts => {
-  const [compressors = '', date = '', installed, folder = '', workdir, imageFolder = '', processFile = '', use = ''] = reply
-    .toString()
-    .split('\0')
+  const fields = reply.toString().split('\0')
+  const [compressors = '', date = '', installed, folder = '', workdir, imageFolder = '', processFile = '', install = '', use = ''] = fields
   const [, second, time] = /^(\d+) ([\d :-]+)$/.exec(date) ?? []
   if (second === undefined || time === undefined) throw new Error('date printed nothing in the box')
   return {
@@ -97,6 +107,7 @@ const parseFacts = (reply: Buffer): BoxFacts => {
     second,
     time,
     isInstalled: installed === 'yes',
+    installRecord: install.split('\n').filter(Boolean),
     folder,
     isOverImage: Boolean(workdir),
     imageFolder,
@@ -110,6 +121,8 @@ export interface Run extends TreeUser {
   program?: string
   /** What the command does when its client has gone. Default: `continue`. */
   withoutClient?: 'end' | 'continue'
+  /** Names the lock that the client has while its command runs. A detached run has none. */
+  client?: string | undefined
 }
 
 export interface Caller {
@@ -148,6 +161,8 @@ export interface SyncSession {
   apply(archive: Iterable<Buffer>, options: { waitsForNextSecond: boolean; saveAs: string }): Promise<Applied | null>
   /** Ends the turn without a change. `leave` registers no run, and allows `poll`. */
   endTurn(how: 'end' | 'leave'): Promise<void>
+  /** Who uses the tree now: `users` during the turn, and `poll` after it. */
+  users(): Promise<TreeUse>
   poll(): Promise<TreeUse>
   renew(): void
   /** Ends the run and the session. */
@@ -206,7 +221,8 @@ export const startSession = (shell: Shell): SyncSession => {
     facts,
     introduce({ checkout, run, places }) {
       hasRun = run !== undefined
-      input.write(`${checkout} ${run?.kind ?? 'none'} ${run?.withoutClient ?? 'continue'} ${run?.label ?? ''}\n${places.join('\n')}\n`)
+      const words = [checkout, run?.kind ?? 'none', run?.withoutClient ?? 'continue', run?.client ?? 'none', run?.label ?? '']
+      input.write(`${words.join(' ')}\n${places.join('\n')}\n`)
     },
     list: async (others, sent, onBox) => parseSignatures((await ask('list', [...others, ...sent.keys()])).toString(), others, sent, onBox),
     async query(request, paths) {
@@ -239,6 +255,7 @@ export const startSession = (shell: Shell): SyncSession => {
       await say(how)
       if (how === 'end' && !hasRun) dialogue.cancel()
     },
+    users: async () => parseUse((await ask('users', [])).toString()),
     poll: async () => parseUse(await say('poll')),
     renew: () => void input.write('renew\n'),
     async release() {

@@ -2,59 +2,58 @@
 import { rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { counted } from '../../lib/counted.ts'
+import { hex } from '../../lib/ids.ts'
+import { type Head, withReplacement } from '../../model/repo/return-check.ts'
 import type { Baseline } from '../../model/repo/returning.ts'
 import { othersSince, runToWaitFor, type TreeUser } from '../../model/repo/sharing.ts'
-import { foldersOf, type SyncSteps } from '../../model/repo/sync.ts'
+import { changesInstallFile, foldersOf, type Signature, type SyncSteps } from '../../model/repo/sync.ts'
 import type { Shell } from '../script.ts'
 import { fileEntry, folderEntry } from '../transfer/archive.ts'
-import { readBranch } from '../transfer/git.ts'
 import { staged } from '../transfer/merge.ts'
 import { someOf, type Transferred } from '../transfer/report.ts'
-import { defaultLimitBytes } from '../transfer/sync-options.ts'
 import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
-import { newBackupFolder } from './backup.ts'
+import { checkAbandoned } from './abandoned.ts'
 import { readBaseline } from './baseline.ts'
 import { type BoxEdits, findBoxEdits, planArchive } from './box-edits.ts'
+import { readHead, relationTo } from './head.ts'
 import { imageCopyWarning } from './image-copy.ts'
 import { type BoxSurvey, plan, type Steps, surveyBox } from './plan.ts'
 import { listTree } from './read-box.ts'
-import { type SyncRecord, writeRecord } from './record.ts'
+import { readRecord, type SyncRecord, writeRecord } from './record.ts'
 import { isReturning, lockReturn, waitForReturn } from './return-lock.ts'
-import { saveCommits } from './save-commits.ts'
-import { saveDeletions, saveFiles } from './save-files.ts'
 import type { Run, SyncSession } from './session.ts'
+import { settleUnfinished } from './settle.ts'
 import { incompleteWarning } from './survey.ts'
 import { inTurn, type Pairing, type Turn } from './turn.ts'
-import { abandonedEdits, settleAfterSync } from './unsaved-edits.ts'
 import { isCurrent, type Update, updateBox } from './update.ts'
 
 export interface Synced extends Transferred {
   prefix: string
+  tree: WorkTree
   record: SyncRecord
   /** Still open if the sync registered a run. */
   session: SyncSession
   /** Set for a run with `--sync-back`. */
-  returning: { tree: WorkTree; baseline: Baseline; branch: string; unlock: () => void } | undefined
+  returning: { baseline: Baseline; unlock: () => void } | undefined
 }
 
 /**
- * When a checkout takes the box over, this notes the files that others have made, so that `--sync-back` leaves them.
- * @returns why they could not be listed; `--sync-back` is then refused until a later sync lists them
+ * When a checkout or an unrelated branch takes the box over, this notes the files that are there, so that `--sync-back` leaves them.
+ * @returns why another checkout's files could not be listed; `--sync-back` is then refused until a later sync lists them
  */
-const noteForeignFiles = async (
-  session: SyncSession,
-  tree: WorkTree,
-  record: SyncRecord,
-  { isUnused }: Pairing,
-): Promise<string | null> => {
+const noteForeignFiles = async ({ session, record, pairing }: Turn, tree: WorkTree, head: Head): Promise<string | null> => {
   const { history, others } = await session.facts
-  if (others.length > 0) record.foreign = null
-  else if (isUnused && history.length === 0) record.foreign = []
-  else if (record.foreign === null || othersSince(record, history) !== 'nothing') {
+  const listUnsent = async (): Promise<{ unsent: [string, Signature][]; problem: string | null }> => {
     const { files, problem } = await listTree(session, tree, record.sent)
-    record.foreign = problem === null ? [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)) : null
-    return problem
+    return { unsent: [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)), problem }
   }
+  if (others.length > 0) record.foreign = null
+  else if (pairing.isUnused && history.length === 0) record.foreign = []
+  else if (record.foreign === null || othersSince(record, history) !== 'nothing') {
+    const { unsent, problem } = await listUnsent()
+    record.foreign = problem === null ? unsent : null
+    return problem
+  } else if (record.head && (await relationTo(tree, record.head, head)) === 'other') record.foreign = (await listUnsent()).unsent
   return null
 }
 
@@ -102,30 +101,24 @@ const giveWay = async ({ shell, session, pairing, run }: Turn, { send, remove, t
   }
 }
 
-/** An archive is deleted with its box, which is not enough for edits that the user has asked for. */
-const saveUnfinishedEdits = async (
-  { shell, session, pairing }: Turn,
-  { edited, deleted, hasCommits }: BoxEdits,
-  { replaced }: Steps,
-): Promise<void> => {
-  const { unsaved, keeping, limitBytes = defaultLimitBytes, warn } = pairing
-  if (!unsaved.list().some(({ result }) => result.kind === 'edits' && result.state !== 'conflict')) return
-  if (hasCommits) for (const text of await saveCommits(shell, '.git', keeping)) warn(text)
-  const names = [...edited, ...deleted.map((path) => `${path} (deleted)`)]
-  if (names.length === 0) return
-  const folder = newBackupFolder(keeping.backups)
-  saveDeletions(folder, deleted)
-  const where = await saveFiles(session, new Map(edited.map((path) => [path, replaced.get(path) ?? ''])), folder, limitBytes)
-  warn(`this sync replaces edits that may be those of an unfinished --sync-back: ${someOf(names)}. ${where}`)
+/** It is stored before the box changes, so that a library caller learns of it even if this sync fails. */
+const noteReplacement = ({ record, pairing }: Turn, { edited, deleted }: BoxEdits, archive: string | undefined): void => {
+  if (edited.length + deleted.length === 0 || record.history.length === 0) return
+  record.replacements = withReplacement(record.replacements, { id: hex(8), paths: [...edited, ...deleted], archive })
+  writeRecord(pairing.record, { ...readRecord(pairing.record), replacements: record.replacements })
 }
 
-const protectEdits = async (turn: Turn, tree: WorkTree, steps: Steps): ReturnType<typeof planArchive> => {
+const protectEdits = async (turn: Turn, { tree, changed }: BoxSurvey, steps: Steps): ReturnType<typeof planArchive> => {
   const edits = await findBoxEdits(turn.session, tree, turn.record, steps)
-  await saveUnfinishedEdits(turn, edits, steps)
   const archive = await planArchive(turn.session, edits, steps, turn.pairing.slug)
-  if (steps.reinstalls) archive.discard.push('.leasehold-install/done')
+  await settleUnfinished(turn, tree, { ...edits, signatures: steps.replaced, archive: archive.save?.archive })
+  noteReplacement(turn, edits, archive.save?.archive)
+  const undone = [...edits.edited, ...edits.deleted]
+  const { installRecord } = await turn.session.facts
+  const isInstallOutdated = steps.reinstalls || changesInstallFile(installRecord, [...undone, ...changed, ...steps.remove])
+  if (isInstallOutdated) archive.discard.push('.leasehold-install/done')
   // The edits may be those of an install that is still running, or whose client died. That install must run again.
-  if (steps.reinstalls || edits.edited.length + edits.deleted.length > 0) archive.discard.push('.leasehold-install/pending')
+  if (isInstallOutdated || undone.length > 0) archive.discard.push('.leasehold-install/pending')
   return archive
 }
 
@@ -142,22 +135,25 @@ const checkImage = async ({ session, record }: Turn, { tree, imageFiles }: BoxSu
 
 /** Changes the box, ends its turn and stores the record. @returns warnings; null if a file changed after it was listed */
 const applySteps = async (
-  { session, record, pairing, run }: Turn,
-  { tree, isRecordOld }: BoxSurvey,
+  turn: Turn,
+  { tree, isRecordOld, head }: BoxSurvey & { head: Head },
   steps: Steps,
   archive: Pick<Update, 'save' | 'discard'>,
 ): Promise<string[] | null> => {
-  const { foreign, excludes } = record
-  const problem = await noteForeignFiles(session, tree, record, pairing)
+  const { session, record, pairing, run } = turn
+  const settingsOf = (one: SyncRecord): string => JSON.stringify([one.head, one.foreign, one.excludes])
+  const before = settingsOf(record)
+  const problem = await noteForeignFiles(turn, tree, head)
   if (problem !== null && run?.kind === 'returning')
     throw new Error(`cannot list all files in the box, which --sync-back needs: ${problem}`)
   record.excludes = tree.excludes
+  record.head = head
   const needsPrefix = tree.prefix !== '' && !foldersOf(tree.files.keys()).has(tree.prefix)
   const folders = [...(needsPrefix ? [tree.prefix] : []), ...tree.absent.submodules]
   const rows = [...new Set([...steps.send, ...steps.touch, ...steps.left, ...steps.verified])]
   if (rows.length + folders.length === 0 && isCurrent(record, (await session.facts).history)) {
     await session.endTurn('end')
-    if (isRecordOld || foreign !== record.foreign || excludes.join('\n') !== tree.excludes.join('\n')) writeRecord(pairing.record, record)
+    if (isRecordOld || settingsOf(record) !== before) writeRecord(pairing.record, record)
     return []
   }
   const applied = await updateBox(session, record, { ...archive, steps, entries: entriesOf(tree, record, steps, folders), rows })
@@ -174,30 +170,30 @@ const summaryOf = ({ files }: WorkTree, { send, remove }: Steps): string => {
   return `synced ${counted(send.length, 'file')} (${byteSize(bytes)}), ${files.size - send.length} unchanged, ${remove.length} deleted`
 }
 
-const prepareReturn = async (session: SyncSession, tree: WorkTree, { remove }: Steps) => {
-  const [branch, baseline] = await Promise.all([readBranch(tree), readBaseline(session, tree)])
+const prepareReturn = async (session: SyncSession, tree: WorkTree, { remove }: Steps): Promise<Baseline> => {
+  const baseline = await readBaseline(session, tree)
   for (const path of remove) baseline.earlier.delete(path)
-  return { tree, branch, baseline }
+  return baseline
 }
 
 const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced | Wait | 'outdated'> => {
   const { session, record, pairing, run } = turn
-  const found = await surveyBox(session, record, reading, pairing)
+  const [found, head] = await Promise.all([surveyBox(session, record, reading, pairing), reading.then(readHead)])
   const { tree } = found
   const steps = await plan(session, record, found)
   const wait = await giveWay(turn, steps)
   if (wait) return wait
 
-  const start = run?.kind === 'returning' ? await prepareReturn(session, tree, steps) : undefined
-  const archive = await protectEdits(turn, tree, steps)
+  const aboutAbandoned = await checkAbandoned(turn, run)
+  const baseline = run?.kind === 'returning' ? await prepareReturn(session, tree, steps) : undefined
+  const archive = await protectEdits(turn, found, steps)
   const aboutImage = await checkImage(turn, found, steps)
-  const moved = await applySteps(turn, found, steps, archive)
+  const moved = await applySteps(turn, { ...found, head }, steps, archive)
   if (moved === null) {
     await session.release()
     return 'outdated'
   }
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
-  const unfinished = settleAfterSync(pairing, await abandonedEdits(pairing), pairing.slug)
   for (const note of archive.notes) pairing.info(note)
   if (steps.remove.includes('.git/HEAD')) pairing.info("deleted the box's git repository, which only --sync-git sends")
   const warnings = [
@@ -207,10 +203,10 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
     found.warnings,
     aboutImage,
     moved,
-    unfinished,
+    aboutAbandoned,
   ].flat()
-  const returning = start && { ...start, unlock: await lockReturn(pairing.record, run?.program ?? 'a command') }
-  return { prefix: tree.prefix, record, session, returning, summary: summaryOf(tree, steps), warnings }
+  const returning = baseline && { baseline, unlock: await lockReturn(pairing.record, run?.program ?? 'a command') }
+  return { prefix: tree.prefix, tree, record, session, returning, summary: summaryOf(tree, steps), warnings }
 }
 
 const mostTries = 10

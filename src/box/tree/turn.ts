@@ -12,6 +12,8 @@ export interface Pairing extends CheckoutEdits {
   /** The file of the `SyncRecord`, and that of versions up to 0.3. */
   record: string
   earlierRecord?: string
+  /** Whether the client of a run without `--sync-back` still has its lock. */
+  isClientAlive: (client: string) => Promise<boolean>
   /** The two possible folders of the lease's detached command. */
   places: readonly string[]
   /** For suggested commands. */

@@ -1,6 +1,8 @@
 /** A checkout's entries in the record of unsaved results. */
+import { coveringPaths } from '../../model/repo/returning.ts'
 import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { Entry, UnsavedRecord } from '../../store/unsaved.ts'
+import { copyCommand, newCopyFolder } from './copy-advice.ts'
 
 export interface CheckoutEdits {
   unsaved: UnsavedRecord
@@ -15,20 +17,15 @@ export const newEdits = ({ checkout }: CheckoutEdits, root: string): UnsavedEdit
   state: 'unfinished',
 })
 
+export const isEditsEntry = (entry: Entry): entry is Entry<UnsavedEdits> => entry.result.kind === 'edits'
+
 export const abandonedEdits = async ({ unsaved, checkout }: CheckoutEdits): Promise<Entry<UnsavedEdits>[]> =>
-  (await unsaved.abandoned()).filter(
-    (entry): entry is Entry<UnsavedEdits> => entry.result.kind === 'edits' && entry.result.checkout === checkout,
-  )
+  (await unsaved.abandoned()).filter(isEditsEntry).filter(({ result }) => result.checkout === checkout)
 
-export const fetchCommandText = (slug: string): string => `Fetch them with "leasehold run --id ${slug} --sync-back"`
+const mostNamed = 20
 
-/** A sync ends the entries whose edits a conflict saved at home, and reports the others once. @returns warnings */
-export const settleAfterSync = ({ unsaved }: CheckoutEdits, entries: readonly Entry<UnsavedEdits>[], slug: string): string[] => {
-  for (const entry of entries) {
-    if (entry.result.state === 'conflict') unsaved.update(entry, null)
-    if (entry.result.state === 'unfinished')
-      unsaved.update(entry, { ...entry.result, state: 'reported', base: undefined, branch: undefined })
-  }
-  if (!entries.some(({ result }) => result.state === 'unfinished')) return []
-  return ['an earlier --sync-back did not finish, so any files that its command created are only in the box. ' + fetchCommandText(slug)]
+/** After a later sync, a fetch would also bring the edits of later commands. */
+export const copyUnsavedAdvice = (slug: string, paths: readonly string[]): string => {
+  const sources = paths.length > mostNamed ? coveringPaths(paths, []) : paths
+  return `Copy them with "${copyCommand(slug, sources, newCopyFolder(slug))}"`
 }

@@ -51,10 +51,19 @@ forget_run() { [ ! -d "$1" ] || command_runs "$1" || rm -rf "$1"; }
 register_run() {
   trap '[ ! -d "$stage" ] || rm -rf "$stage"; forget_run "$run"' EXIT
   [ -O "$run" ] || mkdir -m 700 "$run" || return 0
-  echo "$(date +%s) $checkout $kind $label" 1<> "$run/about"
+  printf '%s\n' "$(date +%s) $checkout $kind $label" "$client" 1<> "$run/about"
 } 2> /dev/null
 
-# Prints the history, a line for each run of another checkout, and one with `own` for each running command of this checkout.
+# Arguments: the checkout, kind, client and session of the run whose command `command_runs` has just found.
+print_command() {
+  target=$process whose=other session=closed
+  [ "${process_group:-0}" -le 1 ] || target=-$process_group
+  [ "$1" != "$checkout" ] || whose=own
+  ! kill -0 "$4" || session=open
+  echo "command $whose $2 $target $session $3"
+}
+
+# Prints the history, a line for each running command, and one for each run of another checkout.
 # Another checkout's run no longer counts when its client has been silent for a minute.
 # A detached command belongs to the checkout that synced last before it started.
 print_users() {
@@ -62,9 +71,9 @@ print_users() {
   [ ! -f "$state/list" ] || read -r latest history < "$state/history"
   printf '%s\n' "$history"
   for other in "$_lh_job"-run.[0-9]*; do
-    [ -O "$other" ] && read -r seen owner about < "$other/about" || continue
-    if [ "$owner" = "$checkout" ] && command_runs "$other"; then echo "own ${about%% *}"
-    elif ! kill -0 "${other##*.}"; then forget_run "$other"
+    [ -O "$other" ] && { read -r seen owner about && { read -r lock || lock=''; }; } < "$other/about" || continue
+    ! command_runs "$other" || print_command "$owner" "${about%% *}" "$lock" "${other##*.}"
+    if ! kill -0 "${other##*.}"; then forget_run "$other"
     elif [ "$owner" != "$checkout" ] && [ "$seen" -gt $(($(date +%s) - 60)) ]; then printf '%s\n' "$about"; fi
   done
   [ ! -s "$_lh_job/status" ] && _lh_alive || return 0

@@ -5,7 +5,7 @@ import { getLease, isGone } from '../../box/lease/get.ts'
 import { stateFolder } from '../../box/tree/box-list.ts'
 import { type LeaseHandle, leaveIdle, usability } from '../../leasing/handle.ts'
 import { isOverdue } from '../../leasing/mode.ts'
-import type { RunResult } from '../../leasing/run.ts'
+import type { RunResult } from '../../leasing/run/index.ts'
 import { isCi } from '../../leasing/settings/load.ts'
 import { fetchAdvice } from '../../leasing/unreturned.ts'
 import { formatDuration } from '../../lib/duration.ts'
@@ -33,7 +33,7 @@ export const isUnsaved = ({ downloaded, syncedBack }: RunResult): boolean =>
 
 export const reportSyncBack = async (
   { cli, handle }: Run,
-  { syncedBack, lease }: Pick<RunResult, 'syncedBack' | 'lease'>,
+  { syncedBack, lease, state }: Pick<RunResult, 'syncedBack' | 'lease'> & Partial<Pick<RunResult, 'state'>>,
 ): Promise<void> => {
   if (!('why' in syncedBack)) return
   cli.say(`--sync-back failed: ${syncedBack.why}`)
@@ -44,7 +44,8 @@ export const reportSyncBack = async (
   const { holder } = handle
   // Only a view from after the expiry says whether the box can start again.
   const latest = isOverdue(holder, lease) ? await getLease(holder.client, lease.id).catch(() => lease) : lease
-  cli.say(fetchAdvice(holder, latest))
+  const caveat = state === 'unknown' ? 'While the command still runs, a retry fetches only what it has written so far. ' : ''
+  cli.say(caveat + fetchAdvice(holder, latest))
 }
 
 /** Prints the lease of a detached command, which then lives until its TTL. */
@@ -99,10 +100,10 @@ export const releaseOrKeep = async (context: Run, result: RunResult): Promise<vo
 }
 
 /** A warm run says nothing about a box that stays as expected. */
-const reportShared = ({ holder, lease, isNew, reused }: LeaseHandle): void => {
+const reportShared = ({ holder, lease, origin }: LeaseHandle): void => {
   const subject = `lease ${lease.id} (${lease.slug})`
   if (isOverdue(holder, lease)) holder.reporter.warn(`${subject} has expired`)
-  else if (isNew && !reused) holder.reporter.info(`${subject} stays for the next run; "leasehold stop ${lease.id}" deletes it`)
+  else if (origin === 'created') holder.reporter.info(`${subject} stays for the next run; "leasehold stop ${lease.id}" deletes it`)
 }
 
 /** Without a coordinator, the TTL only stops a box that keeps its files. */

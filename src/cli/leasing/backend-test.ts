@@ -5,7 +5,7 @@ import { hex } from '../../lib/ids.ts'
 import type { MachineSpec } from '../../model/provision/machine.ts'
 import type { AccessAnswer, BackendResources, BackendView, LeaseAnswer, LeaseView } from '../../model/wire/index.ts'
 import { providerRegistry } from '../../providers/registry.ts'
-import { runInBox } from '../../leasing/run.ts'
+import { runInBox } from '../../leasing/run/index.ts'
 import { holderOf } from './box-context.ts'
 import type { LeaseHandle } from '../../leasing/handle.ts'
 import { whyCommand } from '../output/lease-text.ts'
@@ -123,13 +123,14 @@ const runSteps = async (cli: Cli, flags: Flags, session: Session, backend: Backe
     await run('enter', async () => {
       const { access } = await client.get<AccessAnswer>(`${leasePath(lease.id)}/access`)
       if (access.kind === 'none') return { skipped: access.why }
-      const { status } = await runInBox(handle, {
+      const ran = await runInBox(handle, {
         ...underInterrupts(interrupts, holder.reporter),
         words: ['sh', '-c', 'exit 42'],
         stdio: cli.io.stdio ?? 'inherit',
         connectTimeoutMs: flags['connectTimeout'] as number | undefined,
       })
-      if (status !== 42) throw new Error(`a command that exits with 42 returned ${status}`)
+      if (ran.kind === 'refused') throw ran.error
+      if (ran.status !== 42) throw new Error(`a command that exits with 42 returned ${ran.status}`)
       return 'a command ran and returned its exit status'
     })
     if (interrupts.total() === 0)

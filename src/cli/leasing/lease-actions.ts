@@ -49,9 +49,9 @@ export const defineCreate = (
       const handle = await acquireWithProgress(cli, flags, holderOf(cli, session, flags), request, options)
       // A replacement would have another id, so a lease with a chosen id is only checked.
       if (fixedID !== null) await requireLivePoolBox(session.client, handle.lease)
-      else if (!handle.reused) await handle.verify(options.signal)
+      else if (handle.origin === 'created') await handle.verify(options.signal)
       const { lease, leaseToken } = handle
-      if (request.services && (handle.reused || fixedID !== null)) await ensureServicesOf(handle.holder, lease, options.signal)
+      if (request.services && (handle.origin === 'reused' || fixedID !== null)) await ensureServicesOf(handle.holder, lease, options.signal)
       cli.show(flags, leaseToken === null ? lease : { ...lease, leaseToken }, () =>
         describe(cli, lease, { isEndless: isEndless(session, lease) }),
       )

@@ -3,7 +3,7 @@ import { connect } from '../../box/connection.ts'
 import { readDetached } from '../../box/detached/index.ts'
 import { hasCode } from '../../box/errors.ts'
 import { isGone } from '../../box/lease/get.ts'
-import { hasAbandonedEdits } from '../../box/tree/pairing.ts'
+import { unreturnedEdits } from '../../box/tree/pairing.ts'
 import type { Holder } from '../../leasing/holder.ts'
 import { hasStopped } from '../../leasing/stopped.ts'
 import { unreturnedText, warnOfEdits } from '../../leasing/unreturned.ts'
@@ -45,9 +45,10 @@ const stayOf = async (holder: Holder, lease: LeaseView): Promise<Stay> => {
 
 /** A `--sync-back` that still runs is left to the release, which refuses a box that is in use. */
 export const requireEditsReturned = async (holder: Holder, lease: LeaseView): Promise<void> => {
-  if (await hasAbandonedEdits(holder, lease))
+  const edits = await unreturnedEdits(holder, lease)
+  if (edits.length > 0)
     throw usageError(
-      `nothing was stopped: ${unreturnedText(holder, lease)}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`,
+      `nothing was stopped: ${unreturnedText(holder, lease, edits)}. Afterwards, or to discard them, run "leasehold stop ${lease.id}"`,
     )
 }
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import type { Command, CommandResult } from '../../box/command.ts'
 import type { Reporter } from '../../box/context.ts'
-import type { RunOptions } from '../../leasing/run.ts'
+import type { RunOptions } from '../../leasing/run/index.ts'
 import { passedSignals } from '../../lib/remote/transport.ts'
 import { inAMoment, Interrupted, onceMore, signalStatus, type Interrupts } from '../support/interrupts.ts'
 

@@ -1,5 +1,5 @@
 /** Decides which of a box's files the command of a `--sync-back` wrote. */
-import { isCovered, modifiedMsOf, type Signature } from './sync.ts'
+import { foldersOf, isCovered, modifiedMsOf, parentOf, type Signature, sizeOf } from './sync.ts'
 
 /** The box just before the command. */
 export interface Baseline {
@@ -32,3 +32,23 @@ export const writerOf = (
 /** Whether an ignored file may be the deleted file of the same name, moved and perhaps edited. */
 export const mayBeMoved = (found: Signature, deleted: Signature, baseline: Baseline | undefined): boolean =>
   found === deleted || modifiedMsOf(found) >= (baseline?.startMs ?? modifiedMsOf(deleted))
+
+/** What is known about the unsent files that no command wrote. */
+export interface Origins {
+  installed: ReadonlyMap<string, Signature>
+  /** The size of each file that `cp` put there. */
+  copied: ReadonlyMap<string, number>
+  /** Older files came with the image. */
+  imageUntilMs: number
+}
+
+/** Whether an unsent file is still as the install, `cp` or the image left it. */
+export const wasPlaced = (path: string, signature: Signature, { installed, copied, imageUntilMs }: Origins): boolean =>
+  installed.get(path) === signature || copied.get(path) === sizeOf(signature) || modifiedMsOf(signature) < imageUntilMs
+
+/** The fewest files and folders that have all these paths, and none of the others. */
+export const coveringPaths = (paths: readonly string[], others: readonly string[]): string[] => {
+  const mixed = foldersOf(others).add('')
+  const topOf = (path: string): string => (mixed.has(parentOf(path)) ? path : topOf(parentOf(path)))
+  return [...new Set(paths.map(topOf))]
+}

@@ -61,3 +61,26 @@ export interface TreeUser {
  */
 export const runToWaitFor = (others: readonly TreeUser[], sync: { changesFiles: boolean; returns: boolean }): TreeUser | undefined =>
   others.find(({ kind }) => kind === 'returning' || (kind === 'attached' && (sync.changesFiles || sync.returns)))
+
+/** The command of an attached run that synced, while it runs. */
+export interface RunningCommand {
+  /** It was started from the caller's checkout. */
+  isOwn: boolean
+  kind: TreeUser['kind']
+  /** For `kill`: its process group as a negative number, or else its process. */
+  target: string
+  /** Of its run, in the box. */
+  session: 'open' | 'closed'
+  /** Names the lock of its client. */
+  client: string | undefined
+}
+
+/** What a sync does about its checkout's commands that have lost their client. @param caller `unattached`: a detached run, or the library */
+export const decideAbandoned = (
+  abandoned: readonly Pick<RunningCommand, 'kind'>[],
+  caller: TreeUser['kind'] | 'unattached',
+): 'go' | 'warn' | 'refuse' => {
+  if (abandoned.length === 0) return 'go'
+  if (caller === 'unattached') return 'warn'
+  return caller === 'returning' || abandoned.some(({ kind }) => kind === 'returning') ? 'refuse' : 'warn'
+}

@@ -190,3 +190,9 @@ const fileTimeLagMs = 1000
  */
 export const isReadCurrent = (read: { beganAt: number; endedAt: number }, lastSyncAt: number, now: number): boolean =>
   now - read.endedAt <= currentReadMs && lastSyncAt + fileTimeLagMs < read.beganAt
+
+/** Whether a sync changes a file that the box's install record names. @param recorded the lines of that record */
+export const changesInstallFile = (recorded: readonly string[], changed: readonly string[]): boolean => {
+  const names = new Set(recorded.map((line) => line.replaceAll(/(?<=^|\/)\.?\//g, '')))
+  return names.size > 0 && changed.some((path) => names.has(path))
+}

@@ -2,6 +2,10 @@
 import { notesOf } from '../direct/auto-cleanup.ts'
 import type { Claim } from '../direct/claim-file.ts'
 import { capSeconds, defaultIdleSeconds } from '../lease/clocks.ts'
+import type { Signature } from './sync.ts'
+
+/** The box's working folder, as a path. */
+export const wholeTree = '.'
 
 export interface UnsavedEdits {
   kind: 'edits'
@@ -9,10 +13,14 @@ export interface UnsavedEdits {
   checkout: string
   /** The checkout's root. Version 0.4 did not record it. */
   root?: string
-  /** The branch from which the run synced, until a later sync. */
+  /** Only version 0.5 wrote this. The sync's record has the branch now. */
   branch?: string | undefined
-  /** `reported`: a later sync has warned of them. `conflict`: a copy of them all is at home, so the next sync ends the entry. */
+  /** `reported`: a later sync could not copy them all. `conflict`: a copy of them all is at home, so the next sync ends the entry. */
   state: 'unfinished' | 'reported' | 'conflict'
+  /** With `reported`: the paths in the box of which there is no copy. Default: the whole tree. */
+  paths?: string[] | undefined
+  /** The unsent files that the box had before the command, and why a folder of them could not be listed. */
+  before?: { files: [string, Signature][]; problem: string | null } | undefined
   /** The sync record of a run of version 0.4, which let a parallel sync advance the checkout's own. */
   base?: unknown
 }
@@ -39,12 +47,38 @@ export const idleSecondsForEdits = (lease: { idleTimeoutSeconds: number; ttlSeco
     ? Math.min(lease.ttlSeconds, capSeconds - 1)
     : null
 
+export const unsavedPaths = (result: Unsaved): string[] => (result.kind === 'unknown' ? undefined : result.paths) ?? [wholeTree]
+
 /** What a copy out of the box leaves unsaved; null if nothing. */
 export const leftAfterCopy = (result: Unsaved, wasCopied: (path: string) => boolean): Unsaved | null => {
-  if (result.kind !== 'download') return wasCopied('.') ? null : result
-  const paths = result.paths.filter((path) => !wasCopied(path))
-  if (paths.length === result.paths.length) return result
-  return paths.length === 0 ? null : { ...result, paths }
+  const before = unsavedPaths(result)
+  const paths = before.filter((path) => !wasCopied(path))
+  if (paths.length === 0) return null
+  return paths.length === before.length || result.kind === 'unknown' ? result : { ...result, paths }
+}
+
+/** What a fetch leaves unsaved; null if nothing. It brings the whole tree, but no archive of replaced edits. */
+export const afterFetch = (
+  edits: UnsavedEdits,
+  state: 'saved' | 'conflict' | 'unfinished',
+  isHome: (path: string) => boolean,
+): Unsaved | null => {
+  if (state === 'saved') return leftAfterCopy(edits, (path) => path === wholeTree || isHome(path))
+  return edits.state === 'reported' ? edits : { ...edits, state }
+}
+
+/** What a sync leaves unsaved; null if nothing. @param paths those of which it has saved no copy */
+export const afterSync = (edits: UnsavedEdits, paths: string[]): UnsavedEdits | null =>
+  edits.state === 'conflict' || paths.length === 0 ? null : { ...edits, state: 'reported', paths, base: undefined, branch: undefined }
+
+/** Those of the box's unsent files that may be unsaved results of these commands. */
+export const mayHaveCreated = (unfinished: readonly UnsavedEdits[], files: ReadonlyMap<string, Signature>): Map<string, Signature> => {
+  const created = unfinished.flatMap((edits) => {
+    const paths = new Set(unsavedPaths(edits))
+    const earlier = new Map(edits.before?.files)
+    return [...files].filter(([path, signature]) => paths.has(path) || (paths.has(wholeTree) && earlier.get(path) !== signature))
+  })
+  return new Map(created)
 }
 
 const nameOf = (result: Unsaved): string => {

@@ -45,7 +45,13 @@ export const checkoutAt = (root, name, getBox) => {
     files: () => filesIn(folder),
     sync: ({ run, ...options } = {}) => syncTree(getBox(), () => readTree(options), { ...pairing, keeping: protection, ...options }, run),
     back: (more) =>
-      syncBackTree(getBox(), pairing, { ...protection, limitBytes: 1e6, readTree: (excludes) => readTree({ excludes }), ...more }),
+      syncBackTree(getBox(), pairing, {
+        ...protection,
+        by: { kind: 'fetch' },
+        limitBytes: 1e6,
+        readTree: (excludes) => readTree({ excludes }),
+        ...more,
+      }),
     download: (paths = ['.'], more = {}) => download(getBox(), paths, folder, { protection: { ...protection, ...more } }),
   }
 }

@@ -33,6 +33,7 @@ export const pairingAt = (root, name = 'record') => ({
   record: join(root, name),
   unsaved: unsavedRecord(root),
   checkout: name,
+  isClientAlive: async () => false,
   places: [join(root, 'job'), join(root, 'job')],
   slug: 'box',
   createdMs: Date.now(),

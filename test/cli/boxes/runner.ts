@@ -2,10 +2,16 @@
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { createLink } from '../../../src/box/link.ts'
-import { runInBox, syncBackOnly } from '../../../src/leasing/run.ts'
+import { runInBox, syncBackOnly } from '../../../src/leasing/run/index.ts'
 import { hex } from '../../../src/lib/ids.ts'
+import { filesOf } from '../../../src/library/files.ts'
 import { markedCommands } from '../../../src/lib/remote/marked.ts'
 import { openClaims } from '../../../src/store/claims.ts'
+import { tier } from '../../support/tiers.ts'
+
+const firstSeed = Number(process.env.LEASEHOLD_SYNC_SEED ?? 1)
+const seedCount = Number(process.env.LEASEHOLD_SYNC_RUNS ?? (tier === 'release' ? 8 : 1))
+export const syncSeeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at)
 
 export const standInLease = () => {
   const now = new Date().toISOString()
@@ -16,7 +22,7 @@ export const standInLease = () => {
 /** `getBox` serves Leasehold's own scripts, and `box` the commands. The checkout's data folder is beside it. */
 export const runnerAt = (folder, lease, box, getBox = () => box) => {
   const claims = openClaims(`${folder}.data`)
-  const enter = async (work, { isNew = true, onSaid, sync, ...options }) => {
+  const connect = ({ origin = 'reused', onSaid }) => {
     const lines = []
     const say = (text) => {
       lines.push(text)
@@ -40,13 +46,17 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     const handle = {
       holder,
       lease,
-      isNew,
-      reused: true,
+      origin,
+      acquire: async () => ({ kind: 'acquired', use }),
       use: async () => use,
       mark: async () => {},
       checkTimeout() {},
       endsAt: () => Infinity,
     }
+    return { handle, use, lines }
+  }
+  const enter = async (work, { sync, ...options }) => {
+    const { handle, lines } = connect(options)
     const result = await work(handle, { words: [], signal: new AbortController().signal, sync: { git: false, ...sync }, ...options })
     return { ...result, said: [...lines, result.why ?? result.syncedBack?.why ?? ''].join('\n') }
   }
@@ -62,8 +72,27 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
     }
     return enter(runInBox, { ...options, words: ['sh', '-ec', `${script}\necho; read -r _ || :`], stdio, supervise })
   }
+  /** The client leaves once the script has printed something, and the command continues. */
+  const leave = (script, options = {}) => {
+    const stdio = { stdin: null, stdout: new PassThrough(), stderr: new PassThrough() }
+    const supervise = async (command) => {
+      await new Promise((resolve) => stdio.stdout.once('data', resolve))
+      command.abandon()
+      return { ...(await command.result), ...interrupted }
+    }
+    return enter(runInBox, { ...options, words: ['sh', '-ec', script], stdio, supervise })
+  }
+  /** The file methods of a `Box`. */
+  const library = () => {
+    const { handle, use, lines } = connect({})
+    const call = (_signal, _code, work) => work(new AbortController().signal)
+    const files = filesOf({ handle, context: handle.holder, connection: use.connection, call, calls: 2, variables: {} })
+    return { ...files, sync: (options) => files.sync(folder, options), lines }
+  }
   return {
     run,
+    leave,
+    library,
     back: (script, options = {}) => run(script, { ...options, sync: { back: true, ...options.sync } }),
     fetch: (options = {}) => enter(syncBackOnly, options),
     unsaved: () => claims.unsavedResults(lease.id),

@@ -1,0 +1,58 @@
+/** Checks a return against the record of its sync: the branch, and the base that was sent. */
+import { checkBase } from '../../model/repo/return-check.ts'
+import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
+import { someOf } from '../transfer/report.ts'
+import type { WorkTree } from '../transfer/work-tree.ts'
+import { readHead, relationTo } from './head.ts'
+import type { SyncRecord } from './record.ts'
+
+export interface Conflict {
+  paths: string[]
+  why: string
+  advice: string
+  /** The box's archives that have some of the edits. */
+  archives?: string[]
+}
+
+export interface ReturnFacts {
+  tree: WorkTree
+  /** The record as the caller's sync left it, and as it is stored now. A caller without a sync has only the stored one. */
+  synced: SyncRecord
+  stored: SyncRecord
+  /** `run`: the edits are those of the command that has just ended, so any switch is a conflict. */
+  edits: 'run' | 'earlier'
+  unfinished: readonly UnsavedEdits[]
+}
+
+const findLeftBranch = async ({ tree, synced, edits, unfinished }: ReturnFacts): Promise<string | undefined> => {
+  const { head } = synced
+  // Version 0.5 recorded a branch only for an unfinished --sync-back.
+  const branch = head?.branch ?? unfinished.findLast((one) => one.branch !== undefined)?.branch
+  if (branch === undefined) return undefined
+  const current = await readHead(tree)
+  if (current.branch === branch) return undefined
+  const isContinued = head !== undefined && edits === 'earlier' && (await relationTo(tree, head, current)) === 'continued'
+  return isContinued ? undefined : branch
+}
+
+/** Call it just before the checkout changes. @param edited the paths that would change */
+export const checkReturn = async (facts: ReturnFacts, edited: string[]): Promise<Conflict | null> => {
+  const base = checkBase(facts.synced, facts.stored)
+  const replacements = base.kind === 'replaced' ? base.replacements : []
+  const paths = [...new Set([...edited, ...replacements.flatMap((one) => one.paths)])].toSorted()
+  if (paths.length === 0) return null
+  if (base.kind === 'replaced')
+    return {
+      paths,
+      why: `a conflict: a later sync of this checkout has replaced the edits to ${someOf(paths)}, or the files that they were based on`,
+      advice: 'Merge them by hand, or sync and repeat the command',
+      archives: [...new Set(replacements.flatMap(({ archive }) => archive ?? []))],
+    }
+  const branch = await findLeftBranch(facts)
+  if (branch === undefined) return null
+  return {
+    paths,
+    why: `a conflict: the edits to ${someOf(paths)} were made on ${branch}, which is no longer checked out`,
+    advice: 'Switch back first',
+  }
+}

@@ -1,0 +1,30 @@
+/** Reads the checkout's branch, which a sync records and a return checks. */
+import { type BranchRelation, compareBranches, type Head } from '../../model/repo/return-check.ts'
+import { gitIn } from '../transfer/git.ts'
+import type { WorkTree } from '../transfer/work-tree.ts'
+
+type Checkout = Pick<WorkTree, 'root' | 'environment'>
+
+const shortName = (ref: string): string => ref.trim().replace(/^refs\/heads\//, '')
+
+export const readHead = async ({ root, environment }: Checkout): Promise<Head> => {
+  const git = gitIn(root, environment)
+  const listing = await git(['branch', '--no-column', '--format=%(HEAD)%(objectname) %(refname)'])
+  const branches = Array.from(listing.matchAll(/ refs\/heads\/(\S+)$/gm), ([, name = '']) => name)
+  const [, commit = '', name] = /^\*(\w+) (?:refs\/heads\/(\S+)$)?/m.exec(listing) ?? []
+  // A branch without a commit is not listed.
+  const branch = commit === '' ? shortName(await git(['symbolic-ref', 'HEAD'])) : (name ?? commit)
+  return { branch, commit, branches }
+}
+
+/** The oldest entry of the branch's reflog. Empty without a reflog. */
+const readStartCommit = async ({ root, environment }: Checkout, { branch, branches }: Head): Promise<string> => {
+  if (!branches.includes(branch)) return ''
+  const commits = await gitIn(root, environment)(['rev-list', '--walk-reflogs', `refs/heads/${branch}`, '--'])
+  return commits.trim().split('\n').at(-1) ?? ''
+}
+
+export const relationTo = async (checkout: Checkout, synced: Head, current: Head): Promise<BranchRelation> => {
+  const startCommit = current.branch === synced.branch ? '' : await readStartCommit(checkout, current)
+  return compareBranches(synced, current, startCommit)
+}

@@ -1,0 +1,83 @@
+/** The first sync after an unfinished `--sync-back` copies its results out of the box, and ends its entry among the unsaved results. */
+import { isLink, isRegular, type Signature } from '../../model/repo/sync.ts'
+import { afterSync, mayHaveCreated, type UnsavedEdits, wholeTree } from '../../model/repo/unsaved.ts'
+import { someOf } from '../transfer/report.ts'
+import { defaultLimitBytes } from '../transfer/sync-options.ts'
+import type { WorkTree } from '../transfer/work-tree.ts'
+import { newBackupFolder } from './backup.ts'
+import type { BoxEdits } from './box-edits.ts'
+import { isOwnPath } from './box-list.ts'
+import { listTree } from './read-box.ts'
+import { saveNewCommits } from './save-commits.ts'
+import { saveDeletions, saveFiles } from './save-files.ts'
+import type { Turn } from './turn.ts'
+import { copyUnsavedAdvice, isEditsEntry } from './unsaved-edits.ts'
+
+/** What the sync is about to replace. */
+export interface Replaced extends BoxEdits {
+  signatures: ReadonlyMap<string, Signature | null>
+  /** Where the box will keep the edited files. */
+  archive: string | undefined
+}
+
+interface Created {
+  files: Map<string, Signature>
+  repositories: string[]
+  /** Why the box may have more. */
+  problem: string | null
+}
+
+const findCreated = async ({ session, record }: Turn, tree: WorkTree, unfinished: readonly UnsavedEdits[]): Promise<Created> => {
+  if (unfinished.length === 0) return { files: new Map(), repositories: [], problem: null }
+  const isRunning = (await session.facts).commands.some(({ kind }) => kind === 'returning')
+  const box = await listTree(session, tree, record.sent)
+  const archives = new Map<string, Signature | null>()
+  await session.list(unfinished.flatMap(({ paths = [] }) => paths).filter(isOwnPath), new Map(), archives)
+  const files = new Map<string, Signature>()
+  for (const [path, signature] of [...box.files, ...box.unreturnable, ...archives]) {
+    if (signature === null || record.sent.has(path) || tree.files.has(path) || !(isRegular(signature) || isLink(signature))) continue
+    files.set(path, signature)
+  }
+  const isEarlierProblem = box.hasKnownFolders && unfinished.every(({ before }) => before?.problem === box.problem)
+  const listingProblem = box.problem === null || isEarlierProblem ? null : `the box could not be listed: ${box.problem}`
+  return {
+    files: mayHaveCreated(unfinished, files),
+    repositories: box.repositories,
+    problem: isRunning ? 'its command is still running' : listingProblem,
+  }
+}
+
+/** @returns the paths in the box of which there is no copy */
+const copyResults = async ({ session, pairing }: Turn, created: Created['files'], replaced: Replaced): Promise<string[]> => {
+  const { edited, deleted, signatures, archive } = replaced
+  const names = [...edited, ...deleted.map((path) => `${path} (deleted)`), ...created.keys()]
+  if (names.length === 0) return []
+  const folder = newBackupFolder(pairing.keeping.backups)
+  saveDeletions(folder, deleted)
+  const files = new Map([...created, ...edited.map((path) => [path, signatures.get(path) ?? ''] as const)])
+  const { text, missing } = await saveFiles(session, files, folder, pairing.limitBytes ?? defaultLimitBytes)
+  pairing.warn(`an unfinished --sync-back left these changes in the box, which were not applied here: ${someOf(names)}. ${text}`)
+  return [...new Set(missing.map((path) => (created.has(path) ? path : (archive ?? path))))]
+}
+
+/** Call it before the box changes. The edits of a `--sync-back` whose client lives are copied too, but its entry is left to that client. */
+export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Replaced): Promise<void> => {
+  const { unsaved, keeping, slug, warn } = turn.pairing
+  const entries = unsaved.list().filter(isEditsEntry)
+  if (entries.length === 0) return
+  const abandoned = (await unsaved.abandoned()).filter(isEditsEntry)
+  const unfinished = abandoned.map(({ result }) => result).filter(({ state }) => state !== 'conflict')
+  const left: string[] = []
+  if (entries.some(({ result }) => result.state !== 'conflict')) {
+    const { files, repositories, problem } = await findCreated(turn, tree, unfinished)
+    const withCommits = new Set([...repositories, ...(replaced.hasCommits ? ['.git'] : [])])
+    for (const text of await saveNewCommits(turn, tree, withCommits, keeping)) warn(text)
+    const missing = await copyResults(turn, files, replaced)
+    left.push(...(problem === null ? missing : [wholeTree, ...missing.filter(isOwnPath)]))
+    if (unfinished.length > 0 && left.length > 0)
+      warn(
+        `the results of an earlier --sync-back stay unsaved, because ${problem ?? 'a copy is missing'}. ${copyUnsavedAdvice(slug, left)}`,
+      )
+  }
+  for (const entry of abandoned) unsaved.update(entry, afterSync(entry.result, left))
+}

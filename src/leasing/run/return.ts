@@ -1,0 +1,101 @@
+/** The step that brings a run's edits and downloads home. */
+import type { CommandResult } from '../../box/command.ts'
+import type { Connection } from '../../box/connection.ts'
+import type { BoxContext } from '../../box/context.ts'
+import { isGone } from '../../box/lease/get.ts'
+import { download, hideFromGit } from '../../box/transfer/download.ts'
+import { reportTransfer } from '../../box/transfer/report.ts'
+import { staleWarning } from '../../box/transfer/stale.ts'
+import { isProcessBox } from '../../box/transport.ts'
+import { protectionOf } from '../../box/tree/pairing.ts'
+import type { Returned } from '../../box/tree/return-files.ts'
+import { type ReturnOptions, syncBack } from '../../box/tree/return.ts'
+import { noteFetched } from '../../box/unsaved.ts'
+import { messageOf } from '../../client/errors.ts'
+import type { LeaseHandle } from '../handle.ts'
+import type { DownloadOptions, RunOptions } from './options.ts'
+import { below, type Started } from './start.ts'
+
+export type Downloaded =
+  | { state: 'saved' | 'not-wanted' }
+  | { state: 'skipped'; why: 'box-gone' | 'command-running' }
+  /** `missing`: the requested paths that the box does not have. */
+  | { state: 'failed'; error: unknown; missing: string[] }
+
+export type SyncedBack = (
+  | { state: 'saved' | 'not-wanted' }
+  /** The edits are still in the box. After `refused`, a retry would not help. */
+  | { state: 'failed' | 'refused'; why: string }
+) & {
+  /** Set if the box's edits were read. */
+  edits?: Returned['state']
+  /** How many files were written or deleted here. */
+  changes?: number
+}
+
+export interface Results {
+  downloaded: Downloaded
+  syncedBack: SyncedBack
+}
+
+export const returnEdits = async ({ holder }: LeaseHandle, connection: Connection, options: ReturnOptions): Promise<SyncedBack> => {
+  try {
+    const returned = await syncBack(holder, connection, options)
+    if ('refusal' in returned) return { state: 'refused', why: returned.refusal }
+    if (returned.conflicts.length > 0) return { state: 'failed', why: returned.summary, edits: returned.state }
+    const changes = returned.written.length + returned.deleted.length
+    if (changes === 0 && returned.summary !== '') holder.reporter.info(returned.summary)
+    return { state: 'saved', edits: returned.state, changes }
+  } catch (error) {
+    return { state: 'failed', why: options.signal.aborted ? 'it was interrupted' : messageOf(error) }
+  }
+}
+
+const downloadResults = async (
+  context: BoxContext,
+  connection: Connection,
+  { paths, to, isNewFolder, confinement, missing: ifMissing }: DownloadOptions,
+  { subfolder, since, signal }: { subfolder: string; since: string | null; signal: AbortSignal },
+): Promise<Downloaded> => {
+  const { reporter } = context
+  try {
+    const downloading = download(connection.shell(signal, subfolder), paths, to, {
+      sharesFiles: isProcessBox(connection.access),
+      confinement,
+      protection: isNewFolder ? undefined : protectionOf(context, connection.lease),
+    })
+    const result = await reporter.during('download', downloading)
+    if (since !== null) result.warnings.push(...(await staleWarning(connection.shell(signal, subfolder), result.paths, since)))
+    if (result.files > 0 || result.missing.length === 0 || result.warnings.length > 0) reportTransfer(reporter, result)
+    const fetched = paths.filter((path) => ifMissing === 'skip' || !result.unsaved.includes(path))
+    if (result.isWhole) await noteFetched(context, connection, below(subfolder, fetched))
+    if (result.missing.length === 0 || ifMissing === 'skip') return { state: 'saved' }
+    return { state: 'failed', error: new Error(result.missing.join('; ')), missing: result.unsaved }
+  } catch (error) {
+    return { state: 'failed', error, missing: [] }
+  } finally {
+    if (isNewFolder) hideFromGit(to, (text) => reporter.warn(text))
+  }
+}
+
+export const returnResults = async (
+  handle: LeaseHandle,
+  connection: Connection,
+  { tree, subfolder, since }: Started,
+  end: CommandResult,
+  { sync, download: wanted, signal }: RunOptions,
+): Promise<Results> => {
+  const none = { state: 'not-wanted' } as const
+  const back = sync && tree?.returning ? { sync, signal, by: tree.returning.by, wasAlone: handle.origin !== 'attached' } : null
+  const skip = (downloaded: Downloaded, why: string): Results => ({
+    downloaded: wanted ? downloaded : none,
+    syncedBack: back ? { state: 'failed', why } : none,
+  })
+  if (end.state === 'not-started') return { downloaded: none, syncedBack: none }
+  // An interrupted run has no result to download, but its edits may be wanted.
+  if ((end.endedBy === 'interrupt' || end.endedBy === 'abort') && end.status !== 0) return skip(none, 'the command was interrupted')
+  if (isGone(end.lease)) return skip({ state: 'skipped', why: 'box-gone' }, 'the box is gone')
+  if (end.state === 'unknown') return skip({ state: 'skipped', why: 'command-running' }, 'the command may still be running')
+  const syncedBack = back ? await returnEdits(handle, connection, back) : none
+  return { syncedBack, downloaded: wanted ? await downloadResults(handle.holder, connection, wanted, { subfolder, since, signal }) : none }
+}

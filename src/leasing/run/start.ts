@@ -1,0 +1,82 @@
+/** The step that starts a command. Its results are recorded as unsaved first, so that the record outlives a killed client. */
+import { posix } from 'node:path'
+import { type Command, type CommandOptions, startCommand } from '../../box/command.ts'
+import type { Connection } from '../../box/connection.ts'
+import { raiseIdleTimeout } from '../../box/idle-timeout.ts'
+import { fileTimeNow } from '../../box/transfer/stale.ts'
+import type { Returned } from '../../box/tree/return-files.ts'
+import { notePlainCommand } from '../../box/tree/running.ts'
+import { unsavedOf } from '../../box/unsaved.ts'
+import type { OpenEntry } from '../../store/unsaved.ts'
+import type { LeaseHandle } from '../handle.ts'
+import { isCi } from '../settings/load.ts'
+import type { RunOptions } from './options.ts'
+import type { Prepared } from './prepare.ts'
+
+/** What a run has not brought home. */
+export interface Leftovers {
+  edits: Returned['state']
+  /** Paths or patterns below the command's folder. */
+  downloads: readonly string[]
+}
+
+export interface Started extends Prepared {
+  command: Command
+  /** The box's time before the command, if the box may have older files at the paths to download. */
+  since: string | null
+  /** Ends the run's entries, except for the leftovers. Only the first call counts. */
+  recordLeftovers(leftovers: Leftovers): void
+  /** Releases everything without waiting for the box. Results that were not recorded as saved stay unsaved. */
+  close(): void
+}
+
+type StartOptions = Pick<RunOptions, 'download' | 'renewal'> & Omit<CommandOptions, 'variables' | 'subfolder' | 'processFile'>
+
+export const below = (subfolder: string, paths: readonly string[]): string[] => paths.map((path) => posix.join(subfolder, path))
+
+/** Direct mode has a grace period instead, and in CI no client comes back for the edits. */
+const outlastPauses = async (handle: LeaseHandle, { renewal }: StartOptions): Promise<void> => {
+  const { holder } = handle
+  if (holder.direct || isCi(holder.environment) || renewal?.idleTimeoutSeconds !== undefined) return
+  handle.lease = await raiseIdleTimeout(holder, handle.lease)
+}
+
+/** Takes over the prepared tree, also if it throws. @param signal aborts this step; `options.signal` terminates the command */
+export const start = async (
+  handle: LeaseHandle,
+  connection: Connection,
+  prepared: Prepared,
+  options: StartOptions,
+  signal: AbortSignal,
+): Promise<Started> => {
+  const { holder, lease } = handle
+  const { subfolder, tree } = prepared
+  const returning = tree?.returning
+  const wanted = options.download?.paths ?? []
+  const held: { edits?: OpenEntry; download?: OpenEntry; unlock?: (() => void) | undefined } = {}
+  const recordLeftovers = ({ edits, downloads }: Leftovers): void => {
+    held.edits?.close(returning && edits !== 'saved' ? { ...returning.entry, state: edits } : null)
+    held.download?.close(downloads.length > 0 ? { kind: 'download', paths: below(subfolder, downloads) } : null)
+  }
+  const close = (): void => {
+    recordLeftovers({ edits: 'unfinished', downloads: wanted })
+    tree?.abandon()
+    held.unlock?.()
+  }
+  try {
+    const since = handle.origin === 'reused' && options.download ? await fileTimeNow(connection.shell(signal)) : null
+    handle.checkTimeout(options.timeoutMs)
+    if (options.download) held.download = await unsavedOf(holder, lease).open({ kind: 'download', paths: below(subfolder, wanted) })
+    if (returning) {
+      held.edits = await unsavedOf(holder, lease).open(returning.entry)
+      await outlastPauses(handle, options)
+    } else if (!handle.isOwn || tree?.client !== undefined) held.unlock = await notePlainCommand(holder, lease.id, tree?.client)
+    signal.throwIfAborted()
+    const command = startCommand(connection, { ...options, subfolder, variables: prepared.variables, processFile: tree?.processFile })
+    return { ...prepared, command, since, recordLeftovers, close }
+  } catch (error) {
+    recordLeftovers({ edits: 'saved', downloads: [] })
+    close()
+    throw error
+  }
+}

@@ -1,0 +1,91 @@
+/** The step that waits for a command, and reports what happened to its lease and its box meanwhile. */
+import type { CommandResult } from '../../box/command.ts'
+import type { Connection } from '../../box/connection.ts'
+import { type BoxError, hasCode } from '../../box/errors.ts'
+import { explainEnd } from '../../box/lease/explain-end.ts'
+import { getLease } from '../../box/lease/get.ts'
+import { programName, recordRun } from '../../box/lease/record-run.ts'
+import { warnOfStoppedServices } from '../../box/services.ts'
+import { messageOf } from '../../client/errors.ts'
+import type { LeaseHandle } from '../handle.ts'
+import { isOverdue } from '../mode.ts'
+import { warnBeforeTtl } from '../ttl-warning.ts'
+import type { BoxUse } from '../use.ts'
+import type { RunOptions } from './options.ts'
+import type { Started } from './start.ts'
+
+/** Reports at most once that the lease has ended. */
+interface EndReporter {
+  /** @param otherwise the warning if the lease gives no reason */
+  report(command: 'ended' | 'running', otherwise: string | null): Promise<void>
+  reported(): Promise<void>
+}
+
+export interface Supervised {
+  end: CommandResult
+  leaseEnd: EndReporter
+}
+
+const endReporter = ({ holder, lease }: LeaseHandle): EndReporter => {
+  let reporting: Promise<void> | null = null
+  const warn = (text: string | null): void => {
+    if (text !== null) holder.reporter.warn(text)
+  }
+  return {
+    report(command, otherwise) {
+      reporting ??= explainEnd(holder.client, lease, command, Date.now()).then((why) => warn(why ?? otherwise))
+      return reporting
+    },
+    reported: () => reporting ?? Promise.resolve(),
+  }
+}
+
+/** Another command may have extended the lease since the last heartbeat. */
+const noticeExtension = async (handle: LeaseHandle): Promise<void> => {
+  const { holder, lease } = handle
+  if (handle.isUnrenewed || !isOverdue(holder, lease)) return
+  try {
+    const latest = await getLease(holder.client, lease.id, undefined, AbortSignal.timeout(5000))
+    if (latest.expiresAt > lease.expiresAt) handle.lease = latest
+  } catch (error) {
+    handle.isUnrenewed = true
+    holder.reporter.warn(`could not read lease ${lease.id}: ${messageOf(error)}`)
+  }
+}
+
+/** The part that the library shares: warns before the TTL, and of services that have stopped. */
+export const awaitCommand = async (
+  handle: LeaseHandle,
+  connection: Connection,
+  ending: Promise<CommandResult>,
+): Promise<{ end: CommandResult; durationMs: number }> => {
+  const startedAt = performance.now()
+  const end = await ending.finally(warnBeforeTtl(handle))
+  const durationMs = Math.round(performance.now() - startedAt)
+  if (!end.failure && end.endedBy !== 'abort') await warnOfStoppedServices(handle.holder, connection)
+  return { end, durationMs }
+}
+
+export const supervise = async (
+  handle: LeaseHandle,
+  { connection, ended }: BoxUse,
+  { command, tree }: Started,
+  options: RunOptions,
+): Promise<Supervised> => {
+  const { holder, lease } = handle
+  const leaseEnd = endReporter(handle)
+  // The command is not terminated from here, because a hold may keep its box.
+  ended.addEventListener('abort', () => {
+    void leaseEnd.report('running', `lease ${lease.id} ended while the command was running: ${(ended.reason as BoxError).why}`)
+  })
+  const { end, durationMs } = await awaitCommand(handle, connection, options.supervise?.(command) ?? command.result)
+  if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
+  else if (end.problem !== null) holder.reporter.notice(end.problem)
+  // With nothing to save, the round trip of the release overlaps the calls below.
+  if (!tree?.returning && !options.download) void tree?.release()
+  const exitStatus = end.failure ? null : end.status
+  await recordRun(holder, lease.id, { program: programName(options.words), job: options.job, ended: { durationMs, exitStatus } })
+  await leaseEnd.reported()
+  await noticeExtension(handle)
+  return { end, leaseEnd }
+}

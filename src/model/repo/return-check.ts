@@ -1,0 +1,66 @@
+/** Decides whether a box's edits may return to the checkout as it is now. */
+import { isSameFile } from './compare.ts'
+import type { SyncEvent } from './sharing.ts'
+import type { Sent } from './sync.ts'
+
+export interface Head {
+  /** The branch's name, or the commit of a detached HEAD. */
+  branch: string
+  /** Empty before the first commit. */
+  commit: string
+  /** All local branches, which show whether one was made later. */
+  branches: string[]
+}
+
+/**
+ * - `same`: the synced branch is checked out.
+ * - `continued`: HEAD is still the synced commit, or its branch was made from that commit since.
+ */
+export type BranchRelation = 'same' | 'continued' | 'other'
+
+/** @param startCommit where the current branch was created; empty if that is unknown */
+export const compareBranches = (synced: Head, current: Head, startCommit: string): BranchRelation => {
+  if (current.branch === synced.branch) return 'same'
+  if (current.commit === synced.commit) return 'continued'
+  const isNewBranch = !synced.branches.includes(current.branch)
+  return isNewBranch && startCommit !== '' && startCommit === synced.commit ? 'continued' : 'other'
+}
+
+/** Edits in the box that one sync replaced. */
+export interface Replacement {
+  id: string
+  paths: string[]
+  /** The file in the box that has their content. Deletions have none. */
+  archive?: string | undefined
+}
+
+const mostReplacements = 20
+const mostPaths = 100
+
+/** Every sync reads this list, so it is kept short. */
+export const withReplacement = (earlier: readonly Replacement[], latest: Replacement): Replacement[] =>
+  [...earlier, { ...latest, paths: latest.paths.slice(0, mostPaths) }].slice(-mostReplacements)
+
+interface Base {
+  checkout: string
+  history: readonly SyncEvent[]
+  sent: ReadonlyMap<string, Sent>
+  replacements: readonly Replacement[]
+}
+
+export type BaseState = { kind: 'current' } | { kind: 'replaced'; replacements: Replacement[] }
+
+const hasOtherFiles = (a: Base, b: Base): boolean =>
+  [...a.sent].some(([path, { hash }]) => !path.startsWith('.git/') && !isSameFile(hash, b.sent.get(path)?.hash ?? null))
+
+/**
+ * Whether a later sync of the same checkout has replaced the files that a caller synced, or its edits. A return also changes the stored
+ * record, and so does a sync of `.git` alone; neither counts.
+ */
+export const checkBase = (own: Base, stored: Base): BaseState => {
+  const replacements = stored.replacements.filter(({ id }) => !own.replacements.some((one) => one.id === id))
+  const isLaterSync = ({ id, checkout, changedFiles }: SyncEvent): boolean =>
+    changedFiles && checkout === own.checkout && !own.history.some((one) => one.id === id)
+  const wereFilesSent = stored.history.some(isLaterSync) && (hasOtherFiles(own, stored) || hasOtherFiles(stored, own))
+  return wereFilesSent || replacements.length > 0 ? { kind: 'replaced', replacements } : { kind: 'current' }
+}

@@ -1,0 +1,200 @@
+/** A run, a fetch, `--id` and the library return edits under the same checks. A folder of this machine is the box. */
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { scratchFolder } from '../support/git.ts'
+import { until } from '../support/until.ts'
+import { filesIn, sh } from './boxes/checkout.ts'
+import { localBox } from './boxes/local.ts'
+import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
+
+let root, remove, run, back, fetch, leave, library, unsaved
+const home = (script) => sh(join(root, 'home'), script)
+const inBox = (script) => sh(join(root, 'there'), script)
+const status = () => home('git status --short --ignored')
+const copyIn = ({ said }) => filesIn(/A copy is saved for a week in ([^\s,]+)/.exec(said)[1])
+const byId = { origin: 'attached' }
+const editRecord = (change) => {
+  const [file] = globSync(`${root}/home.data/**/synced.json`)
+  writeFileSync(file, JSON.stringify(change(JSON.parse(readFileSync(file, 'utf8')))))
+}
+
+beforeEach(() => {
+  ;({ folder: root, remove } = scratchFolder())
+  sh(root, 'git init -qb main home')
+  home(`echo a > a; echo b > b; touch -r a b; mkdir src; echo 1 | tee lock src/c; echo deps > .gitignore; git add .; git commit -qm one
+    git checkout -qb other; git commit -qm two --allow-empty; git checkout -q main`)
+  const box = localBox(join(root, 'there'), { PATH: `${root}:${process.env.PATH}`, HOME: root })
+  ;({ run, back, fetch, leave, library, unsaved } = runnerAt(join(root, 'home'), standInLease(), box))
+})
+afterEach(() => remove())
+
+describe('earlier edits', () => {
+  it.each([
+    ['git checkout -q other', ''],
+    ['git checkout -qb new other', ''],
+    ['git checkout -q --detach other', ''],
+    ['git checkout -qb new', ' M a\n'],
+    ['git checkout -q --detach', ' M a\n'],
+    ['git checkout -qb new; git commit -qm three --allow-empty', ' M a\n'],
+    ['git commit -qm three --allow-empty', ' M a\n'],
+  ])('after "%s" leave the status %j', async (script, wanted) => {
+    await run('echo edit > a')
+    home(script)
+    expect([(await fetch()).state, status()]).toEqual([wanted === '' ? 'failed' : 'saved', wanted])
+  })
+
+  it('return to a new branch, although a switch to it during their run was a conflict', async () => {
+    expect((await back('echo edit > a', { during: () => void home('git checkout -qb new') })).said).toContain('made on main')
+    expect([(await fetch()).state, status()]).toEqual(['saved', ' M a\n'])
+  })
+
+  it('return to any branch if version 0.5 wrote the record, which has no change times either', async () => {
+    await run('echo edit > a')
+    editRecord(({ checkout, history, rows }) => ({ checkout, history, rows: rows.map((row) => row.slice(0, 6)) }))
+    home('git checkout -q other')
+    expect([(await fetch()).state, status()]).toEqual(['saved', ' M a\n'])
+  })
+
+  it('stay in the box after a sync from another branch', async () => {
+    await run('touch made')
+    home('git checkout -q other')
+    await run(':')
+    expect([(await fetch()).said, status()]).toEqual([expect.stringContaining('exist only in the box: made.'), ''])
+  })
+})
+
+describe("the library's return", () => {
+  it('is not disturbed by a sync that changed nothing, and lists its backups and the files that stayed', async () => {
+    const box = library()
+    home('echo draft > a')
+    await box.sync({ git: true })
+    inBox('git status; touch b')
+    await run(':', { sync: { git: true } })
+    inBox('echo edit > a; mkdir deps; mv b deps')
+    const { backups, notReturned, ...result } = await box.syncBack()
+    expect(result).toMatchObject({ written: ['a'], deleted: ['b'], conflicts: [] })
+    expect([backups[0].path, filesIn(backups[0].savedTo)]).toEqual(['a', { a: 'draft\n' }])
+    expect([notReturned[0].path, filesIn(notReturned[0].savedTo)]).toEqual(['deps/b', { 'changed/deps/b': 'b\n' }])
+  })
+
+  it('is a conflict if a later sync has restored a file that it deleted, until its own next sync', async () => {
+    const box = library()
+    await box.sync()
+    inBox('rm a; touch new')
+    await run(':')
+    expect([(await box.syncBack()).conflicts, status()]).toEqual([['a', 'new'], ''])
+    await box.sync()
+    expect(await box.syncBack()).toMatchObject({ written: ['new'], conflicts: [] })
+  })
+})
+
+describe('the first sync after an unfinished --sync-back', () => {
+  it("copies the command's edits and new files, but no earlier ones, and ends the entry", async () => {
+    await run('touch earlier')
+    await back('echo edit > a; rm b; echo made > new', { during: () => interrupted })
+    const next = await run(':')
+    expect(copyIn(next)).toEqual({ 'changed/a': 'edit\n', 'changed/new': 'made\n', 'deleted.txt': 'b\n' })
+    expect([status(), unsaved(), inBox('cat new')]).toEqual(['', [], 'made\n'])
+  })
+
+  it('keeps the entry for the files without a copy, until a later sync has copied them', async () => {
+    await back('seq 999 | tee a src/large; touch small', { during: () => interrupted })
+    const { said } = await run(':', { sync: { limitBytes: 1000 } })
+    expect(said).toMatch(/Copy them with "leasehold cp box:src\/large \S+ && leasehold cp box:.leasehold-tree\/replaced-1.tar \S+"/)
+    await fetch()
+    expect(unsaved()).toMatchObject([{ paths: ['.leasehold-tree/replaced-1.tar'] }])
+    await run(':')
+    expect([sh(root, 'tar -xOf home.data/replaced/*/changed/.leasehold-tree/*.tar | wc -l').trim(), unsaved()]).toEqual(['999', []])
+  })
+
+  it('keeps the entry if the box cannot be listed', async () => {
+    await back('touch new', { during: () => interrupted })
+    const script = 'case "$*" in *-mindepth*) echo Permission denied >&2; exit 1 ;; esac'
+    writeFileSync(join(root, 'find'), `#!/bin/sh\n${script}\nPATH=\${PATH#*:}\nexec find "$@"`, { mode: 0o755 })
+    expect([(await run(':')).said, unsaved()]).toMatchObject([expect.stringContaining('Permission denied'), [{ paths: ['.'] }]])
+  })
+})
+
+describe('a command whose client has gone', () => {
+  const slow = 'echo; while [ -d "$HOME" ]; do sleep 0.1; done'
+  const follow = async (said) => {
+    const [, script, group] = /ssh box -- sh -c '(kill -KILL (-\d+))'/.exec(said)
+    inBox(script)
+    await until(() => !existsSync(`/proc/${-group}/fd/1`), 'the command ends')
+  }
+
+  it.each([
+    [true, true],
+    [true, false],
+    [false, true],
+  ])('with --sync-back %s stops a run with --sync-back %s, which returns nothing by id', async (first, second) => {
+    await leave(`echo half > a; ${slow}`, { sync: { back: first } })
+    const { message } = await run('touch ran', { ...byId, sync: { back: second } }).catch((error) => error)
+    expect([message, status(), inBox('cat a; ls ran || :')]).toEqual([expect.stringContaining('its client has gone'), '', 'half\n'])
+    await follow(message)
+    await back(':')
+    expect(unsaved()).toEqual([])
+  })
+
+  it('only causes a warning if neither run uses --sync-back, and a live client causes none', async () => {
+    await run(':', { during: async () => expect((await run(':')).said).not.toContain('client has gone') })
+    await leave(slow)
+    await follow((await run(':')).said)
+    expect((await run(':')).said).not.toContain('client has gone')
+  })
+
+  it("keeps its entry through the library's sync, which only warns", async () => {
+    await leave(slow, { sync: { back: true } })
+    const box = library()
+    await box.sync()
+    expect(unsaved()).toMatchObject([{ paths: ['.'] }])
+    await follow(box.lines.join('\n'))
+    await box.sync()
+    expect(unsaved()).toEqual([])
+  })
+})
+
+describe('the install', () => {
+  const install = { run: 'mkdir -p deps; cp lock deps; echo >> deps/count; touch generated', files: ['./lock'] }
+  const installs = () => inBox('wc -l < deps/count').trim()
+
+  it.each([install, undefined])('runs again after a sync has undone an edit of its file, with install %j', async (during) => {
+    await run('echo 2 | tee lock deps/lock', { install })
+    await run(':', { install: during })
+    await run(':', { install })
+    expect([inBox('cat deps/lock'), installs()]).toEqual(['1\n', '2'])
+  })
+
+  it('is skipped if its file was only written again, and its own files cause no warning', async () => {
+    await run('echo 1 > lock; echo edit > a; touch made', { install })
+    expect((await back(':', { install })).said).toContain('exist only in the box: made.')
+    expect(installs()).toBe('1')
+  })
+
+  it("does not wait for another run's --sync-back unless it is due", async () => {
+    await run(':', { install })
+    await back(':', { during: async () => expect((await run(':', { install })).said).not.toContain('waiting') })
+  })
+})
+
+it('takes new change times alone for no edit, and reads such files once', async () => {
+  await run('mv src moved; mv moved src; chmod 600 a; chmod 644 a; ln b deps')
+  expect((await run(':')).said).toBe('synced 0 files (0 B), 5 unchanged, 0 deleted\n')
+  writeFileSync(join(root, 'cat'), `#!/bin/sh\necho "$@" >> ${root}/read\nPATH=\${PATH#*:}\nexec cat "$@"`, { mode: 0o755 })
+  await run('touch -r b a.new; echo B > a.new; touch -r b a.new; mv a.new b')
+  expect(sh(root, 'cat read')).not.toContain('./')
+  expect((await run(':')).said).toMatch(/made in the box: b\. .*--sync-back/)
+})
+
+it('takes the files that a failed sync did not deliver for no edits', async () => {
+  await run(':')
+  home('echo newer > src/c; touch src/new')
+  const script = 'case "$*" in *src/) echo Permission denied >&2; exit 1 ;; esac'
+  writeFileSync(join(root, 'mv'), `#!/bin/sh\n${script}\nPATH=\${PATH#*:}\nexec mv "$@"`, { mode: 0o755 })
+  await expect(run(':')).rejects.toThrow('Permission denied')
+  sh(root, 'rm mv')
+  inBox('echo edit > a')
+  const { said } = await run(':')
+  expect([said.match(/in the box: .*?\./g), inBox('cat src/c src/new')]).toEqual([['in the box: a.'], 'newer\n'])
+})
