@@ -64,7 +64,7 @@ const partlyRelease = [
   'test/prune/oracle.test.ts',
   'test/compat/requests.test.ts',
   'test/deploy/files.test.ts',
-  'test/library/boxes.test.ts',
+  'test/library/{boxes,returns}.test.ts',
   'test/providers/docker/services.test.ts',
   'test/prune/apply/advice.test.ts',
   'test/leasing/endings.test.ts',
