@@ -138,7 +138,10 @@ const markedEnd = ({ started }: Marks, { status, how }: NonNullable<Marks['end']
   return { state: 'not-started', evidence: 'start-failed', status: failedStatus, problem: `could not start the command in ${folder}` }
 }
 
-/** @param code the wrapper's exit status, as the connection reports it */
+/** SIGKILL and SIGTERM, with which a box that stops ends its processes. */
+const stoppedStatuses = [killedStatus, 143]
+
+/** @param code the wrapper's exit status, as the connection reports it. It can be the connection's own, such as Docker's 126 */
 const unmarkedEnd = ({ ready, group, preamble }: Marks, code: number | null, endpoint: Endpoint): CommandEnd => {
   const lost = `lost the ${endpoint.name} before the command reported its exit status; it may still be running, and was not retried`
   if (code === null) return { state: 'unknown', evidence: 'lost', status: failedStatus, problem: lost }
@@ -149,7 +152,7 @@ const unmarkedEnd = ({ ready, group, preamble }: Marks, code: number | null, end
   // SIGKILL to a command's process group also ends a wrapper in that group.
   if (code === killedStatus && group === ready?.pid) return { state: 'ended', evidence: 'signalled', status: code, problem: null }
   const problem = `the ${endpoint.name} ended before the command reported its exit status, so its output may be incomplete`
-  return { state: 'ended', evidence: 'lost', status: code || failedStatus, problem }
+  return { state: 'ended', evidence: 'lost', status: stoppedStatuses.includes(code) ? code : failedStatus, problem }
 }
 
 /** Control groups of version 1 report a larger number if there is no limit. */
