@@ -21,19 +21,21 @@ export const isObstructed = (root: string, path: string): boolean => {
   return parent !== '' && (isObstructed(root, parent) || lstatSync(join(root, parent), { throwIfNoEntry: false })?.isDirectory() === false)
 }
 
+/** The nested repository or submodule that contains the path, with a final slash. Empty for the checkout's own. */
+const repositoryOf = (root: string, path: string): string => {
+  const parent = parentOf(path.replace(/\/$/, ''))
+  if (parent === '') return ''
+  return existsSync(join(root, parent, '.git')) ? `${parent}/` : repositoryOf(root, parent)
+}
+
 /** Those of the paths that the checkout ignores, each by the rules of its own repository or submodule. */
 export const ignoredIn = async (root: string, environment: Environment, paths: readonly string[]): Promise<string[]> => {
-  const repositoryOf = (path: string): string => {
-    const parent = parentOf(path)
-    if (parent === '') return ''
-    return existsSync(join(root, parent, '.git')) ? `${parent}/` : repositoryOf(parent)
-  }
   // Git refuses a path below a link, and a link with a final slash.
   const askable = paths
     .map((path) => (isObstructed(root, path) ? path.replace(/\/$/, '') : path))
     .filter((path) => !isObstructed(root, path))
   const ignored: string[][] = []
-  for (const [below, own] of Map.groupBy(askable, (path) => repositoryOf(path.replace(/\/$/, '')))) {
+  for (const [below, own] of Map.groupBy(askable, (path) => repositoryOf(root, path))) {
     const git = gitIn(join(root, below), below === '' ? environment : withoutRepository(environment))
     const found = await checkIgnore(
       git,
@@ -63,4 +65,19 @@ export const ignoredBy = async (
   } finally {
     rmSync(scratch, { recursive: true, force: true })
   }
+}
+
+/** Like `ignoredBy`, but as in git, an ignore file does not apply inside a nested repository or submodule of the checkout. */
+export const ignoredInBox = async (
+  root: string,
+  files: ReadonlyMap<string, string>,
+  environment: Environment,
+  paths: readonly string[],
+): Promise<string[]> => {
+  const ignored: string[][] = []
+  for (const [repository, own] of Map.groupBy(files, ([path]) => repositoryOf(root, path))) {
+    const inside = paths.filter((path) => repositoryOf(root, path) === repository)
+    ignored.push(await ignoredBy(new Map(own), environment, inside))
+  }
+  return ignored.flat()
 }

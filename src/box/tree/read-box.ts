@@ -1,11 +1,22 @@
 /** Lists and reads the files of the tree in a box. */
 import { posix } from 'node:path'
-import { foldersOf, isCovered, isFolder, isLink, isRegular, modeOf, parentOf, type Signature, sizeOf } from '../../model/repo/sync.ts'
+import {
+  foldersOf,
+  isCovered,
+  isFolder,
+  isLink,
+  isRegular,
+  modeOf,
+  parentOf,
+  type Sent,
+  type Signature,
+  sizeOf,
+} from '../../model/repo/sync.ts'
 import { hashContent } from '../transfer/archive.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
-import type { WorkTree } from '../transfer/work-tree.ts'
+import type { LocalFile, WorkTree } from '../transfer/work-tree.ts'
 import { isOwnPath, parseStat } from './box-list.ts'
-import { ignoredBy, ignoredIn } from './ignore.ts'
+import { ignoredBy, ignoredIn, ignoredInBox } from './ignore.ts'
 import type { SyncSession } from './session.ts'
 
 const batchBytes = 16e6
@@ -111,8 +122,32 @@ export interface BoxTree {
   hasKnownFolders: boolean
 }
 
-/** Lists the folders of the known paths, and descends only into new folders that are not ignored. */
-export const listTree = async (session: SyncSession, tree: WorkTree, known: ReadonlyMap<string, unknown>): Promise<BoxTree> => {
+type Known = ReadonlyMap<string, Sent | LocalFile>
+
+const isIgnoreFile = ([path, signature]: [string, Signature]): boolean => posix.basename(path) === '.gitignore' && isRegular(signature)
+
+/** All sent ignore files if the box has edited one, because an unchanged file can negate a pattern of an edited one. Otherwise none. */
+const ignoreFilesIfEdited = (found: ReadonlyMap<string, Signature>, known: Known): [string, Signature][] => {
+  const files = [...found].filter((entry) => known.has(entry[0]) && isIgnoreFile(entry))
+  const isEdited = ([path, signature]: [string, Signature]): boolean => {
+    const row = known.get(path)
+    return row !== undefined && 'signature' in row && (row.signature !== signature || row.installed !== undefined)
+  }
+  return files.some(isEdited) ? files : []
+}
+
+/**
+ * Lists the folders of the known paths, and descends only into new folders that are not ignored. The box's new and edited ignore files
+ * can only exclude more, and never a known path.
+ * @param known the sent files, or the local ones, with which no ignore file counts as edited
+ * @param editedIgnoreFiles `skip` before a sync, which replaces them
+ */
+export const listTree = async (
+  session: SyncSession,
+  tree: WorkTree,
+  known: Known,
+  editedIgnoreFiles: 'apply' | 'skip' = 'apply',
+): Promise<BoxTree> => {
   const { root, environment, excludes, absent } = tree
   const result: BoxTree = {
     files: new Map(),
@@ -126,8 +161,8 @@ export const listTree = async (session: SyncSession, tree: WorkTree, known: Read
   const knownFolders = new Set([...foldersOf(known.keys())].filter((path) => !isInGitFolder(path)))
   const spared = new Set([...absent.sparse, ...absent.submodules])
   const excludeFile = new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]])
-  // Caches such as .pytest_cache bring their own ignore file. These can only exclude more.
-  const newIgnoreFiles = new Map<string, string>()
+  // Caches such as .pytest_cache bring their own ignore file, and scaffolders extend the project's.
+  const boxIgnoreFiles = new Map<string, string>()
   for (let next = ['', ...knownFolders]; next.length > 0;) {
     const { found, problem } = await listFolders(session, next)
     if (next[0] === '') result.hasKnownFolders = problem === null
@@ -139,14 +174,15 @@ export const listTree = async (session: SyncSession, tree: WorkTree, known: Read
       if (known.has(path)) result.files.set(path, signature)
       else if (!isOwnPath(path)) unknown.push([path, signature])
     }
-    const ignoreFiles = unknown.filter(([path, signature]) => posix.basename(path) === '.gitignore' && isRegular(signature))
-    const read = await readFiles(session, ignoreFiles, (path, content) => newIgnoreFiles.set(path, content.toString()))
+    const ignoreFiles = unknown.filter(isIgnoreFile)
+    if (editedIgnoreFiles === 'apply') ignoreFiles.push(...ignoreFilesIfEdited(found, known))
+    const read = await readFiles(session, ignoreFiles, (path, content) => boxIgnoreFiles.set(path, content.toString()))
     result.problem ??= problem ?? read.problem
     const names = unknown.map(([path, signature]) => (isFolder(signature) ? `${path}/` : path))
     const matches = await Promise.all([
       ignoredIn(root, environment, names),
       ignoredBy(excludeFile, environment, names),
-      ignoredBy(newIgnoreFiles, environment, names),
+      ignoredInBox(root, boxIgnoreFiles, environment, names),
     ])
     for (const name of matches.flat()) result.ignored.add(name.replace(/\/$/, ''))
     const wanted = unknown.filter(([path]) => !result.ignored.has(path))
