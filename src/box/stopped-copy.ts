@@ -15,6 +15,7 @@ import { channelOf } from './local-command.ts'
 import type { Shell } from './script.ts'
 import { type Copied, type Copy, copyOut } from './transfer/copy.ts'
 import { isWithin } from './transfer/paths.ts'
+import { nameChecker } from './transfer/stage.ts'
 
 export interface StoppedCopy extends Pick<BoxContext, 'environment' | 'folder'>, Omit<Copy, 'box' | 'sharesFiles'> {
   access: Access
@@ -34,15 +35,19 @@ const mirror = async ({ access, signal }: StoppedCopy, root: string, top: string
   const links = new Map<string, string>()
   const fetched: string[] = []
   const queue = [{ path: top, isRequested: true }]
+  // On a disk that ignores case, one of two such names would replace the other in the mirror, before the copy could check them.
+  const checkName = nameChecker(dirname(root))
   const addLink = (path: string, target: string, isRequested: boolean): void => {
     if (!links.has(path)) queue.push({ path: target, isRequested })
     links.set(path, target)
   }
   for (const { path, isRequested } of queue) {
     if (fetched.some((one) => isWithin(path, one))) continue
+    checkName(path)
     const local = join(root, path)
     const filter = (name: string, entry: ReadEntry): boolean => {
       const own = posix.join(path, name)
+      checkName(posix.resolve(own))
       entry.mode = ((entry.mode ?? 0) & 0o777) | (entry.type === 'Directory' ? 0o700 : 0o600)
       if (entry.type === 'SymbolicLink') addLink(own, posix.resolve(posix.dirname(own), entry.linkpath ?? ''), false)
       return ['File', 'Link', 'Directory'].includes(entry.type)

@@ -1,9 +1,14 @@
 /** Changed ignore files, renames of only the case, and git's unfinished operations. A folder of this machine is the box. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { copyOutOfStopped } from '../../src/box/stopped-copy.ts'
+import { caselessFolder } from '../support/caseless.ts'
 import { scratchFolder } from '../support/git.ts'
-import { sh } from './boxes/checkout.ts'
+import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
 import { runnerAt, standInLease } from './boxes/runner.ts'
 
@@ -67,4 +72,89 @@ describe('a changed .gitignore', () => {
     await back(scaffold)
     expect(calls()).toContain('logs/.gitignore')
   })
+})
+
+describe('on a disk that ignores case', () => {
+  const files = () => filesIn(join(root, 'home/'))
+  const sent = { a: 'a\n', 'Button.tsx': 'button\n', 'Src/one': 'one\n', 'Src/Deep/two': 'two\n' }
+  const { 'Button.tsx': button, ...others } = sent
+  let disk
+  beforeEach(() => {
+    disk = caselessFolder(root)
+    symlinkSync(disk, join(root, 'home'))
+    start('mkdir -p Src/Deep; echo button > Button.tsx; echo one > Src/one; echo two > Src/Deep/two')
+  })
+
+  it.each([
+    ['', button],
+    ['echo edit > button.tsx', 'edit\n'],
+  ])('a rename of only the case returns (%s)', async (edit, content) => {
+    const ran = await back(`mv Button.tsx button.tsx; ${edit}`)
+    expect([ran.syncedBack.state, files()]).toEqual(['saved', { ...others, 'button.tsx': content }])
+    expect(ran.said).toContain('git mv Button.tsx button.tsx')
+    expect(ran.said).not.toContain('previous content')
+    await fetch()
+    expect(files()).toEqual({ ...others, 'button.tsx': content })
+  })
+
+  it('renamed folders return, also if their files were renamed', async () => {
+    await back('mv Src src; mv src/Deep src/deep; mv src/deep/two src/deep/three')
+    expect(files()).toEqual({ a: 'a\n', 'Button.tsx': button, 'src/one': 'one\n', 'src/deep/three': 'two\n' })
+  })
+
+  it('a rename backs up uncommitted content', async () => {
+    home('echo draft > Button.tsx')
+    const { said } = await back('rm Button.tsx; echo new > button.tsx')
+    expect(filesIn(/saved for a week in (\S+)/.exec(said)[1])).toEqual({ 'Button.tsx': 'draft\n' })
+  })
+
+  it('a rename of a file that changed here is a conflict', async () => {
+    const ran = await back('mv Button.tsx button.tsx', { during: () => void home('echo mine > Button.tsx') })
+    expect(ran.said).toContain('Button.tsx (changed on both sides)')
+    expect(files()).toEqual({ ...sent, 'Button.tsx': 'mine\n' })
+  })
+
+  it.each([
+    ['cp Button.tsx BUTTON.tsx; mv Button.tsx button.tsx', 'are one name'],
+    ['mkdir src; mv Src/one src', 'Src and src are one name'],
+    ['rm Button.tsx; ln -s a button.tsx', 'a conflict'],
+  ])('nothing changes after "%s"', async (script, why) => {
+    expect((await back(script)).said).toContain(why)
+    expect(files()).toEqual(sent)
+  })
+
+  it('a file that git tracks under two names is deleted only with the last', async () => {
+    home('git -c core.ignorecase=false update-index --add --cacheinfo 100644,$(git rev-parse :Button.tsx),button.tsx')
+    await back('rm Button.tsx')
+    expect(files()).toEqual(sent)
+    await back('rm Button.tsx button.tsx')
+    expect(files()).toEqual(others)
+  })
+
+  it('a copy out of a stopped box refuses two names that its temporary folder would join', async () => {
+    sh(root, 'mkdir stopped; echo lower > stopped/name')
+    const engine = createServer((_request, response) => {
+      response.writeHead(200, { 'api-version': '1.41', 'x-docker-container-path-stat': btoa(JSON.stringify({ mode: 2 ** 31 })) })
+      response.end(execFileSync('tar', ['-cf', '-', '-C', join(root, 'stopped'), '.']))
+    })
+    await once(engine.listen(join(root, 'sock')), 'listening')
+    vi.stubEnv('TMPDIR', disk)
+    onTestFinished(() => {
+      vi.unstubAllEnvs()
+      engine.close().closeAllConnections()
+    })
+    const access = { kind: 'docker', host: `unix://${root}/sock`, container: 'box', folder: '/work' }
+    const options = { access, folder: root, environment: { PATH: process.env.PATH }, signal: new AbortController().signal }
+    await copyOutOfStopped(options, '.', join(root, 'first'))
+    expect(filesIn(join(root, 'first'))).toEqual({ name: 'lower\n' })
+    sh(root, 'echo upper > stopped/NAME')
+    await expect(copyOutOfStopped(options, '.', join(root, 'second'))).rejects.toThrow('are one name')
+    expect(existsSync(join(root, 'second'))).toBe(false)
+  })
+})
+
+it.runIf(process.platform === 'linux')('returns a rename of only the case as any other to a disk that tells the names apart', async () => {
+  start('echo button > Button.tsx')
+  const { said } = await back('mv Button.tsx button.tsx')
+  expect([status(), said.includes('git mv')]).toEqual([' D Button.tsx\n?? button.tsx\n', false])
 })

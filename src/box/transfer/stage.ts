@@ -72,11 +72,14 @@ const ignoresCase = (folder: string): boolean => {
   return isFound
 }
 
+/** Equal for paths that a disk which ignores case may take for one. The upper case also joins such letters as σ and ς. */
+export const foldCase = (path: string): string => path.normalize().toUpperCase().toLowerCase()
+
 /** @returns a function that throws for a path that the folder's disk would take for an earlier one */
 export const nameChecker = (folder: string, isCaseless = ignoresCase): ((path: string) => void) => {
   const seen = new Map<string, string>()
   return (path) => {
-    const key = path.normalize().toLowerCase()
+    const key = foldCase(path)
     const earlier = seen.get(key) ?? path
     if (earlier !== path && isCaseless(folder))
       throw new Error(`${earlier} and ${path} are one name in ${folder}, whose disk ignores case; download them to separate folders`)

@@ -34,6 +34,8 @@ export interface Change {
   box: Hash
   local: Hash
   action: ReturnAction
+  /** Set on both halves of a rename whose two names are one file on this disk. */
+  caseRename?: { from: string; to: string }
 }
 
 /** A file that does not return. */
@@ -114,7 +116,7 @@ export const fetchChanges = async (
   const visible = candidatesOf(sides)
   const hidden = await findHiddenEdits(session, base.sent, (path) => sides.box.files.get(path) === base.sent.get(path)?.signature)
   const paths = [...visible, ...hidden.keys()]
-  paths.forEach(nameChecker(tree.root))
+  paths.filter((path) => sides.box.files.has(path)).forEach(nameChecker(tree.root))
   const { present, hashes, withheld } = await readCandidates(session, sides, paths, stage, limitBytes)
   const changes: Change[] = []
   for (const path of paths.filter((one) => present.has(one) || !sides.box.files.has(one))) {

@@ -6,6 +6,7 @@ import { foldersOf, type Sent } from '../../model/repo/sync.ts'
 import { afterChanges, returnedText, someOf, type Transferred } from '../transfer/report.ts'
 import { fileMode, withStage } from '../transfer/stage.ts'
 import { backUp, type Keeping, newBackupFolder } from './backup.ts'
+import { applyCaseRenames, caseRenameWarnings, pairCaseRenames } from './case-renames.ts'
 import { type Change, fetchChanges, localHash, type Sides } from './changes.ts'
 import { saveLeftBehind } from './left-behind.ts'
 import { saveDeletions } from './save-files.ts'
@@ -33,19 +34,21 @@ const replaceLocal = (from: string, to: string): void => {
 }
 
 /** Deletions come last, so that a renamed file exists under one of its names at any time. */
-const applyLocally = ({ tree: { root }, box }: Sides, stage: string, writes: Change[], deletions: Change[], backups: string[]): void => {
+const applyLocally = (sides: Sides, stage: string, writes: Change[], deletions: Change[], backups: string[]): void => {
+  const { root } = sides.tree
   const done: string[] = []
   try {
-    for (const { path, local, action } of [...writes, ...deletions]) {
+    for (const { path, local, action } of [...writes, ...deletions.filter(({ caseRename }) => !caseRename)]) {
       if (localHash(root, path) !== local) throw new Error(`${path} changed here meanwhile`)
       if (action === 'write') replaceLocal(join(stage, 'changed', path), join(root, path))
       else unlinkSync(join(root, path))
       done.push(path)
     }
+    applyCaseRenames(sides, writes, deletions)
   } catch (error) {
     throw afterChanges(error, done, backups)
   }
-  const emptied = [...foldersOf(deletions.map(({ path }) => path))].filter((folder) => !box.folders.has(folder))
+  const emptied = [...foldersOf(deletions.map(({ path }) => path))].filter((folder) => !sides.box.folders.has(folder))
   for (const folder of emptied.toSorted().toReversed())
     try {
       rmdirSync(join(root, folder))
@@ -114,11 +117,12 @@ const saveConflict = ({ paths, why, advice }: Conflict, changes: Change[], stage
 const applyOrSave = async (sides: Sides, changes: Change[], stage: string, { backups, leftBranch }: ReturnOptions): Promise<Outcome> => {
   const { root } = sides.tree
   const { write = [], delete: remove = [], conflict: both = [] } = Object.groupBy(changes, ({ action }) => action)
-  const replaced = [...write, ...remove].filter(({ local }) => local !== null)
+  const replaced = [...write, ...remove].filter(({ path, local, caseRename }) => local !== null && path !== caseRename?.to)
   const warnings = both.length === 0 ? await backUp(sides.tree, pathsOf(replaced), backups) : []
   const conflict = findConflict(root, changes, await leftBranch())
   if (conflict) return saveConflict(conflict, changes, stage, backups)
   applyLocally(sides, stage, write, remove, warnings)
+  warnings.push(...(await caseRenameWarnings(sides.tree, write)))
   const paths = { written: pathsOf(write), deleted: pathsOf(remove) }
   const patched = paths.written.filter((path) => sides.base.sent.get(path)?.installed !== undefined)
   if (patched.length > 0)
@@ -135,7 +139,7 @@ const applyOrSave = async (sides: Sides, changes: Change[], stage: string, { bac
 export const returnFiles = (session: SyncSession, sides: Sides, options: ReturnOptions): Promise<Outcome> =>
   withStage(sides.tree.root, async (stage) => {
     const { changes, withheld } = await fetchChanges(session, sides, stage, options.limitBytes)
-    const outcome = await applyOrSave(sides, changes, stage, options)
+    const outcome = await applyOrSave(sides, pairCaseRenames(sides, changes), stage, options)
     const applied = [...outcome.written, ...outcome.deleted]
     outcome.warnings.push(...(await saveLeftBehind(session, sides, { applied, withheld }, options)))
     return outcome
