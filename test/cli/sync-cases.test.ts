@@ -14,6 +14,7 @@ import { runnerAt, standInLease } from './boxes/runner.ts'
 
 let root, remove, run, back, fetch
 const home = (script) => sh(join(root, 'home'), script)
+const inBox = (script) => sh(join(root, 'there'), script)
 const status = () => home('git status --short --ignored -uall')
 const start = (script) => {
   sh(root, 'git init -qb main home')
@@ -157,4 +158,63 @@ it.runIf(process.platform === 'linux')('returns a rename of only the case as any
   start('echo button > Button.tsx')
   const { said } = await back('mv Button.tsx button.tsx')
   expect([status(), said.includes('git mv')]).toEqual([' D Button.tsx\n?? button.tsx\n', false])
+})
+
+describe('an unfinished git operation in the box', () => {
+  const withGit = { sync: { git: true } }
+  const isRebasing = () => existsSync(join(root, 'there/.git/rebase-merge'))
+  beforeEach(async () => {
+    start('echo b > b')
+    home('git branch topic; echo main > a; git commit -qam main; git checkout -q topic; echo topic > a; git commit -qam topic')
+    await run(':', withGit)
+  })
+
+  it.each([
+    'git rebase main',
+    'git rebase --apply main',
+    'git merge main',
+    'git cherry-pick main main~',
+    'git revert --no-edit main',
+    'git format-patch -1 --stdout main | git am',
+    'git bisect start; git bisect bad',
+  ])('is cleared by the next sync: %s', async (script) => {
+    const clean = inBox('git status')
+    inBox(`${script} || :`)
+    expect(inBox('git status')).not.toBe(clean)
+    const { said } = await run(':', withGit)
+    expect([inBox('git status'), inBox('git for-each-ref refs/bisect')]).toEqual([clean, ''])
+    expect(said).toContain('cleared the state')
+    expect(said).not.toContain('replaced commits')
+    expect((await run(':', withGit)).said).not.toContain('cleared the state')
+  })
+
+  it('stays while a command is running', async () => {
+    const during = async () => {
+      inBox('git rebase main || :')
+      await run(':', withGit)
+      expect(isRebasing()).toBe(true)
+    }
+    await run(':', { ...withGit, during })
+    await run(':', withGit)
+    expect(isRebasing()).toBe(false)
+  })
+
+  it.each([
+    ['on the branch', 'git commit -qam mine; git rebase main', 'topic'],
+    ['on a detached HEAD', 'git checkout -q --detach; git commit -qam mine; git rebase main', '$(cat .git/rebase-merge/orig-head)'],
+    ['in an autostash', 'git rebase --autostash main', '$(cat .git/rebase-merge/autostash)'],
+  ])('is archived with the work %s', async (_where, script, commit) => {
+    inBox(`echo mine > b; ${script} || :`)
+    expect((await run(':', withGit)).said).toContain('replaced commits')
+    expect(isRebasing()).toBe(false)
+    const extract = 'mkdir saved; cd saved; tar -xf ../there/.leasehold-tree/replaced-1.tar'
+    expect(sh(root, `${extract}; git show ${commit}:b`)).toBe('mine\n')
+  })
+
+  it('is not searched for without --sync-git', async () => {
+    await run(':')
+    const calls = logCalls('find')
+    await run(':')
+    expect(calls()).not.toContain('-maxdepth')
+  })
 })

@@ -14,8 +14,8 @@ const sh = (folder, script) =>
   execFileSync('sh', ['-ec', `${helpers}\n${script}`], { cwd: join(root, folder), env: environment, encoding: 'utf8', stdio: 'pipe' })
 
 /** Replaces the folder `box` with what a sync would send. */
-const send = async (clone, limitBytes?, cache = join(root, `${clone}.cache`)) => {
-  const { files, warnings } = await readSyncTree({ folder: join(root, clone), environment }, { git: true, limitBytes }, cache)
+const send = async (clone, limitBytes?, cache = join(root, `${clone}.cache`), excludes = []) => {
+  const { files, warnings } = await readSyncTree({ folder: join(root, clone), environment }, { git: true, limitBytes, excludes }, cache)
   sh('', 'rm -rf box')
   for (const [path, { source }] of files) cpSync(source ?? join(root, clone, path), join(root, 'box', path))
   expect(sh('box', 'git fsck --no-dangling 2>&1')).toBe('')
@@ -52,7 +52,36 @@ it('finds the changed files with default flags, against the local and the remote
   await send('changed')
   for (const base of ['trunk', 'origin/trunk'])
     for (const range of [`${base}...HEAD`, base, `$(git merge-base ${base} HEAD)`]) expectSame('changed', `git diff --name-only ${range}`)
-  expect(sh('box', 'git cat-file --batch-all-objects --batch')).not.toMatch(/content (0|1|23)\n/)
+  expect(sh('box', 'git cat-file --batch-all-objects --batch')).not.toMatch(/content 23\n/)
+})
+
+it('diffs, merges and rebases against a default branch with files that the branch lacks', async () => {
+  sh(
+    '',
+    'git clone -q remote behind; cd behind; git branch topic; commit added 1x; git checkout -q topic; git rm -q src/first; commit own 2x',
+  )
+  expect((await send('behind')).warnings).toEqual([])
+  expectSame('behind', 'git diff --no-renames trunk')
+  for (const command of ['merge --no-edit', 'rebase']) {
+    await send('behind')
+    expect(sh('box', `git ${command} -q trunk > /dev/null; ls src`)).toBe('a\nadded\nown\n')
+  }
+})
+
+it("leaves out the default branch's files that are excluded, also after they were packed, or exceed the limit", async () => {
+  sh(
+    '',
+    'git clone -q remote private; cd private; git branch topic; mkdir keys; echo content key > keys/id; seq 99999 > large; commit added 1x',
+  )
+  sh('private', 'git checkout -q topic')
+  const objects = () => sh('box', 'git cat-file --batch-all-objects --batch')
+  const { size } = await send('private')
+  expect(objects()).toContain('content key')
+  expect((await send('private', undefined, undefined, ['keys/'])).warnings).toEqual([])
+  expect(objects()).toContain('content 1x')
+  expect(objects()).not.toContain('content key')
+  expect((await send('private', size - 50_000)).warnings).toEqual([expect.stringContaining('files that your tree lacks')])
+  expectSame('private', 'git diff --name-only trunk; git log --name-only')
 })
 
 it('leaves out the history that exceeds the limit, the oldest first, and says so', async () => {

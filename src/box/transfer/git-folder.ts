@@ -1,6 +1,6 @@
 /**
  * `--sync-git`: builds a partial clone for the box, with the commits, trees and tags that lead to HEAD, the files of HEAD and the index,
- * and the default branch with its versions of the sent files. Nothing is copied from the real `.git`, so no URL, credential, hook,
+ * and the default branch with its files, except excluded ones. Nothing is copied from the real `.git`, so no URL, credential, hook,
  * setting, stash, other branch or other file content can leave this machine.
  */
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -117,7 +117,7 @@ export const addGitFolder = async (tree: WorkTree, folder: string, environment: 
       tips.push(local.commit)
       refs.push(store(local.ref, `${local.commit}\n`, 'local-branch'))
     }
-    const history = await historyFiles({ git: packingGit, folder, tips, shallow, sent: tree.files }, refs, roomBytes)
+    const history = await historyFiles({ git: packingGit, folder, tips, shallow, tree }, refs, roomBytes)
     history.files.forEach(add)
     return history.warnings
   } finally {

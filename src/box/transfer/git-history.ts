@@ -2,8 +2,10 @@
 import { statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { sha256 } from '../../lib/sha256.ts'
+import { ignoredBy } from '../tree/ignore.ts'
 import { fields, type GitFile, packFiles, packNewObjects, readIfExists } from './git-packs.ts'
 import type { Git } from './git.ts'
+import type { WorkTree } from './work-tree.ts'
 
 export interface DefaultBranch {
   remote: string
@@ -43,8 +45,7 @@ export interface History {
   tips: string[]
   /** The content of `.git/shallow`. */
   shallow: string
-  /** The paths that the sync sends. */
-  sent: ReadonlyMap<string, unknown>
+  tree: WorkTree
 }
 
 /** A partial clone lists what it lacks with a `?`, instead of fetching it. */
@@ -65,11 +66,20 @@ const listRecent = async ({ git, tips }: History): Promise<string[]> => {
   return [...commits, ...trees.flat()]
 }
 
-/**
- * The default branch's versions of the sent files, at its tips and where HEAD left it. Git reads them to compare the work tree with
- * such a commit, even if it prints only names.
- */
-const listBaseFiles = async ({ git, tips, sent }: History): Promise<string[]> => {
+type ChoosePaths = (tree: WorkTree, paths: string[]) => Promise<string[]>
+
+/** Git reads these files to compare the work tree with a commit, even if it prints only names. */
+const sentPaths: ChoosePaths = ({ files }, paths) => Promise.resolve(paths.filter((path) => files.has(path)))
+
+/** A full diff, a merge and a rebase also read the files that the work tree lacks. */
+const unexcludedPaths: ChoosePaths = async ({ excludes, environment, absent }, paths) => {
+  const excludeFile = new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]])
+  const withheld = new Set([...absent.sparse, ...(await ignoredBy(excludeFile, environment, paths))])
+  return paths.filter((path) => !withheld.has(path))
+}
+
+/** The default branch's versions of the chosen files, at its tips and where HEAD left it. */
+const listBaseFiles = async ({ git, tips, tree }: History, choose: ChoosePaths): Promise<string[]> => {
   const commits = [...new Set([...tips, ...(await mergeBases(git, tips))])].slice(1)
   if (commits.length === 0) return []
   const listing = await git(['rev-list', '--objects', '--missing=print', '--no-walk', ...commits, '--'])
@@ -78,10 +88,12 @@ const listBaseFiles = async ({ git, tips, sent }: History): Promise<string[]> =>
   const trees = await listTrees(git, '--no-walk', ...commits)
   if (trees.some((line) => line.startsWith('?'))) return trees
   const entries = await Promise.all(commits.map((commit) => git(['ls-tree', '-r', '-z', '--full-tree', commit])))
-  return fields(entries.join('')).flatMap((entry) => {
-    const [, id = '', path = ''] = /^\d+ blob (\w+)\t(.*)$/s.exec(entry) ?? []
-    return sent.has(path) ? [`${missing.has(id) ? '?' : ''}${id}`] : []
+  const blobs = fields(entries.join('')).flatMap((entry) => {
+    const [, id, path = ''] = /^\d+ blob (\w+)\t(.*)$/s.exec(entry) ?? []
+    return id === undefined ? [] : [{ id, path }]
   })
+  const chosen = new Set(await choose(tree, [...new Set(blobs.map(({ path }) => path))]))
+  return blobs.filter(({ path }) => chosen.has(path)).map(({ id }) => (missing.has(id) ? `?${id}` : id))
 }
 
 /** Packs what `list` finds, unless the tips are those of its last complete run. @returns whether this clone has all of it */
@@ -115,20 +127,28 @@ export const historyFiles = async (
   refs: GitFile[],
   roomBytes: number,
 ): Promise<{ files: GitFile[]; warnings: string[] }> => {
-  const { git, folder, tips } = history
+  const { git, folder, tips, tree } = history
   const [recent, older] = [join(folder, 'recent'), join(folder, 'older')]
   await packPart(history, recent, [folder], () => listRecent(history))
   const first = [...packFiles(recent), ...refs]
   if (sizeOf(first) > roomBytes)
     return { files: [], warnings: [leftOut(`${refs.length > 0 ? 'the default branch and ' : ''}the trees of earlier commits`)] }
   const bases = join(folder, 'bases')
-  const hasBases = await packPart(history, bases, [folder, recent], () => listBaseFiles(history))
+  const hasBases = await packPart(history, bases, [folder, recent], () => listBaseFiles(history, sentPaths))
   const second = [...first, ...packFiles(bases)]
   const olderTrees = `the trees before the last ${recentCommits} commits`
   if (sizeOf(second) > roomBytes) return { files: first, warnings: [leftOut(`the default branch's files and ${olderTrees}`)] }
+  // Each set of exclusions has its own packs, so that a file which is excluded later is not sent from an earlier pack.
+  const rest = join(folder, `rest-${sha256(tree.excludes.join('\n'))}`)
+  const hasRest = await packPart(history, rest, [folder, recent, bases], () => listBaseFiles(history, unexcludedPaths))
+  const withRest = [...second, ...packFiles(rest)]
+  const restFits = sizeOf(withRest) <= roomBytes
+  const third = restFits ? withRest : second
+  const warnings = restFits ? [] : [leftOut("the default branch's files that your tree lacks")]
   const hasTrees = await packPart(history, older, [folder, recent], (done) => listTrees(git, ...tips, '--not', ...done))
-  const files = [...second, ...packFiles(older)]
-  if (sizeOf(files) > roomBytes) return { files: second, warnings: [leftOut(olderTrees)] }
-  if (!hasTrees) return { files, warnings: [notInClone('the trees', 'git fetch --refetch --filter=blob:none')] }
-  return { files, warnings: hasBases ? [] : [notInClone("the default branch's files", 'git fetch --refetch --no-filter')] }
+  const files = [...third, ...packFiles(older)]
+  if (sizeOf(files) > roomBytes) return { files: third, warnings: [...warnings, leftOut(olderTrees)] }
+  if (!hasTrees) warnings.push(notInClone('the trees', 'git fetch --refetch --filter=blob:none'))
+  else if (!hasBases || !hasRest) warnings.push(notInClone("the default branch's files", 'git fetch --refetch --no-filter'))
+  return { files, warnings }
 }

@@ -8,8 +8,12 @@ import { gitIn, withoutRepository } from '../transfer/git.ts'
 import { listFolders } from './read-box.ts'
 import type { SyncSession } from './session.ts'
 
+/** During a rebase, merge or bisect, these files may be all that names a commit or an autostash. */
+const operationRefs = /^(MERGE_HEAD|MERGE_AUTOSTASH|BISECT_START|rebase-(merge|apply)(\/(orig-head|autostash))?)$/
+
 /** @param path below `.git` */
-const isRefPath = (path: string): boolean => /^(HEAD$|packed-refs$|refs(\/|$)|reftable(\/tables\.list)?$)/.test(path)
+const isRefPath = (path: string): boolean =>
+  /^(HEAD$|packed-refs$|refs(\/|$)|reftable(\/tables\.list)?$)/.test(path) || operationRefs.test(path)
 
 /** The objects that these ref files name and the repository lacks. A reftable is not parsed, so its name counts as such an object. */
 const missingIn = async (repository: string, environment: Environment, refs: string): Promise<string[]> => {

@@ -1,6 +1,7 @@
 /** Finds out what a box has, and what a sync must change. */
 import { installedToRestore, modifiedMsOf, planSync, type SyncSteps } from '../../model/repo/sync.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
+import { clearGitOperation } from './git-operation.ts'
 import { findHiddenEdits } from './hidden-edits.ts'
 import { listTree } from './read-box.ts'
 import type { SyncRecord } from './record.ts'
@@ -75,6 +76,7 @@ export const plan = async (session: SyncSession, { sent }: SyncRecord, found: Su
   const reinstalls = restored.length > 0
   for (const path of restored) changed.add(path)
   const steps = planSync({ local: tree.files, changed, touched, sent, onBox, boxTime: time })
+  if (steps.kind === 'go') await clearGitOperation(session, found, steps)
   if (steps.kind === 'go') return { ...steps, reinstalls: reinstalls || steps.send.some((path) => sent.get(path)?.installed !== undefined) }
   await session.endTurn('leave')
   const [here, there] = steps.here === 'folder' ? ['a folder', 'a link or a file'] : ['a link or a file', 'a folder']

@@ -15,6 +15,7 @@ import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { newBackupFolder } from './backup.ts'
 import { readBaseline } from './baseline.ts'
 import { type BoxEdits, findBoxEdits, planArchive } from './box-edits.ts'
+import { gitOperationNotes } from './git-operation.ts'
 import { imageCopyWarning } from './image-copy.ts'
 import { type BoxSurvey, plan, type Steps, surveyBox } from './plan.ts'
 import { listTree } from './read-box.ts'
@@ -198,7 +199,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
   }
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
   const unfinished = settleAfterSync(pairing, await abandonedEdits(pairing), pairing.slug)
-  for (const note of archive.notes) pairing.info(note)
+  for (const note of [...archive.notes, ...gitOperationNotes(steps)]) pairing.info(note)
   if (steps.remove.includes('.git/HEAD')) pairing.info("deleted the box's git repository, which only --sync-git sends")
   const warnings = [
     incompleteWarning(tree, record.sent),
