@@ -57,7 +57,7 @@ describe('earlier edits', () => {
   })
 
   it('stay in the box after a sync from another branch', async () => {
-    await run('touch made')
+    await run('echo made >> .gitignore; touch made')
     home('git checkout -q other')
     await run(':')
     expect([(await fetch()).said, status()]).toEqual([expect.stringContaining('exist only in the box: made.'), ''])

@@ -15,6 +15,7 @@ import { byteSize, sourceOf, type WorkTree } from '../transfer/work-tree.ts'
 import { checkAbandoned } from './abandoned.ts'
 import { readBaseline } from './baseline.ts'
 import { type BoxEdits, findBoxEdits, planArchive } from './box-edits.ts'
+import { gitOperationNotes } from './git-operation.ts'
 import { readHead, relationTo } from './head.ts'
 import { imageCopyWarning } from './image-copy.ts'
 import { type BoxSurvey, plan, type Steps, surveyBox } from './plan.ts'
@@ -44,7 +45,7 @@ export interface Synced extends Transferred {
 const noteForeignFiles = async ({ session, record, pairing }: Turn, tree: WorkTree, head: Head): Promise<string | null> => {
   const { history, others } = await session.facts
   const listUnsent = async (): Promise<{ unsent: [string, Signature][]; problem: string | null }> => {
-    const { files, problem } = await listTree(session, tree, record.sent)
+    const { files, problem } = await listTree(session, tree, record.sent, 'skip')
     return { unsent: [...files].filter(([path]) => !record.sent.has(path) && !tree.files.has(path)), problem }
   }
   if (others.length > 0) record.foreign = null
@@ -194,7 +195,7 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
     return 'outdated'
   }
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
-  for (const note of archive.notes) pairing.info(note)
+  for (const note of [...archive.notes, ...gitOperationNotes(steps)]) pairing.info(note)
   if (steps.remove.includes('.git/HEAD')) pairing.info("deleted the box's git repository, which only --sync-git sends")
   const warnings = [
     incompleteWarning(tree, record.sent),
