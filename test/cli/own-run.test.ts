@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { scratchFolder } from '../support/git.ts'
 import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
-import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
+import { runnerAt, standInLease } from './boxes/runner.ts'
 
 let root, remove, run, back, fetch, unsaved, backups
 const home = (script) => sh(join(root, 'home'), script)

@@ -146,4 +146,6 @@ const play = (cases, mode, prepare) =>
   it.each(rowsOfTier(Object.entries(cases)))('%s', { timeout: 60_000 * patience }, async (_name, test) => test(await open(mode, prepare)))
 
 withDocker('edits in a Docker box', () => play({ ...anywhere, ...onDockerOnly }, 'direct', onDocker(dockerEngine)))
-describe.runIf(hasSshd)('edits over SSH', () => play(anywhere, 'brokered', onSshd()))
+describe.runIf(hasSshd)('edits over SSH', () => {
+  play(anywhere, 'brokered', onSshd())
+})

@@ -7,14 +7,14 @@ import type { SyncOptions } from '../../box/transfer/sync-options.ts'
 import { messageOf } from '../../client/errors.ts'
 import type { LeaseHandle } from '../handle.ts'
 import type { BoxUse, Refused } from '../use.ts'
-import type { PrepareOptions, RunOptions, RunResult } from './options.ts'
+import type { PrepareOptions, RunOptions } from './options.ts'
 import { prepare, prepareAttached } from './prepare.ts'
-import { release } from './release.ts'
+import { release, type RunResult } from './release.ts'
 import { returnEdits, returnResults, type SyncedBack } from './return.ts'
 import { start } from './start.ts'
 import { supervise } from './supervise.ts'
 
-export type { PrepareOptions, RunOptions, RunResult } from './options.ts'
+export type { PrepareOptions, RunOptions, RunResult }
 
 const endUse = async (handle: LeaseHandle, use: BoxUse): Promise<void> => {
   await use.end()

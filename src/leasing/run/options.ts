@@ -1,10 +1,9 @@
-/** What the steps of a run take, and its result. */
+/** What the steps of a run take. */
 import type { Command, CommandOptions, CommandResult } from '../../box/command.ts'
 import type { Confinement } from '../../box/transfer/confine.ts'
 import type { SyncOptions } from '../../box/transfer/sync-options.ts'
 import type { Install } from '../../model/repo/defaults.ts'
 import type { UseOptions } from '../use.ts'
-import type { Results } from './return.ts'
 
 export interface PrepareOptions extends Omit<UseOptions, 'as'> {
   words: string[]
@@ -30,10 +29,4 @@ export interface RunOptions extends PrepareOptions, Pick<CommandOptions, 'stdio'
   download?: DownloadOptions | null
   /** Waits for the command in place of `runInBox`, for example to pass signals on. */
   supervise?: (command: Command) => Promise<CommandResult>
-}
-
-export interface RunResult extends CommandResult, Results {
-  kind: 'ran'
-  /** Where the command started, below the box's working folder. */
-  subfolder: string
 }

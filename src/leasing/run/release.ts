@@ -9,10 +9,16 @@ import { hasEnded } from '../../client/leases.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import type { LeaseHandle } from '../handle.ts'
 import type { Holder } from '../holder.ts'
-import type { RunOptions, RunResult } from './options.ts'
+import type { RunOptions } from './options.ts'
 import type { Results } from './return.ts'
 import type { Leftovers, Started } from './start.ts'
 import type { Supervised } from './supervise.ts'
+
+export interface RunResult extends CommandResult, Results {
+  kind: 'ran'
+  /** Where the command started, below the box's working folder. */
+  subfolder: string
+}
 
 const leftoversOf = ({ syncedBack, downloaded }: Results, wanted: readonly string[]): Leftovers => {
   const edits = syncedBack.edits ?? ('why' in syncedBack ? 'unfinished' : 'saved')
