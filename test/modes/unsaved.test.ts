@@ -12,7 +12,7 @@ withDocker('unsaved results', () =>
       const { cli, ok, begin, home, unsaved, boxes, claims } = await openWorkTree(mode)
       await (await begin('--sync-back')).kill()
       const [id] = claims.ids()
-      await ok('run -- echo made > new')
+      await ok('run --no-sync -- echo made > new')
       expect((await cli('stop --reuse .')).status).toBe(2)
       expect((await cli('stop --mine', 'b')).err).toMatch(/unsaved results.*--sync-back in \S+\/a /)
       await ok('run --reuse other -- true')

@@ -50,7 +50,7 @@ withEachEngine('waking', () =>
       const { cloudID, docker, cli, ok, pass, begin } = await open()
       await (await begin('--sync-back')).kill()
       // Ends the grace period of the killed run.
-      await ok('run -- true')
+      await ok('run --no-sync -- true')
       await pass(2 * day)
       expect((await cli('stop --reuse .')).err).toContain('Retry with "leasehold run --reuse . --sync-back"')
       await ok('hold add . --reason evidence')
