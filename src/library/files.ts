@@ -8,6 +8,7 @@ import { type Copied, type Copy, copyIn, copyOut } from '../box/transfer/copy.ts
 import { readBoxFile } from '../box/transfer/read-file.ts'
 import { writeBoxFile } from '../box/transfer/write-file.ts'
 import { isProcessBox } from '../box/transport.ts'
+import { stateFolder } from '../box/tree/box-list.ts'
 import { noteCopied } from '../box/tree/copied.ts'
 import { protectionOf } from '../box/tree/pairing.ts'
 import { syncBack } from '../box/tree/return.ts'
@@ -37,6 +38,8 @@ const copy = async (use: Use, options: Abortable, work: (how: Copy) => Promise<C
   for (const warning of copied.warnings) use.context.reporter.warn(warning)
   return copied
 }
+
+const byHand = `Use download() for the files that you need. Edits that a sync replaced are in the box's ${stateFolder}/replaced-*.tar`
 
 const readDefaults = async ({ context }: Use, folder: string): Promise<{ file: string | null; defaults: RepoOptions }> => {
   const file = findYamlFile(repositoryRoot(folder), '.leasehold', (text) => context.reporter.warn(text))
@@ -91,8 +94,7 @@ export const filesOf = (use: Use): Pick<Box, 'readFile' | 'writeFile' | 'sync' |
         wasAlone: use.handle.isOwn,
         signal,
       })
-      if ('refusal' in returned)
-        throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. Use download() instead`)
+      if ('refusal' in returned) throw new BoxError('transfer_failed', `nothing was synced back: ${returned.refusal}. ${byHand}`)
       await restoreIdleTimeout(use.context, use.connection.lease)
       const { written, deleted, conflicts, savedTo, notReturned, backups, summary } = returned
       return { written, deleted, conflicts, savedTo, notReturned, backups, message: summary }

@@ -37,7 +37,9 @@ it("leaves an earlier command's deletions, links and growing log in the box", as
   const ran = await back('echo same > again', { sync: { limitBytes: 1000 } }).finally(() => watcher.kill())
   await once(watcher, 'close')
   expect([ran.syncedBack.state, status()]).toEqual(['saved', '?? again\n'])
-  expect(ran.said).toMatch(/did not return log .*\n.*exist only in the box: link, made\. Fetch them with "leasehold cp box:made \S+"/)
+  expect(ran.said).toMatch(
+    /did not return log .*\n.*exist only in the box: link, made\. Fetch them with "leasehold cp box:made \S+"\. Links/,
+  )
 })
 
 it('returns earlier edits by id, and lists them apart', async () => {

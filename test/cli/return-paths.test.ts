@@ -8,7 +8,7 @@ import { filesIn, sh } from './boxes/checkout.ts'
 import { localBox } from './boxes/local.ts'
 import { interrupted, runnerAt, standInLease } from './boxes/runner.ts'
 
-let root, remove, run, back, fetch, leave, library, unsaved
+let root, remove, box, lease, run, back, fetch, leave, library, unsaved
 const home = (script) => sh(join(root, 'home'), script)
 const inBox = (script) => sh(join(root, 'there'), script)
 const status = () => home('git status --short --ignored')
@@ -24,8 +24,9 @@ beforeEach(() => {
   sh(root, 'git init -qb main home')
   home(`echo a > a; echo b > b; touch -r a b; mkdir src; echo 1 | tee lock src/c; echo deps > .gitignore; git add .; git commit -qm one
     git checkout -qb other; git commit -qm two --allow-empty; git checkout -q main`)
-  const box = localBox(join(root, 'there'), { PATH: `${root}:${process.env.PATH}`, HOME: root })
-  ;({ run, back, fetch, leave, library, unsaved } = runnerAt(join(root, 'home'), standInLease(), box))
+  lease = standInLease()
+  box = localBox(join(root, 'there'), { PATH: `${root}:${process.env.PATH}`, HOME: root })
+  ;({ run, back, fetch, leave, library, unsaved } = runnerAt(join(root, 'home'), lease, box))
 })
 afterEach(() => remove())
 
@@ -38,6 +39,7 @@ describe('earlier edits', () => {
     ['git checkout -q --detach', ' M a\n'],
     ['git checkout -qb new; git commit -qm three --allow-empty', ' M a\n'],
     ['git commit -qm three --allow-empty', ' M a\n'],
+    ['git commit -qm three --allow-empty; git branch -m trunk', ' M a\n'],
   ])('after "%s" leave the status %j', async (script, wanted) => {
     await run('echo edit > a')
     home(script)
@@ -66,37 +68,40 @@ describe('earlier edits', () => {
 
 describe("the library's return", () => {
   it('is not disturbed by a sync that changed nothing, and lists its backups and the files that stayed', async () => {
-    const box = library()
+    const opened = library()
     home('echo draft > a')
-    await box.sync({ git: true })
+    await opened.sync({ git: true })
     inBox('git status; touch b')
     await run(':', { sync: { git: true } })
     inBox('echo edit > a; mkdir deps; mv b deps')
-    const { backups, notReturned, ...result } = await box.syncBack()
+    const { backups, notReturned, ...result } = await opened.syncBack()
     expect(result).toMatchObject({ written: ['a'], deleted: ['b'], conflicts: [] })
     expect([backups[0].path, filesIn(backups[0].savedTo)]).toEqual(['a', { a: 'draft\n' }])
     expect([notReturned[0].path, filesIn(notReturned[0].savedTo)]).toEqual(['deps/b', { 'changed/deps/b': 'b\n' }])
   })
 
   it('is a conflict if a later sync has restored a file that it deleted, until its own next sync', async () => {
-    const box = library()
-    await box.sync()
+    const opened = library()
+    await opened.sync()
     inBox('rm a; touch new')
     await run(':')
-    expect([(await box.syncBack()).conflicts, status()]).toEqual([['a', 'new'], ''])
-    await box.sync()
-    expect(await box.syncBack()).toMatchObject({ written: ['new'], conflicts: [] })
+    expect([(await opened.syncBack()).conflicts, status()]).toEqual([['a', 'new'], ''])
+    await opened.sync()
+    expect(await opened.syncBack()).toMatchObject({ written: ['new'], conflicts: [] })
   })
 })
 
 describe('the first sync after an unfinished --sync-back', () => {
-  it("copies the command's edits and new files, but no earlier ones, and ends the entry", async () => {
-    await run('touch earlier')
-    await back('echo edit > a; rm b; echo made > new', { during: () => interrupted })
-    const next = await run(':')
-    expect(copyIn(next)).toEqual({ 'changed/a': 'edit\n', 'changed/new': 'made\n', 'deleted.txt': 'b\n' })
-    expect([status(), unsaved(), inBox('cat new')]).toEqual(['', [], 'made\n'])
-  })
+  it.each(['reused', 'attached'])(
+    "copies the command's edits and new files, but no earlier ones, and ends the entry: %s",
+    async (origin) => {
+      await run('touch earlier')
+      await back('echo edit > a; rm b; echo made > new', { during: () => interrupted })
+      const next = await back(':', { origin })
+      expect(copyIn(next)).toEqual({ 'changed/a': 'edit\n', 'changed/new': 'made\n', 'deleted.txt': 'b\n' })
+      expect([status(), unsaved(), inBox('cat new')]).toEqual(['', [], 'made\n'])
+    },
+  )
 
   it('keeps the entry for the files without a copy, until a later sync has copied them', async () => {
     await back('seq 999 | tee a src/large; touch small', { during: () => interrupted })
@@ -106,6 +111,13 @@ describe('the first sync after an unfinished --sync-back', () => {
     expect(unsaved()).toMatchObject([{ paths: ['.leasehold-tree/replaced-1.tar'] }])
     await run(':')
     expect([sh(root, 'tar -xOf home.data/replaced/*/changed/.leasehold-tree/*.tar | wc -l').trim(), unsaved()]).toEqual(['999', []])
+  })
+
+  it('copies the other files if one is unreadable', async () => {
+    await back('touch locked; echo edit | tee a b new', { during: () => interrupted })
+    const script = 'case "$*" in *./locked*) echo Permission denied >&2; exit 1 ;; esac'
+    writeFileSync(join(root, 'cat'), `#!/bin/sh\n${script}\nPATH=\${PATH#*:}\nexec cat "$@"`, { mode: 0o755 })
+    expect([Object.keys(copyIn(await run(':'))).length, unsaved()]).toMatchObject([4, [{ paths: ['locked'] }]])
   })
 
   it('keeps the entry if the box cannot be listed', async () => {
@@ -137,6 +149,25 @@ describe('a command whose client has gone', () => {
     expect(unsaved()).toEqual([])
   })
 
+  it('counts while a child of it runs, unlike the background job of a command that has ended', async () => {
+    await back(`{ ${slow}; } > /dev/null 2>&1 &`)
+    expect((await back('echo edit > a')).said).not.toMatch(/client has gone|another command/)
+    await leave(`{ ${slow}; } & echo $$ > ../pid; until [ -e ../go ]; do sleep 0.1; done`)
+    const leader = inBox('touch ../go; cat ../pid').trim()
+    await until(() => !existsSync(`/proc/${leader}/fd/1`), 'the command ends')
+    const { message } = await back(':').catch((error) => error)
+    expect(message).toContain('its client has gone')
+    inBox(/kill -KILL -\d+/.exec(message)[0])
+  })
+
+  it("stops another checkout's --sync-back, but not its plain run", async () => {
+    sh(root, 'git clone -q home clone')
+    const clone = runnerAt(join(root, 'clone'), lease, box)
+    await leave(slow, { sync: { back: true } })
+    await until(async () => (await clone.run(':', byId)).said.includes('its client has gone'), 'the session has closed')
+    await follow((await clone.back(':', byId).catch((error) => error)).message)
+  })
+
   it('only causes a warning if neither run uses --sync-back, and a live client causes none', async () => {
     await run(':', { during: async () => expect((await run(':')).said).not.toContain('client has gone') })
     await leave(slow)
@@ -146,11 +177,11 @@ describe('a command whose client has gone', () => {
 
   it("keeps its entry through the library's sync, which only warns", async () => {
     await leave(slow, { sync: { back: true } })
-    const box = library()
-    await box.sync()
+    const opened = library()
+    await opened.sync()
     expect(unsaved()).toMatchObject([{ paths: ['.'] }])
-    await follow(box.lines.join('\n'))
-    await box.sync()
+    await follow(opened.lines.join('\n'))
+    await opened.sync()
     expect(unsaved()).toEqual([])
   })
 })
@@ -185,6 +216,14 @@ it('takes new change times alone for no edit, and reads such files once', async 
   await run('touch -r b a.new; echo B > a.new; touch -r b a.new; mv a.new b')
   expect(sh(root, 'cat read')).not.toContain('./')
   expect((await run(':')).said).toMatch(/made in the box: b\. .*--sync-back/)
+})
+
+it('can repeat a merge of a default branch that has another file, which it archives', async () => {
+  home('mkdir lib; echo m > lib/m; git add lib; git commit -qm m; git checkout -q other')
+  const merge = () => run('touch own; git -c user.name=t -c user.email=t@example.test merge -q --no-edit main', { sync: { git: true } })
+  expect([(await merge()).status, (await merge()).status]).toEqual([0, 0])
+  await run(':', { sync: { git: true } })
+  expect(inBox('git status --short; tar -xOf .leasehold-tree/replaced-1.tar ./lib/m')).toBe('?? own\nm\n')
 })
 
 it('takes the files that a failed sync did not deliver for no edits', async () => {

@@ -1,12 +1,13 @@
-/** Finds a checkout's commands that have outlived their client, and could write into a later `--sync-back`. */
+/** Finds the commands that have outlived their client, and could write into a later `--sync-back`. */
 import { decideAbandoned, type RunningCommand } from '../../model/repo/sharing.ts'
 import { BoxError } from '../errors.ts'
 import { isReturning } from './return-lock.ts'
 import type { Run } from './session.ts'
 import type { Pairing, Turn } from './turn.ts'
 
-/** The box cannot tell a dead client from a silent link, so the client's lock on this machine decides. */
-const hasClient = async (pairing: Pairing, { kind, client, session }: RunningCommand): Promise<boolean> => {
+/** The box cannot tell a dead client from a silent link, so for this checkout's commands the client's lock decides. */
+const hasClient = async (pairing: Pairing, { isOwn, kind, client, session }: RunningCommand): Promise<boolean> => {
+  if (!isOwn) return session === 'open'
   if (kind === 'returning') return isReturning(pairing.record)
   // Version 0.5 names no lock.
   return client === undefined ? session === 'open' : pairing.isClientAlive(client)
@@ -14,7 +15,7 @@ const hasClient = async (pairing: Pairing, { kind, client, session }: RunningCom
 
 export const findAbandoned = async ({ session, pairing }: Turn): Promise<RunningCommand[]> => {
   const suspects: RunningCommand[] = []
-  for (const command of (await session.facts).commands) if (command.isOwn && !(await hasClient(pairing, command))) suspects.push(command)
+  for (const command of (await session.facts).commands) if (!(await hasClient(pairing, command))) suspects.push(command)
   if (suspects.length === 0) return []
   // A command may have ended normally since the box listed it.
   const { commands } = await session.users()

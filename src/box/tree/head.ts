@@ -17,14 +17,11 @@ export const readHead = async ({ root, environment }: Checkout): Promise<Head> =
   return { branch, commit, branches }
 }
 
-/** The oldest entry of the branch's reflog. Empty without a reflog. */
-const readStartCommit = async ({ root, environment }: Checkout, { branch, branches }: Head): Promise<string> => {
-  if (!branches.includes(branch)) return ''
+const readReflog = async ({ root, environment }: Checkout, { branch, branches }: Head): Promise<string[]> => {
+  if (!branches.includes(branch)) return []
   const commits = await gitIn(root, environment)(['rev-list', '--walk-reflogs', `refs/heads/${branch}`, '--'])
-  return commits.trim().split('\n').at(-1) ?? ''
+  return commits.split('\n').filter(Boolean)
 }
 
-export const relationTo = async (checkout: Checkout, synced: Head, current: Head): Promise<BranchRelation> => {
-  const startCommit = current.branch === synced.branch ? '' : await readStartCommit(checkout, current)
-  return compareBranches(synced, current, startCommit)
-}
+export const relationTo = async (checkout: Checkout, synced: Head, current: Head): Promise<BranchRelation> =>
+  compareBranches(synced, current, current.branch === synced.branch ? [] : await readReflog(checkout, current))

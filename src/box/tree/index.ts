@@ -9,7 +9,7 @@ import { repositoryRoot } from '../../lib/git-root.ts'
 import type { Install } from '../../model/repo/defaults.ts'
 import { wereReplacedSince } from '../../model/repo/sharing.ts'
 import { isReadCurrent } from '../../model/repo/sync.ts'
-import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
+import { isOfUnfinishedRun, type UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { Connection } from '../connection.ts'
 import type { BoxContext } from '../context.ts'
 import { BoxError, hasCode } from '../errors.ts'
@@ -27,7 +27,7 @@ import { watchPlainCommands } from './running.ts'
 import type { Run } from './session.ts'
 import type { OwnRun } from './sync-back.ts'
 import { type Synced, syncTree } from './sync.ts'
-import { newEdits } from './unsaved-edits.ts'
+import { abandonedEdits, newEdits } from './unsaved-edits.ts'
 
 export interface TreeOptions {
   sync: SyncOptions
@@ -195,7 +195,11 @@ export const takeTree = async (context: BoxContext, connection: Connection, opti
     return { subfolder: '', release: () => Promise.resolve(false), abandon() {} }
   }
   const pairing = pairingOf(context, connection)
-  const attempt = (): Promise<Tree | 'sync-first'> => syncAndInstall(context, connection, options)
+  const attempt = async (): Promise<Tree | 'sync-first'> => {
+    // Half a result must not return as an earlier edit. The sync copies it to `replaced` instead.
+    const isUnsettled = options.sync.back && (await abandonedEdits(pairing)).some(({ result }) => isOfUnfinishedRun(result))
+    return syncAndInstall(context, connection, isUnsettled ? { ...options, earlierEdits: 'stay' } : options)
+  }
   for (;;) {
     const tree = await (install || options.sync.back ? withInstallLock(pairing, signal, attempt) : attempt())
     if (tree !== 'sync-first') return tree

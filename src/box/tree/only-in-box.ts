@@ -14,9 +14,10 @@ const fetchText = (slug: string, { tree, box }: Sides, paths: readonly string[])
   const regular = new Set(paths.filter((path) => isRegular(box.files.get(path))))
   const others = [...box.files.keys(), ...box.unreturnable.keys(), ...box.ignored, ...box.repositories].filter((path) => !regular.has(path))
   const sources = coveringPaths([...regular], others)
-  if (sources.length === 0) return ''
+  const aboutLinks = regular.size < paths.length ? '. Links cannot be fetched; make them here if you need them' : ''
+  if (sources.length === 0) return aboutLinks
   const subject = sources.length > mostSources ? `the first ${mostSources}` : 'them'
-  return `. Fetch ${subject} with "${copyCommand(slug, sources.slice(0, mostSources), tree.root)}"`
+  return `. Fetch ${subject} with "${copyCommand(slug, sources.slice(0, mostSources), tree.root)}"${aboutLinks}`
 }
 
 /** Call it after the edits have returned. @param named the files that the return has reported already */

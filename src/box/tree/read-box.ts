@@ -66,6 +66,7 @@ export const readFiles = async (
 }
 
 const mostRereads = 3
+const mostSplits = 40
 
 /** Like `readFiles`, but files that changed meanwhile are read again, apart from the others. Updates their signatures in `files`. */
 export const readLatest = async (
@@ -86,6 +87,16 @@ export const readLatest = async (
         result.hashes.set(path, hash)
         files.set(path, latest.get(path) ?? '')
       }
+    }
+  }
+  // One unreadable file fails its whole batch, so the others are read in ever smaller ones.
+  const groups = [unread()]
+  for (const group of groups) {
+    if (group.length < 2 || groups.length > mostSplits) continue
+    for (const half of [group.slice(0, group.length >> 1), group.slice(group.length >> 1)]) {
+      const signatures = half.map((path): [string, Signature] => [path, files.get(path) ?? ''])
+      for (const [path, hash] of (await readFiles(session, signatures, onFile)).hashes) result.hashes.set(path, hash)
+      if (half.some((path) => !result.hashes.has(path))) groups.push(half)
     }
   }
   return { ...result, unread: unread() }

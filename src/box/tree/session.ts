@@ -80,9 +80,9 @@ export interface BoxFacts extends TreeUse {
 }
 
 const parseCommand = (line: string): RunningCommand[] => {
-  const [, whose, kind, target, session, client] = /^command (\w+) (\w+) (-?\d+) (\w+) ([\da-f]+$)?/.exec(line) ?? []
+  const [, whose, kind, target, session, remains, client] = /^command (\w+) (\w+) (-?\d+) (\w+) (\w+) ([\da-f]+$)?/.exec(line) ?? []
   if (target === undefined) return []
-  return [{ isOwn: whose === 'own', kind: kind as TreeUser['kind'], target, session: session === 'open' ? 'open' : 'closed', client }]
+  return [{ isOwn: whose === 'own', kind, target, session, remains, client } as RunningCommand]
 }
 
 const parseUse = (text: string): TreeUse => {
@@ -92,7 +92,7 @@ const parseUse = (text: string): TreeUse => {
     return kind === undefined ? [] : [{ kind: kind as TreeUser['kind'], label }]
   })
   const commands = lines.flatMap(parseCommand)
-  const own = commands.filter(({ isOwn }) => isOwn).map(({ kind }) => kind)
+  const own = commands.filter(({ isOwn, remains }) => isOwn && remains === 'leader').map(({ kind }) => kind)
   if (lines.includes('own detached')) own.push('detached')
   return { history: parseHistory(history), others, own, commands }
 }

@@ -33,10 +33,11 @@ const findCreated = async ({ session, record }: Turn, tree: WorkTree, unfinished
   const box = await listTree(session, tree, record.sent)
   const archives = new Map<string, Signature | null>()
   await session.list(unfinished.flatMap(({ paths = [] }) => paths).filter(isOwnPath), new Map(), archives)
+  const installed = new Map(record.installedFiles)
   const files = new Map<string, Signature>()
   for (const [path, signature] of [...box.files, ...box.unreturnable, ...archives]) {
     if (signature === null || record.sent.has(path) || tree.files.has(path) || !(isRegular(signature) || isLink(signature))) continue
-    files.set(path, signature)
+    if (installed.get(path) !== signature) files.set(path, signature)
   }
   const isEarlierProblem = box.hasKnownFolders && unfinished.every(({ before }) => before?.problem === box.problem)
   const listingProblem = box.problem === null || isEarlierProblem ? null : `the box could not be listed: ${box.problem}`

@@ -82,7 +82,7 @@ const warnOfRunning = async (turn: Turn): Promise<boolean> => {
   const abandoned = await findAbandoned(turn)
   if (abandoned.length === 0) return false
   const { slug, warn } = turn.pairing
-  const isUnsaved = abandoned.some(({ kind }) => kind === 'returning')
+  const isUnsaved = abandoned.some(({ kind, isOwn }) => isOwn && kind === 'returning')
   const again = isUnsaved ? `. Its results count as unsaved until you repeat "leasehold run --id ${slug} --sync-back" after its end` : ''
   warn(`the command of an earlier run is still running, so this fetches what it has written so far${again}. ${killAdvice(slug, abandoned)}`)
   return isUnsaved

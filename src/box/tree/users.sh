@@ -19,6 +19,23 @@ command_runs() {
   [ "$process_start" = "$noted" ] && [ "$process_state" != Z ]
 } 2> /dev/null
 
+# Like `command_runs`, but the command's children count too. A live process with the command's id would be a later one.
+group_runs() {
+  remains=leader
+  ! command_runs "$1" || return 0
+  [ -O "$1" ] && read -r process noted < "$1/command" || return
+  parse_process "$noted"
+  remains=children
+  [ "${process_group:-0}" -gt 1 ] && [ ! -e "/proc/$process/fd/0" ] || return
+  for member in /proc/[0-9]*/stat; do
+    read -r current < "$member" || continue
+    # shellcheck disable=SC2086
+    set -- ${current##*") "}
+    [ "$3" != "$process_group" ] || [ "$1" = Z ] || return 0
+  done
+  return 1
+} 2> /dev/null
+
 # Waits for up to $1 tenths of a second while a test succeeds.
 wait_while() {
   tenths=$1
@@ -45,8 +62,8 @@ await_ending_commands() {
   for other in "$_lh_job"-run.[0-9]*/ending; do wait_while 80 test -O "$other" || rm -f "$other"; done
 }
 
-# A run's folder stays for as long as its command runs.
-forget_run() { [ ! -d "$1" ] || command_runs "$1" || rm -rf "$1"; }
+# A run's folder stays for as long as its command runs. Only a client that has seen the command's end leaves its children untracked.
+forget_run() { [ ! -d "$1" ] || "${2:-group_runs}" "$1" || rm -rf "$1"; }
 
 register_run() {
   trap '[ ! -d "$stage" ] || rm -rf "$stage"; forget_run "$run"' EXIT
@@ -54,13 +71,13 @@ register_run() {
   printf '%s\n' "$(date +%s) $checkout $kind $label" "$client" 1<> "$run/about"
 } 2> /dev/null
 
-# Arguments: the checkout, kind, client and session of the run whose command `command_runs` has just found.
+# Arguments: the checkout, kind, client and session of the run whose command `group_runs` has just found.
 print_command() {
   target=$process whose=other session=closed
   [ "${process_group:-0}" -le 1 ] || target=-$process_group
   [ "$1" != "$checkout" ] || whose=own
   ! kill -0 "$4" || session=open
-  echo "command $whose $2 $target $session $3"
+  echo "command $whose $2 $target $session $remains $3"
 }
 
 # Prints the history, a line for each running command, and one for each run of another checkout.
@@ -72,7 +89,7 @@ print_users() {
   printf '%s\n' "$history"
   for other in "$_lh_job"-run.[0-9]*; do
     [ -O "$other" ] && { read -r seen owner about && { read -r lock || lock=''; }; } < "$other/about" || continue
-    ! command_runs "$other" || print_command "$owner" "${about%% *}" "$lock" "${other##*.}"
+    ! group_runs "$other" || print_command "$owner" "${about%% *}" "$lock" "${other##*.}"
     if ! kill -0 "${other##*.}"; then forget_run "$other"
     elif [ "$owner" != "$checkout" ] && [ "$seen" -gt $(($(date +%s) - 60)) ]; then printf '%s\n' "$about"; fi
   done
@@ -91,7 +108,7 @@ follow_run() {
   while read -r request wrapper; do
     case $request in
       renew) register_run; continue ;;
-      release) forget_run "$run"; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
+      release) forget_run "$run" command_runs; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
     esac
     print_users
     printf %s "$mark"

@@ -14,16 +14,17 @@ export interface Head {
 
 /**
  * - `same`: the synced branch is checked out.
- * - `continued`: HEAD is still the synced commit, or its branch was made from that commit since.
+ * - `continued`: HEAD is still the synced commit, or its branch was made from that commit since, or is the synced one renamed.
  */
 export type BranchRelation = 'same' | 'continued' | 'other'
 
-/** @param startCommit where the current branch was created; empty if that is unknown */
-export const compareBranches = (synced: Head, current: Head, startCommit: string): BranchRelation => {
+/** @param reflog the commits at which the current branch has been, the oldest last */
+export const compareBranches = (synced: Head, current: Head, reflog: readonly string[]): BranchRelation => {
   if (current.branch === synced.branch) return 'same'
   if (current.commit === synced.commit) return 'continued'
-  const isNewBranch = !synced.branches.includes(current.branch)
-  return isNewBranch && startCommit !== '' && startCommit === synced.commit ? 'continued' : 'other'
+  if (synced.branches.includes(current.branch)) return 'other'
+  const wasRenamed = synced.branches.includes(synced.branch) && !current.branches.includes(synced.branch) && reflog.includes(synced.commit)
+  return wasRenamed || reflog.at(-1) === synced.commit ? 'continued' : 'other'
 }
 
 /** Edits in the box that one sync replaced. */

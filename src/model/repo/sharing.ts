@@ -71,16 +71,18 @@ export interface RunningCommand {
   target: string
   /** Of its run, in the box. */
   session: 'open' | 'closed'
+  /** `children`: its own process has ended, but others of its group have not. */
+  remains: 'leader' | 'children'
   /** Names the lock of its client. */
   client: string | undefined
 }
 
-/** What a sync does about its checkout's commands that have lost their client. @param caller `unattached`: a detached run, or the library */
+/** What a sync does about the commands that have lost their client. @param caller `unattached`: a detached run, or the library */
 export const decideAbandoned = (
-  abandoned: readonly Pick<RunningCommand, 'kind'>[],
+  abandoned: readonly Pick<RunningCommand, 'kind' | 'isOwn'>[],
   caller: TreeUser['kind'] | 'unattached',
 ): 'go' | 'warn' | 'refuse' => {
   if (abandoned.length === 0) return 'go'
   if (caller === 'unattached') return 'warn'
-  return caller === 'returning' || abandoned.some(({ kind }) => kind === 'returning') ? 'refuse' : 'warn'
+  return caller === 'returning' || abandoned.some(({ kind, isOwn }) => isOwn && kind === 'returning') ? 'refuse' : 'warn'
 }

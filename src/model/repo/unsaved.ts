@@ -49,6 +49,10 @@ export const idleSecondsForEdits = (lease: { idleTimeoutSeconds: number; ttlSeco
 
 export const unsavedPaths = (result: Unsaved): string[] => (result.kind === 'unknown' ? undefined : result.paths) ?? [wholeTree]
 
+/** Whether a command's run left the entry, and not a fetch, and no sync has followed. */
+export const isOfUnfinishedRun = ({ state, before, branch, base }: UnsavedEdits): boolean =>
+  state === 'unfinished' && (before ?? branch ?? base) !== undefined
+
 /** What a copy out of the box leaves unsaved; null if nothing. */
 export const leftAfterCopy = (result: Unsaved, wasCopied: (path: string) => boolean): Unsaved | null => {
   const before = unsavedPaths(result)
