@@ -41,7 +41,7 @@ export interface CommandResult extends CommandEnd {
   lease: LeaseView
 }
 
-export interface Command extends Pick<Started, 'signal' | 'signalAfterGroup' | 'abandon'> {
+export interface Command extends Pick<Started, 'signal' | 'signalAfterGroup' | 'abandon' | 'leader'> {
   /** Never rejects. */
   result: Promise<CommandResult>
 }

@@ -14,8 +14,8 @@ export interface Reporter {
   /** Something that even a quiet caller shows, such as the log of a failed setup script. */
   notice(text: string): void
   warn(text: string, about?: 'transfer'): void
-  /** Wraps a step that may take a while. */
-  during<T>(step: Step, work: Promise<T>): Promise<T>
+  /** Wraps a step that may take a while. @param detail its latest line of output */
+  during<T>(step: Step, work: Promise<T>, detail?: () => string): Promise<T>
 }
 
 export const silentReporter: Reporter = { info() {}, notice() {}, warn() {}, during: (_step, work) => work }

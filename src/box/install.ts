@@ -22,6 +22,12 @@ const installScript = `${turnFunctions}\n${shellScript('./install.sh', import.me
 
 const waitingStatus = 75
 
+const lastLine = (output: string): string =>
+  stripVTControlCharacters(output)
+    .split(/[\r\n]/)
+    .findLast((line) => line.trim() !== '')
+    ?.trim() ?? ''
+
 interface InstallOptions {
   variables: Record<string, string>
   signal: AbortSignal
@@ -62,7 +68,7 @@ export const installIfChanged = async (
     signal,
   })
   connection.prepareCommand()
-  const { status, problem, failure } = await reporter.during('install', result)
+  const { status, problem, failure } = await reporter.during('install', result, () => lastLine(output.text()))
   if (failure?.code !== 'kill_failed') signal.throwIfAborted()
   if (failure) throw new BoxError(failure.code, `the result of the install ${name} is unknown: ${problem}`)
   if (status === waitingStatus && !hasStarted) return 'sync-first'

@@ -97,6 +97,7 @@ export const createLink = (transport: Transport, access: Access, options: EnterO
     return {
       ...followChild(local, stdio),
       signal: (signal) => Promise.resolve(send(signal, 'run')),
+      leader: Promise.resolve(isProcessBox(access) ? (child.pid ?? null) : null),
       ...(sharesGroup && { signalAfterGroup: (signal) => void send(signal, 'group') }),
     }
   }

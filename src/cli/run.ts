@@ -60,6 +60,7 @@ export const define = (command: Command, cli: Cli): void => {
     'run --ttl 2h --idle 10m -- sh -c "make && make check"',
     'run --job test',
     'run --reuse dev --sync -- npm test',
+    'run --watch --port auto -- npm run dev',
     'run --sync-back -- npx prettier --write .',
     'run --detach --ttl 4h --sync -- make soak',
     'run --id brave-otter --timeout 20m -- make bench',
@@ -70,7 +71,7 @@ export const define = (command: Command, cli: Cli): void => {
   )
   command.addHelpText(
     'after',
-    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the lease, box or connection ended first, or an install, download or --sync-back failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
+    "\nExits with the command's status, or:\n  2      invalid usage or input, missing approval, or another repository has claimed the lease\n  124    the command reached --timeout\n  125    run itself failed, the lease, box or connection ended first, or an install, download, --watch or --sync-back failed\n  126    the command is not executable\n  127    the command was not found\n  128+n  the command was terminated by signal n",
   )
   command.exitOverride((error) => {
     if (error.code === 'commander.unknownOption') cli.say('put options for the command or job after "--", or see "leasehold run --help"')
@@ -89,6 +90,7 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
   // Bad input must not cost a box. With an existing one, the work tree is read during the sync.
   if (options.id === undefined && options.sync)
     options.sync.checked = await checkSync({ folder, environment: cli.io.environment }, options.sync)
+  if (options.ports) await (await import('../box/ports/index.ts')).checkExactPorts(options.ports.named)
   const session = await cli.session(flags).catch(ownFailure)
   const holder = holderOf(cli, session, flags, folder)
   reportMode(holder, { isChosen: flags['direct'] === true, mayBeWarm: options.id !== undefined || Boolean(flags['reuse']) })
@@ -105,6 +107,7 @@ export const run = async (cli: Cli, defaulted: Defaulted, purpose: RunOptions['p
       ? acquireWithProgress(cli, flags, holder, leaseRequest(flags, session.settings), {
           intent,
           isForCommand: true,
+          installs: options.install !== undefined,
           signal: interrupts.abortOnNext(),
         })
       : findLease(holder, options.id, purpose))
@@ -224,6 +227,8 @@ const runToEnd = async ({ cli, handle, options, interrupts }: Run, prepare: Prep
     ...underInterrupts(interrupts, handle.holder.reporter),
     stdio: cli.io.stdio ?? 'inherit',
     timeoutMs: timeout,
+    watch: options.watch,
+    ports: options.ports,
     download: paths.length === 0 ? null : { paths, to, isNewFolder: downloadTo === null, missing, confinement: options.confinement },
   })
   if (result.kind === 'refused') return result

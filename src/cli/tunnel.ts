@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { openTunnel, type Ports } from '../box/tunnel/index.ts'
+import { invalidPort, parsePort } from '../model/repo/ports.ts'
 import { useBox } from './leasing/use-box.ts'
 import { withConnectTimeout } from './run.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -29,8 +30,7 @@ export const define = (command: Command, cli: Cli): void => {
 }
 
 const portsOf = (text: string): Ports => {
-  const [, local, remote = '0'] = /^(?:(\d*):)?(\d+)$/.exec(text) ?? []
-  const [localPort, port] = [Number(local ?? remote), Number(remote)]
-  if (port > 0 && Math.max(port, localPort) < 65_536) return { localPort, port }
-  throw usageError(`${JSON.stringify(text)} is not a port from 1 to 65535: use PORT, LOCAL:PORT or :PORT`)
+  const parsed = parsePort(text)
+  if (parsed === null) throw usageError(invalidPort(text))
+  return parsed
 }

@@ -21,6 +21,8 @@ export interface AcquireOptions {
   intent?: 'use' | 'reclaim'
   /** The caller is about to run a command, and marks the box as idle afterwards. */
   isForCommand?: boolean
+  /** The caller will install dependencies. */
+  installs?: boolean
   /** The request's image, if the user named it and not a repository's file. */
   usersImage?: string | undefined
   /** Cancels the create, which then throws the signal's reason. */

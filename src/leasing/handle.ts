@@ -1,7 +1,6 @@
 /** The lease handle, which works alike with a coordinator and in direct mode. */
 import { hasCode } from '../box/errors.ts'
 import { getLease, getLeaseToStop, requireLivePoolBox } from '../box/lease/get.ts'
-import type { LeaseRequest } from '../client/create.ts'
 import { messageOf, ApiError } from '../client/errors.ts'
 import { beat } from '../client/heartbeat.ts'
 import { patiently } from '../client/index.ts'
@@ -15,7 +14,7 @@ import { type Collector, collectorOf } from './mode.ts'
 import { release, type ReleaseOptions, type ReleaseOutcome } from './release.ts'
 import { type Acquired, type BoxUse, type LeaseState, startUse, type UseOptions } from './use.ts'
 import { reportEarlierEdits } from './unreturned.ts'
-import { reportNewVariant, resolveThisTree, withTreeName } from './work-tree.ts'
+import { reportNewVariant, resolveThisTree, type TreeRequest, withTreeName } from './work-tree.ts'
 
 export interface Extension {
   bySeconds: number
@@ -127,12 +126,12 @@ const handleOf = (holder: Holder, created: Created, createAgain: ((signal: Abort
 }
 
 /** @returns the handle of a new, active lease */
-export const acquireLease = async (holder: Holder, given: LeaseRequest, options: AcquireOptions): Promise<LeaseHandle> => {
+export const acquireLease = async (holder: Holder, given: TreeRequest, options: AcquireOptions): Promise<LeaseHandle> => {
   const request = await withTreeName(holder, given)
   const createAgain = (signal: AbortSignal): Promise<Created> => createLease(holder, request, { ...options, fixedID: null, signal })
   const created = await createLease(holder, request, options)
   // A failed explanation must not lose the new lease.
-  if (request !== given && !created.reused) await reportNewVariant(holder, created.lease).catch(() => {})
+  if (request.reuse !== given.reuse && !created.reused) await reportNewVariant(holder, created.lease, options.installs).catch(() => {})
   if (request.reuse !== undefined && !created.reused) await reportEarlierEdits(holder)
   return handleOf(holder, created, createAgain)
 }

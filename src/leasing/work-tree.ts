@@ -3,12 +3,12 @@ import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, statSync, writeF
 import { join } from 'node:path'
 import { invalidInput } from '../box/errors.ts'
 import { isGone } from '../box/lease/get.ts'
-import { gitIn } from '../box/transfer/git.ts'
+import { currentBranch } from '../box/transfer/git.ts'
 import type { LeaseRequest } from '../client/create.ts'
 import { ApiError } from '../client/errors.ts'
 import { repositoryRoot } from '../lib/git-root.ts'
 import { hex } from '../lib/ids.ts'
-import { differingAspects, thisTree, treeName, treePrefix } from '../model/lease/tree-name.ts'
+import { differingAspects, forAllBranches, isSharedByBranches, thisTree, treeName, treePrefix } from '../model/lease/tree-name.ts'
 import type { LeaseView } from '../model/wire/index.ts'
 import type { Holder } from './holder.ts'
 
@@ -39,14 +39,20 @@ const placeOf = ({ folder, settings }: Holder): string => {
   return JSON.stringify([computerId(settings.data.value), root, git.ino, created?.mtimeMs])
 }
 
-/** Any other request is returned as it is. All detached states count as one branch. */
-export const withTreeName = async (holder: Holder, request: LeaseRequest): Promise<LeaseRequest> => {
+export interface TreeRequest extends LeaseRequest {
+  /** With the reuse name `.`: whether each branch has its own box. Default: `branch`. */
+  reuseScope?: 'branch' | 'worktree'
+}
+
+/** Any other name stays as it is. All detached states count as one branch, which never shares its box with the others. */
+export const withTreeName = async (holder: Holder, { reuseScope, ...request }: TreeRequest): Promise<LeaseRequest> => {
   if (request.reuse !== thisTree) return request
   const place = placeOf(holder)
+  const branch = await currentBranch(holder)
   const { provider, backend, fleet, withholdToken, labels, slug } = request
   const { image, user, workdir, ...machine } = request.machine ?? {}
   const reuse = treeName(place, {
-    branch: await gitIn(holder.folder, holder.environment)(['branch', '--show-current']),
+    branch,
     backend: { provider, backend, fleet },
     image,
     user,
@@ -55,7 +61,7 @@ export const withTreeName = async (holder: Holder, request: LeaseRequest): Promi
     services: request.services,
     options: { withholdToken, labels, slug },
   })
-  return { ...request, reuse }
+  return { ...request, reuse: reuseScope === 'worktree' && branch !== '' ? forAllBranches(reuse) : reuse }
 }
 
 const pageSize = 500
@@ -95,10 +101,11 @@ export const treeLeases = async (holder: Holder): Promise<LeaseView[]> => {
  */
 export const resolveThisTree = async (holder: Holder, name: string, { orDeleted = false } = {}): Promise<string> => {
   if (name !== thisTree) return name
-  const { reuse: current = '' } = await withTreeName(holder, { reuse: thisTree })
+  const scopes = ['branch', 'worktree'] as const
+  const current = await Promise.all(scopes.map((reuseScope) => withTreeName(holder, { reuse: thisTree, reuseScope })))
   const prefix = treePrefix(placeOf(holder))
   const isOfBranch = ({ reuse = '' }: LeaseView): boolean =>
-    reuse.startsWith(prefix) && !differingAspects(current, reuse).includes('branch')
+    reuse.startsWith(prefix) && current.some((one) => !differingAspects(one.reuse ?? '', reuse).includes('branch'))
   const leases = (await myLiveLeases(holder.client)).filter(isOfBranch)
   const [latest] = leases.toSorted((a, b) => b.lastTouchedAt.localeCompare(a.lastTouchedAt))
   if (latest) return latest.id
@@ -109,8 +116,8 @@ export const resolveThisTree = async (holder: Holder, name: string, { orDeleted 
   throw new ApiError(404, { error: 'not_found', message: `this work tree has no active lease on this branch${earlier}` })
 }
 
-/** Says why a work tree that had a box got a new one. */
-export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: LeaseView): Promise<void> => {
+/** Says why a work tree that had a box got a new one. @param installs the caller is about to install dependencies in it */
+export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: LeaseView, installs = false): Promise<void> => {
   const others = (await treeLeases(holder)).filter((lease) => lease.id !== id)
   const compared = others.map((lease) => ({ lease, differences: differingAspects(reuse, lease.reuse ?? '') }))
   const [nearest] = compared.toSorted((a, b) => a.differences.length - b.differences.length)
@@ -119,5 +126,9 @@ export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: Lease
   const { lease, differences } = nearest
   const unkept = lease.expired ? 'has expired' : 'expires as usual'
   const end = lease.keep ? `is kept, and stays until "leasehold stop ${lease.id}"` : unkept
-  holder.reporter.notice(`this work tree has a new box, because its ${differences.join(' and ')} changed; ${lease.slug} ${end}`)
+  const isEitherShared = [reuse, lease.reuse ?? ''].some(isSharedByBranches)
+  const names = differences.map((aspect) => (aspect === 'branch' && isEitherShared ? 'branch or reuse setting' : aspect))
+  holder.reporter.notice(`this work tree has a new box, because its ${names.join(' and ')} changed; ${lease.slug} ${end}`)
+  if (installs && names.join() === 'branch' && (await currentBranch(holder)) !== '')
+    holder.reporter.info('to give all branches one box and one install, set "reuse: worktree" in .leasehold.yml')
 }

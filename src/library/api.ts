@@ -32,7 +32,10 @@ export interface AttachOptions extends Abortable {
   onWarning?: (message: string) => void
 }
 
-export interface OpenOptions extends Omit<AttachOptions, 'cwd'>, Omit<LeaseRequest, 'keep' | 'sshPublicKey' | 'withholdToken'> {}
+export interface OpenOptions extends Omit<AttachOptions, 'cwd'>, Omit<LeaseRequest, 'keep' | 'sshPublicKey' | 'withholdToken'> {
+  /** With `reuse: '.'`: `worktree` gives all branches one box. Default: `branch`. */
+  reuseScope?: 'branch' | 'worktree'
+}
 
 export interface SpawnOptions extends Abortable {
   /** Absolute, or relative to the working folder. */

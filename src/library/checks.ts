@@ -1,6 +1,6 @@
 /** Checks arguments, which may come from untyped code. Values are never shown, because they may be secrets. */
 import { invalidInput } from '../box/errors.ts'
-import type { LeaseRequest } from '../client/create.ts'
+import type { TreeRequest } from '../leasing/work-tree.ts'
 import { isMapping } from '../lib/mapping.ts'
 import { nearest } from '../lib/nearest.ts'
 import { mostVariableBytes, ownVariable, unsettable } from '../lib/shell-variables.ts'
@@ -82,6 +82,7 @@ export const requestTypes: Record<string, string> = {
   project: 'string',
   slug: 'string',
   reuse: 'string',
+  reuseScope: 'string',
   ttlSeconds: 'number',
   idleTimeoutSeconds: 'number',
   labels: 'object',
@@ -100,9 +101,11 @@ const typed = (given: object, types: Record<string, string>, prefix = ''): Recor
 }
 
 /** Direct mode has no API schema in front of it. */
-export const checkRequest = (options: OpenOptions): LeaseRequest => {
-  const request: LeaseRequest = typed(options, requestTypes)
-  const { machine, labels = {} } = request
+export const checkRequest = (options: OpenOptions): TreeRequest => {
+  const request: TreeRequest = typed(options, requestTypes)
+  const { machine, labels = {}, reuseScope } = request
+  if (reuseScope !== undefined && (request.reuse !== '.' || !['branch', 'worktree'].includes(reuseScope)))
+    throw invalidInput("reuseScope must be 'branch' or 'worktree', and needs reuse: '.'")
   const wrong = Object.keys(labels).find((name) => typeof labels[name] !== 'string')
   if (wrong !== undefined) throw invalidInput(`labels.${wrong} must be of type string`)
   if (machine === undefined) return request

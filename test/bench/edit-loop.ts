@@ -20,7 +20,7 @@ const trees = [
   { files: 50_000, times: rounds, targets: { reused: '250 MB', fresh: '250 MB' } },
 ]
 
-const writeTree = (folder: string, files: number): void => {
+export const writeTree = (folder: string, files: number): void => {
   for (let n = 0; n < files; n++) {
     const file = join(folder, `src/package-${Math.floor(n / 500)}/module-${Math.floor(n / 20) % 25}/file-${n}.ts`)
     mkdirSync(dirname(file), { recursive: true })

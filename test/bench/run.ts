@@ -28,6 +28,7 @@ import { start } from './start.ts'
 import { sweep } from './sweep.ts'
 import { sync } from './sync.ts'
 import { tunnel } from './tunnel.ts'
+import { watch } from './watch.ts'
 
 /** `open`: another fresh database of the same kind. */
 type Bench = (database: BenchDatabase, open: () => Promise<BenchDatabase>) => Promise<Row[]>
@@ -36,6 +37,7 @@ const benches: Record<string, Bench> = {
   commands,
   sync,
   tunnel,
+  watch,
   exec,
   box,
   services,

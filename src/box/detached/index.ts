@@ -9,6 +9,7 @@ import { BoxError, hasCode } from '../errors.ts'
 import { programName, recordRun } from '../lease/record-run.ts'
 import { firstLines, runScript, startScript as startInBox } from '../script.ts'
 import { isProcessBox } from '../transport.ts'
+import { forgetDetachedBranch, noteDetachedBranch } from './branch.ts'
 import { busyStatus, killScript, onceScript, readScript, startScript, unwritableStatus } from './scripts.ts'
 
 export interface DetachedCommand {
@@ -134,6 +135,7 @@ export const recordEnd = async (
   detached: Detached | null,
   signal: AbortSignal,
 ): Promise<void> => {
+  if (detached && detached.state !== 'running') forgetDetachedBranch(context, connection.lease)
   if (!detached?.ended) return
   const { id, program, job, ended } = detached
   const shell = { ...connection.shell(signal), folder: null, silenceMs }
@@ -181,7 +183,8 @@ export const replaceDetached = async (
     // The start reports a box that cannot be read.
     await recordEnd(context, connection, await readDetached(connection, { signal }).catch(() => null), signal)
     try {
-      return await startDetached(connection, command)
+      await startDetached(connection, command)
+      return await noteDetachedBranch(context, connection.lease)
     } catch (error) {
       // Another client has started a command meanwhile.
       if (!hasCode(error, 'detached_running') || ifRunning === 'fail' || tries === mostReplacements) throw error

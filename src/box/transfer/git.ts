@@ -51,3 +51,7 @@ export const gitIn =
         .stdin?.on('error', () => {})
         .end(input)
     })
+
+/** With its line break. Empty on a detached HEAD. */
+export const currentBranch = ({ folder, environment }: { folder: string; environment: Environment }): Promise<string> =>
+  gitIn(folder, environment)(['branch', '--show-current'])

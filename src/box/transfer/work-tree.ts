@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parentOf } from '../../model/repo/sync.ts'
 import { invalidSync } from '../errors.ts'
 import type { Environment } from '../context.ts'
-import { gitIn, withoutRepository } from './git.ts'
+import { type Git, gitIn, withoutRepository } from './git.ts'
 
 export interface LocalFile {
   size: number
@@ -53,10 +53,15 @@ const excludeOptions = (patterns: readonly string[], below: string): string[] =>
     return path.startsWith(below) ? [`--exclude=/${path.slice(below.length)}`] : []
   })
 
-/** Includes submodules and nested repositories, each by its own ignore rules. @param below empty, or a folder with a final slash */
-const listFiles = async (tree: WorkTree, below: string, env: Environment, patterns: readonly string[]): Promise<void> => {
-  const git = gitIn(join(tree.root, below), env)
-  const excludes = excludeOptions(patterns, below)
+/**
+ * Includes submodules and nested repositories, each by its own ignore rules.
+ * @param below empty, or a folder with a final slash
+ * @param only the files and folders to list. Default: all
+ */
+const listFiles = async (tree: WorkTree, below: string, env: Environment, only: readonly string[] = []): Promise<void> => {
+  const inRepository = gitIn(join(tree.root, below), env)
+  const git: Git = (words) => inRepository(only.length === 0 ? words : ['--literal-pathspecs', ...words, '--', ...only])
+  const excludes = excludeOptions(tree.excludes, below)
   const excluded = new Set(excludes.length === 0 ? [] : (await git(['ls-files', '-z', '--cached', '--ignored', ...excludes])).split('\0'))
   const statOf = (path: string): Stats | undefined => lstatSync(`${tree.root}/${path}`, { throwIfNoEntry: false })
   const folders = new Map([['', true]])
@@ -89,7 +94,7 @@ const listFiles = async (tree: WorkTree, below: string, env: Environment, patter
   if (notFiles.size > 0 && existsSync(join(tree.root, below, '.gitmodules')))
     for (const [, name = ''] of (await git(['ls-files', '-z', '--stage'])).matchAll(/(?<=^|\0)160000 [^\t]+\t([^\0]+)/g))
       if (notFiles.has(below + name)) tree.absent.submodules.push(below + name)
-  for (const path of nested) await listFiles(tree, `${path}/`, withoutRepository(env), patterns)
+  for (const path of nested) await listFiles(tree, `${path}/`, withoutRepository(env))
 }
 
 export const byteSize = (bytes: number): string => {
@@ -127,7 +132,21 @@ export const readWorkTree = async (
     excludes,
     absent: { sparse: [], submodules: [] },
   }
-  await listFiles(tree, '', environment, excludes)
+  await listFiles(tree, '', environment)
   checkSize(tree, limitBytes)
+  return tree
+}
+
+/** Reads a work tree again, without a size limit. @param only some of its files and folders. Their nested repositories are read whole */
+export const rereadWorkTree = async ({ root, environment, excludes }: WorkTree, only?: readonly string[]): Promise<WorkTree> => {
+  const tree: WorkTree = { root, prefix: '', files: new Map(), environment, excludes, absent: { sparse: [], submodules: [] } }
+  const outermostRepository = (path: string): string | undefined =>
+    path === '' ? undefined : (outermostRepository(parentOf(path)) ?? (existsSync(join(root, path, '.git')) ? path : undefined))
+  await listFiles(
+    tree,
+    '',
+    environment,
+    only?.map((path) => outermostRepository(path) ?? path),
+  )
   return tree
 }

@@ -39,10 +39,18 @@ export interface TreeOptions {
   /** The sync waits for the runs of other checkouts. */
   waits: boolean
   /** Other checkouts see the caller as a run, until `release`. */
-  run?: Pick<Run, 'program' | 'withoutClient' | 'client'>
+  run?: Pick<Run, 'program' | 'withoutClient' | 'client' | 'watches'>
   /** With `sync.back`: what becomes of the edits that the box has already. Default: `stay`. */
   earlierEdits?: 'return' | 'stay'
   signal: AbortSignal
+}
+
+/** What a watch continues from. */
+export interface Watchable {
+  tree: WorkTree
+  record: SyncRecord
+  /** Whether another checkout has replaced files since. Call it only before `release`. */
+  wereFilesReplaced(): Promise<boolean>
 }
 
 export interface Tree {
@@ -54,6 +62,8 @@ export interface Tree {
   processFile?: string
   /** Names the lock that the run needs while its command runs. */
   client?: string | undefined
+  /** For a run that watches. */
+  watchable?: Watchable | undefined
   /** With `sync.back`: for the return, and the entry that protects the edits until then. */
   returning?: { by: OwnRun; entry: UnsavedEdits } | undefined
   /**
@@ -138,6 +148,12 @@ const returningOf = async (
   }
 }
 
+const watchableOf = ({ tree, record, session }: Synced): Watchable => ({
+  tree,
+  record,
+  wereFilesReplaced: async () => wereReplacedSince(record, (await session.poll()).history) === true,
+})
+
 /** A due install needs the files that an earlier one changed restored, and must not write into another run's `--sync-back`. */
 const installAfter = async (
   context: BoxContext,
@@ -176,7 +192,8 @@ const syncAndInstall = async (context: BoxContext, connection: Connection, optio
     }
     const returning = await returningOf(context, connection, synced, options)
     const { processFile } = await session.facts
-    return { subfolder: synced.prefix, record, processFile, client: options.run?.client, returning, release, abandon }
+    const watchable = options.run?.watches ? watchableOf(synced) : undefined
+    return { subfolder: synced.prefix, record, processFile, client: options.run?.client, watchable, returning, release, abandon }
   } catch (error) {
     await release()
     throw error

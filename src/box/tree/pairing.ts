@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { repositoryRoot } from '../../lib/git-root.ts'
 import { hex } from '../../lib/ids.ts'
 import { sha256 } from '../../lib/sha256.ts'
+import { isSharedByBranches } from '../../model/lease/tree-name.ts'
 import type { UnsavedEdits } from '../../model/repo/unsaved.ts'
 import type { LeaseView } from '../../model/wire/index.ts'
 import { isRunLocked } from '../../store/run-locks.ts'
@@ -41,6 +42,7 @@ export const pairingOf = (context: BoxContext, connection: Connection, isUnused 
     slug: lease.slug,
     createdMs: Date.parse(lease.createdAt),
     isUnused,
+    isSharedByBranches: isSharedByBranches(lease.reuse ?? ''),
     keeping: protectionOf(context, lease),
     warn: (text) => context.reporter.warn(text, 'transfer'),
     info: (text) => context.reporter.info(text),

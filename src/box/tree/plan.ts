@@ -1,5 +1,5 @@
 /** Finds out what a box has, and what a sync must change. */
-import { installedToRestore, modifiedMsOf, planSync, type SyncSteps } from '../../model/repo/sync.ts'
+import { installedToRestore, modifiedMsOf, planSync, type Sent, type SyncSteps } from '../../model/repo/sync.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { clearGitOperation } from './git-operation.ts'
 import { findHiddenEdits } from './hidden-edits.ts'
@@ -28,6 +28,16 @@ const lostListWarning =
   'the box has no list of the files that were sent to it, as after "git clean -x", so it may keep files that your tree no longer has. ' +
   'Use a new box to be sure'
 
+const rowsToCompare = ({ sent }: SyncRecord, { partial }: Pairing): ReadonlyMap<string, Sent> => {
+  if (!partial) return sent
+  const rows = new Map<string, Sent>()
+  for (const path of partial.paths) {
+    const row = sent.get(path)
+    if (row) rows.set(path, row)
+  }
+  return rows
+}
+
 /** Makes `record.sent` what the box lists, and surveys both sides. The first survey assumes that the record is current, as it usually is. */
 export const surveyBox = async (
   session: SyncSession,
@@ -35,7 +45,7 @@ export const surveyBox = async (
   reading: Promise<WorkTree>,
   pairing: Pairing,
 ): Promise<BoxSurvey> => {
-  const first = await survey(session, record.sent, reading)
+  const first = await survey(session, rowsToCompare(record, pairing), reading)
   const facts = await session.facts
   const listed = await readList(session, record)
   const imageFiles = new Set<string>()
@@ -62,14 +72,14 @@ export const surveyBox = async (
   }
   const isUnexplained = (path: string): boolean => first.tree.files.has(path) && !imageFiles.has(path)
   const looksSynced = !pairing.isUnused && record.sent.size === imageFiles.size && [...first.onBox.keys()].some(isUnexplained)
-  const latest = listed === null && imageFiles.size === 0 ? first : await survey(session, record.sent, reading)
+  const latest = listed === null && imageFiles.size === 0 ? first : await survey(session, rowsToCompare(record, pairing), reading)
   if (listed === null && (wasSynced || looksSynced)) warnings.push(lostListWarning)
   return { ...latest, imageFiles, warnings }
 }
 
-export const plan = async (session: SyncSession, { sent }: SyncRecord, found: Survey): Promise<Steps> => {
+export const plan = async (session: SyncSession, found: Survey): Promise<Steps> => {
   const { time, isInstalled } = await session.facts
-  const { tree, changed, touched, onBox } = found
+  const { tree, sent, changed, touched, onBox } = found
   const { edited, unedited: verified } = await findHiddenEdits(session, sent, found.changeTimes)
   for (const [path, signature] of edited) {
     onBox.set(path, signature)

@@ -5,10 +5,11 @@ export TZ=UTC0
 for tool in tar stat find xargs head; do command -v $tool > /dev/null || { echo "no $tool" >&2; exit 127; }; done
 
 mark=$1 state=.leasehold-tree
-{ read -r checkout kind without_client client label && read -r first_place && read -r second_place; } || exit
+{ read -r checkout kind without_client client role label && read -r first_place && read -r second_place; } || exit
 set -- "$first_place" "$second_place"
 . ../detached/locate.sh
 . ./users.sh
+. ./inodes.sh
 
 # No path contains `//`, so that ends a signature even if a name has line breaks.
 if stat -c %s / > /dev/null 2>&1; then
@@ -114,10 +115,12 @@ apply() {
   [ ! -f "$stage/save" ] || mv "$stage/old.tar" "$archive" || return
   mv -f "$stage/history" $state/history || return
   [ ! -f "$stage/changes" ] || [ -z "$detached" ] || true > "$_lh_job/replaced"
+  [ ! -f "$stage/inodes" ] || keep_inodes
   [ ! -s "$stage/steps" ] || remove < "$stage/steps" || return
   (cd "$stage/new" && set_times && { signatures < ../names > ../signatures || [ -s ../signatures ]; }) || return
   [ ! -f "$stage/list" ] || mv -f "$stage/list" $state/list || return
   cat "$stage/entry" "$stage/signatures" >> $state/list && merge "$stage/new" . || return
+  [ ! -f "$stage/inodes" ] || touch_inodes
   { printf '\0[]\0'; ctimes < "$stage/placed"; } > "$stage/ctimes" 2> /dev/null
   { cat "$stage/ctimes" >> $state/list; } 2> /dev/null
   printf %s "$mark"
@@ -128,9 +131,14 @@ await_ending_commands
 _lh_take_turn .leasehold-sync || exit
 stage=$_lh_turn installed=
 unset newer
+# A sync of a few paths does not search the tree for files from the future.
+[ "$role" != partial ] || newer=''
+forget_links
+watched=
+[ ! -d "$links" ] || watched=yes
 { echo '*' > "$stage/.gitignore"; } 2> /dev/null
 [ ! -f .leasehold-install/done ] || installed=yes
-printf '%s\0' "$(list_compressors)" "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR" "$run/command"
+printf '%s\0' "$(list_compressors)" "$(date '+%s %Y-%m-%d %H:%M:%S')" "$installed" "$PWD" "$LEASEHOLD_WORKDIR" "$LEASEHOLD_IMAGE_WORKDIR" "$run/command" "$watched"
 for file in .leasehold-install/done .leasehold-install/pending; do
   [ ! -f "$file" ] || while IFS= read -r line; do printf '%s\n' "$line"; done < "$file"
 done 2> /dev/null

@@ -77,6 +77,8 @@ export interface BoxFacts extends TreeUse {
   imageFolder: string
   /** Where the run's command notes its process. */
   processFile: string
+  /** A run with `--watch` is using the tree. */
+  isWatched: boolean
 }
 
 const parseCommand = (line: string): RunningCommand[] => {
@@ -99,7 +101,8 @@ const parseUse = (text: string): TreeUse => {
 
 const parseFacts = (reply: Buffer): BoxFacts => {
   const fields = reply.toString().split('\0')
-  const [compressors = '', date = '', installed, folder = '', workdir, imageFolder = '', processFile = '', install = '', use = ''] = fields
+  const [compressors = '', date = '', installed, folder = '', workdir, imageFolder = '', processFile = '', watched] = fields
+  const [install = '', use = ''] = fields.slice(-2)
   const [, second, time] = /^(\d+) ([\d :-]+)$/.exec(date) ?? []
   if (second === undefined || time === undefined) throw new Error('date printed nothing in the box')
   return {
@@ -112,6 +115,7 @@ const parseFacts = (reply: Buffer): BoxFacts => {
     isOverImage: Boolean(workdir),
     imageFolder,
     processFile,
+    isWatched: watched === 'yes',
     ...parseUse(use),
   }
 }
@@ -123,12 +127,15 @@ export interface Run extends TreeUser {
   withoutClient?: 'end' | 'continue'
   /** Names the lock that the client has while its command runs. A detached run has none. */
   client?: string | undefined
+  watches?: boolean
 }
 
 export interface Caller {
   checkout: string
   /** Registers a run when the turn ends, until `release`. */
   run?: Run | undefined
+  /** `partial`: one step of a watch. */
+  scope?: 'whole' | 'partial'
   /** The two possible folders of the lease's detached command. */
   places: readonly string[]
 }
@@ -219,9 +226,10 @@ export const startSession = (shell: Shell): SyncSession => {
   }
   return {
     facts,
-    introduce({ checkout, run, places }) {
+    introduce({ checkout, run, scope = 'whole', places }) {
       hasRun = run !== undefined
-      const words = [checkout, run?.kind ?? 'none', run?.withoutClient ?? 'continue', run?.client ?? 'none', run?.label ?? '']
+      const role = run?.watches ? 'watcher' : scope
+      const words = [checkout, run?.kind ?? 'none', run?.withoutClient ?? 'continue', run?.client ?? 'none', role, run?.label ?? '']
       input.write(`${words.join(' ')}\n${places.join('\n')}\n`)
     },
     list: async (others, sent, onBox) => parseSignatures((await ask('list', [...others, ...sent.keys()])).toString(), others, sent, onBox),

@@ -66,7 +66,8 @@ export const settleUnfinished = async (turn: Turn, tree: WorkTree, replaced: Rep
   const { unsaved, keeping, slug, warn } = turn.pairing
   const entries = unsaved.list().filter(isEditsEntry)
   if (entries.length === 0) return
-  const abandoned = (await unsaved.abandoned()).filter(isEditsEntry)
+  // A partial sync has not seen all the edits.
+  const abandoned = turn.pairing.partial ? [] : (await unsaved.abandoned()).filter(isEditsEntry)
   const unfinished = abandoned.map(({ result }) => result).filter(({ state }) => state !== 'conflict')
   const left: string[] = []
   if (entries.some(({ result }) => result.state !== 'conflict')) {

@@ -9,6 +9,8 @@ import type { SyncSession } from './session.ts'
 
 export interface Survey extends ReturnType<typeof compare> {
   tree: WorkTree
+  /** The rows that were compared. */
+  sent: ReadonlyMap<string, Sent>
   onBox: Map<string, Signature | null>
   changeTimes: ChangeTimes
 }
@@ -27,7 +29,7 @@ export const survey = async (session: SyncSession, sent: ReadonlyMap<string, Sen
   const isUnknown = (path: string): boolean => !sent.has(path) && !asked.has(path) && mayExist(path)
   const unknown = [...local.changed, ...foldersOf(local.changed)].filter(isUnknown)
   if (unknown.length > 0) await session.list(unknown, new Map(), onBox)
-  return { ...local, onBox, changeTimes }
+  return { ...local, sent, onBox, changeTimes }
 }
 
 /** A file whose times changed but not its content, as after switching to a branch and back, is only `touched`. */
@@ -48,6 +50,16 @@ const compare = (tree: WorkTree, sent: ReadonlyMap<string, Sent>): { changed: Se
   })
   if (sent.size > 0) for (const path of behindLinks(tree, changed)) changed.add(path)
   return { changed, touched, isRecordOld }
+}
+
+/** The paths that a sync would send, touch or delete because of changes at home. @param covers which paths the tree was read for */
+export const changedAtHome = (tree: WorkTree, sent: ReadonlyMap<string, Sent>, covers: (path: string) => boolean): string[] => {
+  const { changed, touched } = compare(tree, sent)
+  const left: string[] = []
+  sent.forEach((_file, path) => {
+    if (!tree.files.has(path) && covers(path)) left.push(path)
+  })
+  return [...changed, ...touched, ...left]
 }
 
 /** Build tools compare the time of a link's target, so the files behind a new or changed link must look new too. */

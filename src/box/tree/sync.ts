@@ -157,7 +157,10 @@ const applySteps = async (
     if (isRecordOld || settingsOf(record) !== before) writeRecord(pairing.record, record)
     return []
   }
-  const applied = await updateBox(session, record, { ...archive, steps, entries: entriesOf(tree, record, steps, folders), rows })
+  const reading = entriesOf(tree, record, steps, folders)
+  const entries = pairing.partial ? [...reading] : reading
+  await pairing.partial?.beforeSending(await session.facts)
+  const applied = await updateBox(session, record, { ...archive, steps, entries, rows })
   if (applied === null) return null
   writeRecord(pairing.record, record)
   const { moved, to } = applied
@@ -181,24 +184,28 @@ const attempt = async (turn: Turn, reading: Promise<WorkTree>): Promise<Synced |
   const { session, record, pairing, run } = turn
   const [found, head] = await Promise.all([surveyBox(session, record, reading, pairing), reading.then(readHead)])
   const { tree } = found
-  const steps = await plan(session, record, found)
+  const steps = await plan(session, found)
   const wait = await giveWay(turn, steps)
   if (wait) return wait
 
-  const aboutAbandoned = await checkAbandoned(turn, run)
+  const aboutAbandoned = pairing.partial ? [] : await checkAbandoned(turn, run)
   const baseline = run?.kind === 'returning' ? await prepareReturn(session, tree, steps) : undefined
   const archive = await protectEdits(turn, found, steps)
-  const aboutImage = await checkImage(turn, found, steps)
+  const aboutImage = pairing.partial ? [] : await checkImage(turn, found, steps)
+  const lastBranch = record.head?.branch ?? head.branch
   const moved = await applySteps(turn, { ...found, head }, steps, archive)
   if (moved === null) {
     await session.release()
     return 'outdated'
   }
+  pairing.partial?.keepRecord(record)
+  if (pairing.isSharedByBranches && lastBranch !== head.branch)
+    pairing.info(`this box last served the branch ${lastBranch}, whose data, processes and ignored files are still there`)
   if (pairing.earlierRecord !== undefined) rmSync(pairing.earlierRecord, { force: true })
   for (const note of [...archive.notes, ...gitOperationNotes(steps)]) pairing.info(note)
   if (steps.remove.includes('.git/HEAD')) pairing.info("deleted the box's git repository, which only --sync-git sends")
   const warnings = [
-    incompleteWarning(tree, record.sent),
+    pairing.partial ? [] : incompleteWarning(tree, record.sent),
     tree.warnings ?? [],
     archive.warnings,
     found.warnings,

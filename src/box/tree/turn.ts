@@ -4,8 +4,20 @@ import { unlessAborted } from '../../lib/deadline.ts'
 import type { Shell } from '../script.ts'
 import type { Keeping } from './backup.ts'
 import { readRecord, type SyncRecord, withLock } from './record.ts'
-import { type Run, startSession, type SyncSession } from './session.ts'
+import { type BoxFacts, type Run, startSession, type SyncSession } from './session.ts'
 import type { CheckoutEdits } from './unsaved-edits.ts'
+
+/** One step of a watch. Files at other paths stay as they are in the box. */
+export interface PartialSync {
+  /** The files that have changed at home. The tree has only these. */
+  paths: readonly string[]
+  /** Called after the files have been read, and before the box changes. It cancels the sync by throwing. */
+  beforeSending(facts: BoxFacts): Promise<void>
+  /** A watch keeps a session and the record ready. */
+  takeSession(): SyncSession | undefined
+  takeRecord(): SyncRecord
+  keepRecord(record: SyncRecord): void
+}
 
 /** A checkout and the box to which it syncs. */
 export interface Pairing extends CheckoutEdits {
@@ -23,6 +35,9 @@ export interface Pairing extends CheckoutEdits {
   isUnused: boolean
   /** Whether a sync waits for the runs of other checkouts. */
   waits?: boolean
+  /** The box serves all branches of its work tree. */
+  isSharedByBranches?: boolean
+  partial?: PartialSync
   /** For the edits of an unfinished `--sync-back`. */
   keeping: Keeping
   limitBytes?: number | undefined
@@ -48,12 +63,15 @@ export const inTurn = <T>(
   const onWait = (): void => pairing.info('waiting for another sync of this lease')
   return withLock(pairing.record, shell.signal, onWait, async () => {
     const opened = Promise.withResolvers<void>()
-    const session = startSession({ ...shell, open: (words) => shell.open(words).finally(opened.resolve) })
+    const { partial } = pairing
+    const spare = partial?.takeSession()
+    if (spare) opened.resolve()
+    const session = spare ?? startSession({ ...shell, open: (words) => shell.open(words).finally(opened.resolve) })
     try {
       // The session starts while the record and the work tree are read. A local Engine first needs a few quick requests.
       await (shell.isLocal ? unlessAborted(opened.promise, shell.signal) : nextTurn())
-      const record = readRecord(pairing.record, pairing.earlierRecord)
-      session.introduce({ checkout: record.checkout, run, places: pairing.places })
+      const record = partial?.takeRecord() ?? readRecord(pairing.record, pairing.earlierRecord)
+      session.introduce({ checkout: record.checkout, run, scope: partial ? 'partial' : 'whole', places: pairing.places })
       return await work(session, record)
     } catch (error) {
       session.cancel()

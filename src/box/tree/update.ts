@@ -1,5 +1,6 @@
 /** Reads the box's list of sent files, and changes the box's files and that list together. */
 import { hex } from '../../lib/ids.ts'
+import { sha256 } from '../../lib/sha256.ts'
 import { type SyncEvent, withEvent } from '../../model/repo/sharing.ts'
 import { noSteps, type Sent, type Signature, type SyncSteps } from '../../model/repo/sync.ts'
 import { endOfArchive, folderEntry, textEntry } from '../transfer/archive.ts'
@@ -43,6 +44,9 @@ export interface Update {
   discard?: string[]
 }
 
+/** A path, and the name under which `inodes.sh` keeps its present inode. */
+const inodeLink = (path: string): string[] => (path.startsWith('.git/') ? [] : [`./${path}\0${sha256(path).slice(0, 16)}-${hex(4)}\0`])
+
 /** Ends the turn, and brings `record` up to date in memory. @returns null if a file changed after it was listed */
 export const updateBox = async (session: SyncSession, record: SyncRecord, update: Update): Promise<Applied | null> => {
   const { steps = noSteps(), entries = [], rows, save, discard = [] } = update
@@ -74,6 +78,7 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
     yield textEntry('entry', listEntry(rows, record.sent))
     yield textEntry('placed', nameList([...send, ...touch]))
     if (changedFiles) yield text('changes', [])
+    if (facts.isWatched && rows.length > 0) yield text('inodes', [...send, ...touch, ...remove].flatMap(inodeLink))
     if (save) yield textEntry('save', nameList(save.paths))
     if (targets.length > 0) {
       yield textEntry('targets', nameList(targets.map(([path]) => path)))

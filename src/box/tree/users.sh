@@ -66,7 +66,8 @@ await_ending_commands() {
 forget_run() { [ ! -d "$1" ] || "${2:-group_runs}" "$1" || rm -rf "$1"; }
 
 register_run() {
-  trap '[ ! -d "$stage" ] || rm -rf "$stage"; forget_run "$run"' EXIT
+  trap '[ ! -d "$stage" ] || rm -rf "$stage"; forget_run "$run"; end_watch' EXIT
+  register_watch
   [ -O "$run" ] || mkdir -m 700 "$run" || return 0
   printf '%s\n' "$(date +%s) $checkout $kind $label" "$client" 1<> "$run/about"
 } 2> /dev/null
@@ -108,7 +109,7 @@ follow_run() {
   while read -r request wrapper; do
     case $request in
       renew) register_run; continue ;;
-      release) forget_run "$run" command_runs; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
+      release) forget_run "$run" command_runs; end_watch; [ -z "$wrapper" ] || kill -URG "$wrapper" ;;
     esac
     print_users
     printf %s "$mark"

@@ -16,6 +16,8 @@ export interface Ports {
 
 export interface Tunnel {
   ports: Ports[]
+  /** Forwards one more port. @returns the local one */
+  add(ports: Ports): Promise<number>
   /** Also ends the open connections. */
   close(): void
 }
@@ -60,16 +62,21 @@ export const openTunnel = async (
           reporter.warn(`a connection to port ${port} of the box failed: ${error.message || error.code}`)
       })
     }
-    for (const { localPort, port } of wanted) {
-      const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => accept(port, socket))
+    const add: Tunnel['add'] = async (one) => {
+      const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => accept(one.port, socket))
+      const localPort = await listen(server, one)
       servers.push(server)
+      if (signal.aborted) close()
+      return localPort
+    }
+    for (const { localPort, port } of wanted) {
       const isHere = isProcessBox(connection.access) && localPort === port
       if (isHere)
         reporter.notice(`a process box shares this machine's network, so port ${port} needs no forwarding; the lease is still renewed`)
-      ports.push({ localPort: isHere ? port : await listen(server, { localPort, port }), port })
+      ports.push({ localPort: isHere ? port : await add({ localPort, port }), port })
     }
     signal.throwIfAborted()
-    return { ports, close }
+    return { ports, add, close }
   } catch (error) {
     close()
     throw error

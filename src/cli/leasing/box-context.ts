@@ -16,6 +16,15 @@ const stepNames: Record<Step, string> = {
   download: 'Downloading',
 }
 
+/** The spinner and the elapsed time. */
+const progressColumns = 14
+
+/** A line that wraps could not be erased, and other characters than ASCII may take two columns. */
+const stepText = (cli: Cli, step: Step, detail: string): string => {
+  const text = detail === '' ? stepNames[step] : `${stepNames[step]}: ${detail.replaceAll(/[^ -~]+/g, ' ')}`
+  return text.slice(0, Math.max(stepNames[step].length, (cli.io.columns ?? 80) - progressColumns))
+}
+
 const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
   info: (text) => (flags['quiet'] ? undefined : cli.say(text)),
   notice: (text) => cli.say(text),
@@ -25,7 +34,7 @@ const reporterOf = (cli: Cli, flags: Flags): Reporter => ({
     if (isAnnotation) cli.io.err(`::warning::${printable(cli.advise(text)).replaceAll('%', '%25')}\n`)
     else cli.warn(text)
   },
-  during: (step, work) => cli.waiting(flags, stepNames[step], work),
+  during: (step, work, detail) => cli.waiting(flags, () => stepText(cli, step, detail?.() ?? ''), work),
 })
 
 /** `30h` rather than `1d 6h`, so compared values have the same unit. */

@@ -1,7 +1,7 @@
 /** The options that describe a new lease, shared by `run`, `warmup` and `lease create`. */
 import type { Command } from 'commander'
-import type { LeaseRequest } from '../../client/create.ts'
 import { gigabytes } from '../../leasing/settings/values.ts'
+import type { TreeRequest } from '../../leasing/work-tree.ts'
 import { normaliseMachine, type MachineSpec } from '../../model/provision/machine.ts'
 import type { Settings } from '../../model/settings/config.ts'
 import type { Flags } from '../support/cli.ts'
@@ -50,13 +50,14 @@ export const idleSeconds = (flags: Flags): number | undefined => (flags['idle'] 
 const given = (flags: Flags, name: string): Record<string, unknown> =>
   flags[name] === undefined || flags[name] === false ? {} : { [name]: flags[name] }
 
-export const leaseRequest = (flags: Flags, settings: Settings): LeaseRequest => {
+export const leaseRequest = (flags: Flags, settings: Settings): TreeRequest => {
   if (flags['slug'] === '') throw usageError('--slug must not be empty')
   if (typeof flags['reuse'] === 'string' && flags['id'] !== undefined) throw usageError('--reuse cannot be combined with --id: choose one')
   const idle = idleSeconds(flags)
   return {
     ...given(flags, 'slug'),
     ...given(flags, 'reuse'),
+    ...given(flags, 'reuseScope'),
     ...given(flags, 'provider'),
     ...given(flags, 'backend'),
     ...given(flags, 'fleet'),

@@ -1,5 +1,7 @@
 /** Checks the command line of `run` once, before a lease is created. */
+import type { RunPorts, Watch } from '../../leasing/run/options.ts'
 import { mostVariableBytes } from '../../lib/shell-variables.ts'
+import { autoPorts, invalidPort, parsePort, type PortRequest } from '../../model/repo/ports.ts'
 import type { Defaulted } from '../repo/defaults.ts'
 import type { Flags } from '../support/cli.ts'
 import { usageError } from '../support/errors.ts'
@@ -25,6 +27,8 @@ interface RunFlags {
 
 export interface RunOptions extends RunFlags, Transfer, Omit<Defaulted, 'flags'> {
   idleSeconds: number | undefined
+  watch: Watch | undefined
+  ports: RunPorts | undefined
   /** `inspect` also enters a retained box, and one whose setup script failed. */
   purpose: 'run' | 'inspect'
 }
@@ -51,7 +55,11 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
   if (flags.json && !flags.detach) throw usageError("--json requires --detach, because the output is otherwise the command's own")
   if (flags.replace && !(flags.detach && (flags.id ?? flags['reuse']) !== undefined))
     throw usageError('--replace requires --detach and --id or --reuse')
+  if (flags['watch'] && flags['syncBack'])
+    throw usageError('--watch cannot be combined with --sync-back: run the command that edits files beside the watch')
   if (flags.detach) {
+    if (flags['watch']) throw usageError('--watch needs an attached run: omit --detach')
+    if (flags['port']) throw usageError('--port needs an attached run: omit --detach, or use "leasehold tunnel" afterwards')
     if (flags['syncBack'])
       throw usageError('--detach cannot sync back: use --sync --no-sync-back, and later "leasehold run --id ID --sync-back"')
     if (flags['download']) throw usageError('--detach cannot download: fetch the files later with "leasehold cp"')
@@ -68,6 +76,20 @@ const refuseContradictions = (flags: Flags & RunFlags): void => {
   if (wrong) throw usageError(`--${wrong} only applies to a new lease and cannot be combined with --id`)
 }
 
+/** Only a typed LOCAL:PORT is exact, because the file is shared by work trees that may run at once. */
+const readPorts = (flags: Flags): RunPorts | undefined => {
+  const texts = (flags['port'] ?? flags['ports']) as string[] | undefined
+  if (texts === undefined) return undefined
+  const named = [...new Set(texts)]
+    .filter((text) => text !== autoPorts)
+    .map((text): PortRequest => {
+      const request = parsePort(text)
+      if (request === null) throw usageError(`--port ${invalidPort(text)}, or auto`)
+      return flags['port'] ? request : { ...request, ifBusy: 'substitute' }
+    })
+  return { named, detects: texts.includes(autoPorts) }
+}
+
 export const readRunOptions = ({ flags, ...defaulted }: Defaulted, purpose: RunOptions['purpose'], io: Io): RunOptions => {
   const { words, install, jobs = [] } = defaulted
   const known = jobs.length === 0 ? '' : `. The jobs are ${jobs.join(', ')}`
@@ -79,5 +101,7 @@ export const readRunOptions = ({ flags, ...defaulted }: Defaulted, purpose: RunO
   if (words.some((word) => Buffer.byteLength(word) > mostVariableBytes))
     throw usageError(`the command has a script or an argument above ${mostVariableBytes / 1000} kB; put it in a file`)
   refuseContradictions(flags)
-  return { ...(flags as RunFlags), ...defaulted, install, ...readTransfer(flags, io), idleSeconds: idleSeconds(flags), purpose }
+  const watch = flags['watch'] ? { ttlSeconds: flags['ttl'] as number | undefined } : undefined
+  const own = { install, idleSeconds: idleSeconds(flags), watch, ports: readPorts(flags), purpose }
+  return { ...(flags as RunFlags), ...defaulted, ...readTransfer(flags, io), ...own }
 }

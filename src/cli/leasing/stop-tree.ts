@@ -1,5 +1,6 @@
 /** Which boxes `stop --reuse` leaves. */
 import { connect } from '../../box/connection.ts'
+import { isDetachedOnOtherBranch } from '../../box/detached/branch.ts'
 import { readDetached } from '../../box/detached/index.ts'
 import { hasCode } from '../../box/errors.ts'
 import { isGone } from '../../box/lease/get.ts'
@@ -65,6 +66,11 @@ export const treeLeasesToStop = async (cli: Cli, flags: Flags, holder: Holder): 
   if (current && !flags['retain']) await requireEditsReturned(holder, current)
   const ids: string[] = []
   for (const lease of leases) {
+    if (await isDetachedOnOtherBranch(holder, lease)) {
+      const why = 'has a detached command of another branch, which is running or unread'
+      cli.warn(`skipped ${lease.slug}, which ${why}; "leasehold stop ${lease.id}" deletes it`)
+      continue
+    }
     const stay = lease === current ? null : await stayOf(holder, lease)
     if (stay === null || stay.until === 0) {
       ids.push(lease.id)

@@ -5,7 +5,7 @@ import { backstopText } from '../../model/keeping/backstop.ts'
 import { waitText } from '../../model/budget.ts'
 import { hourlyCell } from './cost-text.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
-import { isTreeName } from '../../model/lease/tree-name.ts'
+import { isSharedByBranches, isTreeName } from '../../model/lease/tree-name.ts'
 import type { ForecastView, LeaseView } from '../../model/wire/index.ts'
 import type { Cli } from '../support/cli.ts'
 import type { Column } from './table.ts'
@@ -84,10 +84,13 @@ export const leaseColumns = (nowMs: number, isEndless: (lease: LeaseView) => boo
   { title: 'KEEP', cell: (lease) => (lease.keep ? 'keep' : '') },
 ]
 
+const reuseCell = (reuse: string, folder: () => string | null): string =>
+  isTreeName(reuse) ? `${folder() ?? 'a work tree'}${isSharedByBranches(reuse) ? ' (all branches)' : ''}` : reuse
+
 /** @param folderOf the folder of a work tree's box, if this computer knows it */
 export const reuseColumn = (leases: readonly LeaseView[], folderOf: (id: string) => string | null): Column<LeaseView>[] =>
   leases.some(({ reuse }) => reuse !== undefined)
-    ? [{ title: 'REUSE', cell: ({ id, reuse = '' }) => (isTreeName(reuse) ? (folderOf(id) ?? 'a work tree') : reuse) }]
+    ? [{ title: 'REUSE', cell: ({ id, reuse = '' }) => reuseCell(reuse, () => folderOf(id)) }]
     : []
 
 const time = (value: string | null, nowMs: number): string | null => (value === null ? null : `${value} (${relative(value, nowMs)})`)

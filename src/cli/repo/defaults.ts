@@ -4,6 +4,7 @@ import { isAbsolute, join, relative } from 'node:path'
 import type { Command } from 'commander'
 import type { Confinement } from '../../box/transfer/confine.ts'
 import { repositoryRoot } from '../../lib/git-root.ts'
+import { thisTree } from '../../model/lease/tree-name.ts'
 import { withArguments } from '../../model/repo/job-command.ts'
 import { forwardedBy, type Install, layered, leaseKeys, remaining, without, type RepoOptions } from '../../model/repo/defaults.ts'
 import { isCi } from '../../leasing/settings/load.ts'
@@ -43,12 +44,17 @@ export interface Defaulted {
   jobs?: string[]
 }
 
+const jobFlags = ['syncBack', 'watch', 'ports']
+
 const givenIn = (flags: Flags): RepoOptions => {
   const sync = flags['syncGit'] ? 'git' : flags['sync']
   const install = flags['install'] === false ? false : undefined
   const spot = flags['spot'] ?? (flags['onDemand'] ? false : undefined)
-  const all = { ...flags, spot, install, idle: idleSeconds(flags), sync, env: variablesOf((flags['env'] as string[] | undefined) ?? []) }
-  return Object.fromEntries(Object.entries(all).filter(([key, value]) => (key in defaultKeys || key === 'syncBack') && value !== undefined))
+  const env = variablesOf((flags['env'] as string[] | undefined) ?? [])
+  const all = { ...flags, spot, install, idle: idleSeconds(flags), sync, env, ports: flags['port'] }
+  return Object.fromEntries(
+    Object.entries(all).filter(([key, value]) => (key in defaultKeys || jobFlags.includes(key)) && value !== undefined),
+  )
 }
 
 const jobOf = (file: string, { jobs }: RepoFile, name: string): RepoOptions => {
@@ -86,14 +92,29 @@ const unusedKeys = (flags: Flags, command: 'run' | 'warmup', syncs: boolean): st
   return [
     ...(flags['id'] === undefined ? [] : leaseKeys),
     ...(flags['detach'] ? ['idle', 'download'] : []),
-    ...(syncs ? [] : ['exclude', 'syncLimit', 'install', 'syncBack']),
+    ...(syncs ? [] : ['exclude', 'syncLimit', 'install', 'syncBack', 'watch']),
   ]
 }
+
+const exclusions = [
+  { flag: 'detach', typed: '--detach', keys: ['watch', 'ports'] },
+  { flag: 'syncBack', typed: '--sync-back', keys: ['watch'] },
+  { flag: 'watch', typed: '--watch', keys: ['syncBack'] },
+] as const
+
+/** The job's keys that a typed flag excludes. Says so for each. */
+const overriddenKeys = (cli: Cli, flags: Flags, job: RepoOptions): string[] =>
+  exclusions.flatMap(({ flag, typed, keys }) => {
+    const found = flags[flag] ? keys.filter((key) => job[key]) : []
+    if (found.length > 0) cli.say(`${typed} overrides the job's ${found.join(' and ')}`)
+    return found
+  })
 
 /** @throws a usage error if the file is invalid or has no such job */
 export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: Flags, words: string[] = []): Promise<Defaulted> => {
   const name = flags['job'] as string | undefined
   if (flags['syncBack'] && flags['sync'] === false) throw usageError('--sync-back cannot be combined with --no-sync')
+  if (flags['watch'] && flags['sync'] === false) throw usageError('--watch cannot be combined with --no-sync')
   if (flags['defaults'] === false && name !== undefined) throw usageError('--job cannot be combined with --no-defaults')
   const plain = { flags: flags['reuse'] === false ? without(flags, ['reuse']) : flags, words }
   if (flags['defaults'] === false) return plain
@@ -105,10 +126,11 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
   const job = name === undefined ? {} : jobOf(file, content, name)
   if (name !== undefined) warnOfLocalPaths(cli, root, words)
   const [wanted, given] = [layered(content.defaults, job), givenIn(flags)]
-  const syncs = Boolean(given.sync ?? (wanted.sync || wanted.syncBack || given.syncBack))
+  const syncs = Boolean(given.sync ?? (wanted.sync || wanted.syncBack || given.syncBack || wanted.watch || given.watch))
   const onlySyncsBack = given.syncBack && name === undefined && words.length === 0
   const applied = without(remaining(wanted, given), [
     ...unusedKeys(flags, command, syncs),
+    ...overriddenKeys(cli, flags, job),
     // A CI job's checkout is not used again, so its box would only wait to expire.
     ...(isCi(cli.io.environment) ? ['reuse'] : []),
     ...(onlySyncsBack ? ['download', 'env', 'install'] : []),
@@ -120,7 +142,8 @@ export const applyRepoFile = async (cli: Cli, command: 'run' | 'warmup', flags: 
     flags: {
       ...flags,
       ...merged,
-      reuse: merged.reuse || undefined,
+      reuse: (given.reuse ?? (applied.reuse && thisTree)) || undefined,
+      reuseScope: wanted.reuse === 'worktree' ? 'worktree' : undefined,
       isRepositorysImage: applied.image !== undefined,
       ...(exclude?.length ? { exclude } : {}),
       sync: command === 'run' && syncs && sync !== 'git',

@@ -2,6 +2,7 @@ import { homedir } from 'node:os'
 import { isatty } from 'node:tty'
 import type { Transport } from '../../box/transport.ts'
 import type { Surroundings } from '../../leasing/caller.ts'
+import { terminalMode } from '../../lib/raw-terminal.ts'
 import type { Stdio } from '../../lib/remote/transport.ts'
 import type { Access } from '../../model/wire/index.ts'
 import { CliError } from './errors.ts'
@@ -45,7 +46,7 @@ export const processIo = (): Io => {
   const { NO_COLOR: noColour, TERM: terminal } = process.env
   return {
     out: (text) => void process.stdout.write(text),
-    err: (text) => void process.stderr.write(text),
+    err: (text) => void process.stderr.write(terminalMode.current === 'raw' && isatty(2) ? text.replaceAll('\n', '\r\n') : text),
     environment: process.env,
     get folder() {
       try {

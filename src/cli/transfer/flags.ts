@@ -10,7 +10,7 @@ export const withEnv = (command: Command): Command =>
     .option('--env-from <file>', 'set the variables of a .env file; repeatable', collect)
 
 export const withTransferOptions = (command: Command): Command =>
-  withEnv(command.optionsGroup('Files and variables:'))
+  withEnv(command.optionsGroup('Files, ports and variables:'))
     .option('--sync', "copy the git work tree's tracked and unignored files into the box first")
     .option('--sync-git', 'like --sync, and make git status, diff, describe and log work in the box')
     .option(
@@ -18,6 +18,9 @@ export const withTransferOptions = (command: Command): Command =>
       "like --sync, and apply the command's edits to your files afterwards; without a command, only fetch earlier edits",
     )
     .option('--no-sync-back', "ignore the job's syncBack")
+    .option('--watch', 'like --sync, and keep sending your edits while the command runs')
+    .option('--no-watch', "ignore the job's watch")
+    .option('--port <port>', 'forward PORT, LOCAL:PORT or :PORT to 127.0.0.1, or with "auto" the ports of the command; repeatable', collect)
     .option('--no-sync', 'copy nothing, whatever .leasehold.yml says')
     .option('--exclude <pattern>', 'do not sync these paths, written as in .gitignore; repeatable', (text, before?: string[]) =>
       collect(excludePattern(text), before),

@@ -54,7 +54,7 @@ const checkWritable = (folder: string): string => {
 export const readTransfer = (flags: Readonly<Record<string, unknown>>, io: Pick<Io, 'folder' | 'environment'>): Transfer => {
   const list = (name: string): string[] => (flags[name] as string[] | undefined) ?? []
   const [limit, to] = [flags['syncLimit'] as number | undefined, flags['downloadTo'] as string | undefined]
-  const syncs = Boolean(flags['sync'] || flags['syncGit'] || flags['syncBack'])
+  const syncs = Boolean(flags['sync'] || flags['syncGit'] || flags['syncBack'] || flags['watch'])
   if (limit !== undefined && !syncs) throw usageError('--sync-limit requires --sync')
   if (list('exclude').length > 0 && !syncs) throw usageError('--exclude requires --sync')
   if (to !== undefined && list('download').length === 0) throw usageError('--download-to requires --download')

@@ -46,6 +46,7 @@ export const readRepoFile = async (file: string): Promise<RepoFile> => {
     const at = ['jobs', name]
     if (!jobName.test(name)) refuse(at, `${JSON.stringify(name)} is not a job name: use up to 63 letters, digits and _ . : -`)
     const job = readOptions(isMapping(value) ? value : { run: value }, at, jobKeys)
+    if (job.watch && job.syncBack) refuse(at, `job ${name} cannot have both watch and syncBack: remove one`)
     return job.run === undefined ? refuse(at, `job ${name} has no command: add "run: COMMAND"`) : [name, job]
   }
   const { jobs = null, ...rest } = (document?.value ?? {}) as Record<string, unknown>

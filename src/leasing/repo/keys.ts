@@ -6,6 +6,7 @@ import { oddSpaceIn, oddSpaceNote } from '../../lib/text.ts'
 import { thisTree } from '../../model/lease/tree-name.ts'
 import { parseServices, servicesSchema } from '../../model/provision/services.ts'
 import type { Install, RepoOptions } from '../../model/repo/defaults.ts'
+import { autoPorts, invalidPort, parsePort } from '../../model/repo/ports.ts'
 import { switchOf } from '../../model/settings/sweep.ts'
 import { bytes, excludePattern, gigabytes, wholeSeconds } from '../settings/values.ts'
 
@@ -71,6 +72,11 @@ const install = (value: unknown): Install | false => {
   return { run: command(run) ?? '', files: list(files).map(installFile) }
 }
 
+const ports = (value: unknown): string[] | undefined => {
+  const texts = list(value).map((text) => (text === autoPorts || parsePort(text) ? text : refuse(`${invalidPort(text)}, or auto`)))
+  return texts.length === 0 ? undefined : texts
+}
+
 const key = (read: Key['read'], description: string, shape: object = { type: 'string' }): Key => ({
   read,
   schema: { ...shape, description },
@@ -92,9 +98,12 @@ export const defaultKeys = {
   user: key(word, 'The user of a Docker box: NAME, UID or UID:GID.', { type: ['string', 'integer'] }),
   // With a name, a file could enter another repository's box.
   reuse: key(
-    (value) => boolean(value, 'true or false (only --reuse can give a name)') && thisTree,
-    'Keep one box for each work tree and branch. It is ignored in CI.',
-    { type: 'boolean' },
+    (value) =>
+      word(value).toLowerCase() === 'worktree'
+        ? 'worktree'
+        : boolean(value, 'true, false or worktree (only --reuse can give a name)') && thisTree,
+    'Keep one box for each work tree and branch, or with worktree one for all its branches. It is ignored in CI.',
+    { enum: [true, false, 'worktree'] },
   ),
   services: key(
     (value) => (typeof value === 'string' && switchOf(value) === false ? false : parseServices(value)),
@@ -128,6 +137,11 @@ export const jobKeys: Record<keyof RepoOptions, Key> = {
   run: key(command, "A shell script, or a list of a program and its arguments. It starts at the repository's root.", commandShape),
   description: key(scalar, 'What the job does.'),
   syncBack: key(boolean, "Sync, and apply the box's edits to the checkout afterwards. It needs approval.", { type: 'boolean' }),
+  watch: key(boolean, 'Sync, and keep sending your edits while the command runs.', { type: 'boolean' }),
+  ports: key(ports, 'Ports to forward to 127.0.0.1: PORT, LOCAL:PORT, :PORT, or auto for those of the command. It needs approval.', {
+    type: ['array', 'string', 'integer'],
+    items: { type: ['string', 'integer'] },
+  }),
   ...defaultKeys,
 }
 

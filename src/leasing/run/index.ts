@@ -7,6 +7,7 @@ import type { SyncOptions } from '../../box/transfer/sync-options.ts'
 import { messageOf } from '../../client/errors.ts'
 import type { LeaseHandle } from '../handle.ts'
 import type { BoxUse, Refused } from '../use.ts'
+import { attach } from './attach.ts'
 import type { PrepareOptions, RunOptions } from './options.ts'
 import { prepare, prepareAttached } from './prepare.ts'
 import { release, type RunResult } from './release.ts'
@@ -29,7 +30,8 @@ export const runInBox = async (handle: LeaseHandle, options: RunOptions): Promis
   try {
     const started = await use.call(options.signal, async (signal) => {
       const prepared = await prepareAttached(handle, use.connection, { ...options, signal })
-      return start(handle, use.connection, prepared, options, signal)
+      const attachments = await attach(handle, use, prepared, options)
+      return start(handle, use.connection, { ...prepared, attachments }, options, signal)
     })
     try {
       const supervised = await supervise(handle, use, started, options)

@@ -2,7 +2,9 @@
 import type { Command, CommandOptions, CommandResult } from '../../box/command.ts'
 import type { Confinement } from '../../box/transfer/confine.ts'
 import type { SyncOptions } from '../../box/transfer/sync-options.ts'
+import type { Tuning } from '../../box/watch/index.ts'
 import type { Install } from '../../model/repo/defaults.ts'
+import type { PortRequest } from '../../model/repo/ports.ts'
 import type { UseOptions } from '../use.ts'
 
 export interface PrepareOptions extends Omit<UseOptions, 'as'> {
@@ -25,8 +27,22 @@ export interface DownloadOptions {
   missing: 'fail' | 'skip'
 }
 
+export interface Watch {
+  /** What a run would renew a reused box's TTL to. Default: the default TTL. */
+  ttlSeconds?: number | undefined
+  tuning?: Partial<Tuning>
+}
+
+export interface RunPorts {
+  named: PortRequest[]
+  /** Also those on which the command listens. */
+  detects: boolean
+}
+
 export interface RunOptions extends PrepareOptions, Pick<CommandOptions, 'stdio' | 'ignoredSignals' | 'timeoutMs' | 'onTerminate'> {
   download?: DownloadOptions | null
+  watch?: Watch | undefined
+  ports?: RunPorts | undefined
   /** Waits for the command in place of `runInBox`, for example to pass signals on. */
   supervise?: (command: Command) => Promise<CommandResult>
 }

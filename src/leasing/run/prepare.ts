@@ -46,7 +46,7 @@ export const prepareTree = (handle: LeaseHandle, connection: Connection, options
 export const prepare = async (
   handle: LeaseHandle,
   connection: Connection,
-  options: PrepareOptions & Partial<Pick<RunOptions, 'stdio'>>,
+  options: PrepareOptions & Partial<Pick<RunOptions, 'stdio' | 'watch'>>,
 ): Promise<Prepared> => {
   const { sync, install, stdio, signal } = options
   const variables = { ...gitVariables(connection, sync?.git === true), ...options.variables }
@@ -68,6 +68,7 @@ export const prepare = async (
       program: programName(options.words),
       withoutClient: endsWithClient ? 'end' : 'continue',
       client: stdio === undefined ? undefined : hex(8),
+      watches: options.watch !== undefined,
     }
     const tree = await prepareTree(handle, connection, { sync, install, variables, run, turn: 'first', signal })
     return { subfolder: tree.subfolder, variables, tree }

@@ -10,6 +10,7 @@ import { unsavedOf } from '../../box/unsaved.ts'
 import type { OpenEntry } from '../../store/unsaved.ts'
 import type { LeaseHandle } from '../handle.ts'
 import { isCi } from '../settings/load.ts'
+import type { Attachments } from './attach.ts'
 import type { RunOptions } from './options.ts'
 import type { Prepared } from './prepare.ts'
 
@@ -20,7 +21,12 @@ export interface Leftovers {
   downloads: readonly string[]
 }
 
-export interface Started extends Prepared {
+/** A prepared box, with what will run beside the command. */
+export interface Ready extends Prepared {
+  attachments?: Attachments
+}
+
+export interface Started extends Ready {
   command: Command
   /** The box's time before the command, if the box may have older files at the paths to download. */
   since: string | null
@@ -45,7 +51,7 @@ const outlastPauses = async (handle: LeaseHandle, { renewal }: StartOptions): Pr
 export const start = async (
   handle: LeaseHandle,
   connection: Connection,
-  prepared: Prepared,
+  prepared: Ready,
   options: StartOptions,
   signal: AbortSignal,
 ): Promise<Started> => {
@@ -60,6 +66,7 @@ export const start = async (
   }
   const close = (): void => {
     recordLeftovers({ edits: 'unfinished', downloads: wanted })
+    prepared.attachments?.close()
     tree?.abandon()
     held.unlock?.()
   }

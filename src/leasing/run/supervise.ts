@@ -69,7 +69,7 @@ export const awaitCommand = async (
 export const supervise = async (
   handle: LeaseHandle,
   { connection, ended }: BoxUse,
-  { command, tree }: Started,
+  { command, tree, attachments }: Started,
   options: RunOptions,
 ): Promise<Supervised> => {
   const { holder, lease } = handle
@@ -78,7 +78,8 @@ export const supervise = async (
   ended.addEventListener('abort', () => {
     void leaseEnd.report('running', `lease ${lease.id} ended while the command was running: ${(ended.reason as BoxError).why}`)
   })
-  const { end, durationMs } = await awaitCommand(handle, connection, options.supervise?.(command) ?? command.result)
+  const ending = options.supervise?.(command) ?? command.result
+  const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending)
   if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
   else if (end.problem !== null) holder.reporter.notice(end.problem)
   // With nothing to save, the round trip of the release overlaps the calls below.

@@ -173,7 +173,7 @@ const cutLateOutput = 'the connection closed after the command exited, so the ou
 const follow = async (relay: Relay, endpoint: Endpoint, { tag, channel }: Session): Promise<CommandEnd> => {
   const [complete, closed] = [Promise.withResolvers<null>(), Promise.withResolvers<void>()]
   const onMark = (): void => {
-    if (marks.group !== null) relay.passSignals(signalsTo(endpoint, marks.group, relay.tty))
+    if (marks.group !== null) relay.passSignals(signalsTo(endpoint, marks.group, relay.tty), marks.group)
     if (marks.open.size === 0 || marks.lostBytes > 0 || (relay.tty && marks.end)) complete.resolve(null)
     if (marks.writable.size === 0) closed.resolve()
   }

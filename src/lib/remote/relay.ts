@@ -4,6 +4,7 @@ import { createWriteStream } from 'node:fs'
 import type { Readable, Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 import { withDeadline } from '../deadline.ts'
+import { terminalMode } from '../raw-terminal.ts'
 import {
   type CommandEnd,
   type CommandSpec,
@@ -31,7 +32,7 @@ export interface Relay extends Omit<CommandSpec, 'stdio'> {
   /** Call this when the command has exited, before reading the output of its background jobs. */
   hasExited(): void
   /** Call this once the command runs. Signals that came earlier are passed first. */
-  passSignals(send: SendSignal): void
+  passSignals(send: SendSignal, group?: number): void
   /** Copies the input to `to`, and then calls `onEnd`. */
   sendInput(to: Writable, onEnd: () => void): void
   /** Pauses `from` while the reader is slow. Data for an output that has failed is dropped. */
@@ -45,6 +46,7 @@ export interface Relay extends Omit<CommandSpec, 'stdio'> {
 /** Connects this process's terminal to that of a channel, which keeps its size until it closes. */
 export const useTerminal = (channel: Channel & { resize?(columns: number, rows: number): void }): void => {
   process.stdin.setRawMode(true)
+  terminalMode.current = 'raw'
   // Node's raw mode still translates line ends, which the terminal in the box has already done.
   spawnSync('stty', ['-opost'], { stdio: ['inherit', 'ignore', 'ignore'] })
   const resize = (): void => channel.resize?.(process.stdout.columns, process.stdout.rows)
@@ -122,6 +124,7 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
   const [done, abandoned] = [new AbortController(), new AbortController()]
   const sender = Promise.withResolvers<SendSignal | null>()
   const exited = Promise.withResolvers<void>()
+  const leader = Promise.withResolvers<number | null>()
   let state: CommandState = 'not-started'
   let wasKilled = false
   let isOver = false
@@ -148,7 +151,10 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
       state = 'unknown'
     },
     hasExited: exited.resolve,
-    passSignals: sender.resolve,
+    passSignals(send, group) {
+      sender.resolve(send)
+      leader.resolve(group ?? null)
+    },
     write(output, data, from) {
       // A background job may print until the connection is closed.
       if (isOver) return
@@ -198,11 +204,14 @@ export const relayCommand = ({ stdio: given, ...spec }: CommandSpec, run: (relay
     sender.resolve(null)
     done.abort()
     writer.close()
-    if (tty) process.stdin.setRawMode(false)
+    if (!tty) return
+    process.stdin.setRawMode(false)
+    terminalMode.current = 'cooked'
   })
   return {
     ended,
     exited: exited.promise,
+    leader: leader.promise,
     signal,
     unblock: () => writer.unblock(),
     receivedBytes: () => received,

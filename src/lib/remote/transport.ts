@@ -108,6 +108,8 @@ export interface StartedCommand {
   ended: Promise<CommandEnd>
   /** Resolves if the command is seen to exit. `ended` also waits for the output of its background jobs. */
   exited?: Promise<void>
+  /** The command's process, or the leader of its group. Null if it is unknown. */
+  leader?: Promise<number | null>
   /**
    * Signals the command's process group, once the command has started. 0 sends nothing.
    * @returns whether the group has a process. @throws if the box cannot be asked

@@ -4,6 +4,9 @@ import { sha256 } from '../../lib/sha256.ts'
 /** What a caller passes instead of a name. */
 export const thisTree = '.'
 
+/** Stands for the branch in the name of a box that all branches share. */
+const anyBranch = '00000000'
+
 const aspects = ['branch', 'backend', 'image', 'user', 'workdir', 'machine', 'services', 'options'] as const
 export type Variant = Record<(typeof aspects)[number], unknown>
 
@@ -18,6 +21,10 @@ const withSortedKeys = (_key: string, value: unknown): unknown =>
 /** Each hash includes the place, so it reveals no service's password, and an attacker cannot choose a branch name that collides. */
 export const treeName = (place: string, variant: Variant): string =>
   treePrefix(place) + aspects.map((aspect) => sha256(JSON.stringify([place, variant[aspect]], withSortedKeys)).slice(0, 8)).join('.')
+
+export const forAllBranches = (name: string): string => name.replace(/[\da-f]{8}(?=\.)/, anyBranch)
+
+export const isSharedByBranches = (name: string): boolean => isTreeName(name) && name === forAllBranches(name)
 
 /** The aspects in which two names of one work tree differ. */
 export const differingAspects = (a: string, b: string): string[] => aspects.filter((_aspect, at) => a.split('.')[at] !== b.split('.')[at])

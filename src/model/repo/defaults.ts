@@ -21,13 +21,15 @@ export interface RepoOptions {
   workdir?: string
   user?: string
   services?: Services | false
-  /** A file can only give `.`, the work tree's own name. */
+  /** A file can only give `.`, the work tree's own name, or `worktree` for that name with one box for all branches. */
   reuse?: string | false
   ttl?: number
   idle?: number
   sync?: boolean | 'git'
-  /** Only in a job. */
+  /** These three are only in a job. */
   syncBack?: boolean
+  watch?: boolean
+  ports?: string[]
   syncLimit?: number
   exclude?: string[]
   /** Null forwards the local value. */

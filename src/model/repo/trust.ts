@@ -10,6 +10,7 @@ export type RunsIn = 'box' | 'local' | 'moved-here'
  * - `code`: needs approval in a process box.
  * - `variables`: forwarding one needs approval. So does setting one in a process box, where PATH can run code.
  * - `writes`: always needs approval, because it can change scripts that the user will run.
+ * - `listens`: always needs approval, because the box then answers on this machine's ports.
  * - `stays`: leaves the repository's code running, and perhaps billed. It needs approval, except on Docker within the default timers.
  * - `confined`: needs none, but reads only in the work tree, and writes neither inside `.git` nor through a link.
  */
@@ -23,6 +24,8 @@ export const repoKeyTrust = {
   download: 'confined',
   sync: 'confined',
   syncBack: 'writes',
+  watch: 'confined',
+  ports: 'listens',
   syncLimit: 'harmless',
   exclude: 'harmless',
   type: 'harmless',
@@ -37,7 +40,7 @@ export const repoKeyTrust = {
   ttl: 'harmless',
   idle: 'harmless',
   description: 'harmless',
-} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'writes' | 'stays' | 'confined' | 'harmless'>
+} as const satisfies Record<keyof RepoOptions, 'place' | 'code' | 'variables' | 'writes' | 'listens' | 'stays' | 'confined' | 'harmless'>
 
 const keysIn = (applied: RepoOptions): (keyof RepoOptions)[] =>
   (Object.keys(repoKeyTrust) as (keyof RepoOptions)[]).filter((key) => applied[key])
@@ -68,6 +71,8 @@ const actionsOf = (key: keyof RepoOptions, applied: RepoOptions, runsIn: RunsIn,
     }
     case 'writes':
       return ["applies the box's edits to your files"]
+    case 'listens':
+      return [`forwards the box's ports (${applied.ports?.join(', ')}) to this machine`]
     case 'stays': {
       const isBrief = (applied.ttl ?? 0) <= defaultTtlSeconds && (applied.idle ?? 0) <= defaultIdleSeconds
       return provider === 'docker' && isBrief ? [] : ['leaves its box running after the command']
@@ -91,6 +96,7 @@ export const toApprove = (applied: RepoOptions, runsIn: RunsIn, boxProvider?: st
     install && install.run,
     applied.services && { services: applied.services },
     applied.syncBack && { syncBack: true },
+    applied.ports && { ports: applied.ports },
     applied.reuse && { reuse: [applied.ttl, applied.idle, boxProvider] },
   ]
   return { actions, entries: [...entries, ...optional.filter(Boolean)] }

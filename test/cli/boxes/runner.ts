@@ -22,7 +22,7 @@ export const standInLease = () => {
 /** `getBox` serves Leasehold's own scripts, and `box` the commands. The checkout's data folder is beside it. */
 export const runnerAt = (folder, lease, box, getBox = () => box) => {
   const claims = openClaims(`${folder}.data`)
-  const connect = ({ origin = 'reused', onSaid }) => {
+  const connect = ({ origin = 'reused', onSaid, handle: more }) => {
     const lines = []
     const say = (text) => {
       lines.push(text)
@@ -52,6 +52,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
       mark: async () => {},
       checkTimeout() {},
       endsAt: () => Infinity,
+      ...more,
     }
     return { handle, use, lines }
   }

@@ -1,0 +1,173 @@
+/** One step of a watch: sends those of some paths that have changed at home, through the ordinary sync. */
+import { lstatSync, statSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import type { Head } from '../../model/repo/return-check.ts'
+import { wereReplacedSince } from '../../model/repo/sharing.ts'
+import { foldersOf, isCovered } from '../../model/repo/sync.ts'
+import { filesOverLimit, needsOtherBox } from '../../model/repo/watch.ts'
+import type { Connection } from '../connection.ts'
+import type { BoxContext } from '../context.ts'
+import { someOf } from '../transfer/report.ts'
+import { defaultLimitBytes } from '../transfer/sync-options.ts'
+import { byteSize, rereadWorkTree, type WorkTree } from '../transfer/work-tree.ts'
+import { readHead } from '../tree/head.ts'
+import { pairingOf } from '../tree/pairing.ts'
+import { readRecord, type SyncRecord } from '../tree/record.ts'
+import { startSession, type SyncSession } from '../tree/session.ts'
+import { changedAtHome } from '../tree/survey.ts'
+import { syncTree } from '../tree/sync.ts'
+import type { PartialSync } from '../tree/turn.ts'
+import type { FolderWatch } from './folders.ts'
+import { readPause } from './git-state.ts'
+
+export type Sending =
+  | { kind: 'sent'; paths: string[] }
+  /** Nothing was sent, and the same paths must be tried again. */
+  | { kind: 'paused'; why: string }
+  | { kind: 'other-branch'; head: Head }
+  | { kind: 'other-checkout' }
+
+/** Ends a sync before it changes the box. */
+class Cancelled extends Error {
+  readonly outcome: Sending
+
+  constructor(outcome: Sending) {
+    super(outcome.kind)
+    this.outcome = outcome
+  }
+}
+
+export interface SenderOptions {
+  /** As the run's own sync read and left them. */
+  tree: WorkTree
+  record: SyncRecord
+  gitFolder: string
+  folders: FolderWatch
+  limitBytes: number | undefined
+  signal: AbortSignal
+}
+
+export interface Sender {
+  /** @param hints files and folders; the empty path stands for the whole tree */
+  send(hints: readonly string[]): Promise<Sending>
+  close(): void
+}
+
+/** Parsing a large record takes longer than sending one file, so it is kept for as long as its file is the same. */
+const cacheRecord = (file: string): { read(): SyncRecord; forget(): void; keep(record: SyncRecord): void } => {
+  let cached: { record: SyncRecord; version: string } | undefined
+  const versionOf = (): string => {
+    const { ino, size, ctimeNs } = statSync(file, { bigint: true })
+    return `${ino} ${size} ${ctimeNs}`
+  }
+  return {
+    read() {
+      const version = versionOf()
+      if (cached?.version !== version) cached = { version, record: readRecord(file) }
+      return cached.record
+    },
+    forget() {
+      cached = undefined
+    },
+    keep(record) {
+      cached = { record, version: versionOf() }
+    },
+  }
+}
+
+/** An editor that saves in place empties the file first. */
+const truncatedMs = 100
+/** A file that is written all the time must not hold back the others. */
+const mostUnsteadyTries = 5
+
+const isBeingWritten = ({ root, files }: WorkTree, path: string): boolean => {
+  const read = files.get(path)
+  if (read?.modifiedMs == null) return false
+  const now = lstatSync(join(root, path), { throwIfNoEntry: false })
+  const wasJustEmptied = read.size === 0 && Math.abs(Date.now() - read.modifiedMs) < truncatedMs
+  return now?.mtimeMs !== read.modifiedMs || now.size !== read.size || wasJustEmptied
+}
+
+export const openSender = (context: BoxContext, connection: Connection, options: SenderOptions): Sender => {
+  const { tree: first, gitFolder, folders, limitBytes = defaultLimitBytes, signal } = options
+  const pairing = { ...pairingOf(context, connection), limitBytes }
+  const records = cacheRecord(pairing.record)
+  const named = new Set<string>()
+  let unsteadyTries = 0
+  // A session takes no turn until it is introduced, so the next one can wait ready.
+  let spare: SyncSession | undefined = startSession(connection.shell(signal))
+
+  const checkGit = async (paths: readonly string[]): Promise<void> => {
+    const pause = readPause(first.root, gitFolder, paths)
+    if (pause !== null) throw new Cancelled({ kind: 'paused', why: pause })
+    const head = await readHead(first)
+    // A rebase detaches HEAD, and may have begun meanwhile.
+    const latest = readPause(first.root, gitFolder, paths)
+    if (latest !== null) throw new Cancelled({ kind: 'paused', why: latest })
+    if (needsOtherBox(connection.lease.reuse, options.record.head ?? head, head)) throw new Cancelled({ kind: 'other-branch', head })
+  }
+  const skipLargeFiles = (tree: WorkTree, changed: string[]): string[] => {
+    const sizes = changed.map((path): [string, number] => [path, tree.files.get(path)?.size ?? 0])
+    const large = new Set(filesOverLimit(sizes, limitBytes))
+    const unnamed = [...large].filter((path) => !named.has(path))
+    if (unnamed.length > 0) pairing.warn(`--watch skipped ${someOf(unnamed)}, which exceeds the sync limit of ${byteSize(limitBytes)}`)
+    for (const path of unnamed) named.add(path)
+    return changed.filter((path) => !large.has(path))
+  }
+  const readChanges = async (hints: readonly string[]): Promise<{ tree: WorkTree; paths: string[] }> => {
+    const isWhole = hints.some((path) => path === '' || posix.basename(path) === '.gitignore')
+    const tree = await rereadWorkTree(first, isWhole ? undefined : hints)
+    folders.include(foldersOf(tree.files.keys()))
+    const tops = new Set(isWhole ? ['.'] : hints)
+    const paths = skipLargeFiles(
+      tree,
+      changedAtHome(tree, records.read().sent, (path) => isCovered(path, tops) && !path.startsWith('.git/')),
+    )
+    const wanted = new Set(paths)
+    return { tree: { ...tree, files: new Map([...tree.files].filter(([path]) => wanted.has(path))) }, paths }
+  }
+  const partialSync = (tree: WorkTree, paths: string[]): PartialSync => ({
+    paths,
+    takeSession() {
+      const session = spare
+      spare = undefined
+      return session
+    },
+    takeRecord() {
+      const record = records.read()
+      records.forget()
+      return record
+    },
+    keepRecord: (record) => records.keep(record),
+    async beforeSending({ history }) {
+      if (wereReplacedSince(options.record, history)) throw new Cancelled({ kind: 'other-checkout' })
+      await checkGit(paths)
+      const unsteady = unsteadyTries < mostUnsteadyTries ? paths.find((path) => isBeingWritten(tree, path)) : undefined
+      unsteadyTries = unsteady === undefined ? 0 : unsteadyTries + 1
+      if (unsteady !== undefined) throw new Cancelled({ kind: 'paused', why: `${unsteady} is being written` })
+    },
+  })
+  const send = async (hints: readonly string[]): Promise<Sending> => {
+    const { tree, paths } = await readChanges(hints)
+    const pause = readPause(first.root, gitFolder, paths)
+    if (paths.length > 0 && pause !== null) return { kind: 'paused', why: pause }
+    if (paths.length === 0) {
+      if (hints.includes('')) await checkGit(paths)
+      return { kind: 'sent', paths }
+    }
+    try {
+      const synced = await syncTree(connection.shell(signal), () => Promise.resolve(tree), {
+        ...pairing,
+        partial: partialSync(tree, paths),
+      })
+      for (const text of synced.warnings) pairing.warn(text)
+      return { kind: 'sent', paths }
+    } finally {
+      if (!signal.aborted) spare ??= startSession(connection.shell(signal))
+    }
+  }
+  return {
+    send: (hints) => send(hints).catch((error: unknown) => (error instanceof Cancelled ? error.outcome : Promise.reject(error))),
+    close: () => spare?.cancel(),
+  }
+}
