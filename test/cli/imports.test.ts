@@ -55,6 +55,17 @@ describe('what the command line loads', () => {
     ])
   }, 60_000)
 
+  it('has the code of --watch and --port only if a run uses them', () => {
+    const foldersOf = (module: string) => {
+      const script = `import { registerHooks } from 'node:module'
+        registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) })
+        await import(${JSON.stringify(module)})`
+      const urls = execFileSync(process.execPath, ['--no-warnings', '--input-type=module', '-e', script], { cwd: root, encoding: 'utf8' })
+      return [...new Set(urls.match(/(?<=box\/)(watch|ports|tunnel)(?=\/)/g))]
+    }
+    expect([foldersOf('./src/cli/run.ts'), foldersOf('./src/leasing/run/watch.ts')]).toEqual([[], ['watch']])
+  }, 20_000)
+
   it('would be detected if it were more', () => {
     expect(packagesOf(['yaml', './src/cli/main.ts'])).toEqual(['commander', 'yaml'])
   }, 20_000)

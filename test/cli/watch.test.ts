@@ -2,7 +2,7 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import fc from 'fast-check'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { watchFolders } from '../../src/box/watch/folders.ts'
 import { ApiError } from '../../src/client/errors.ts'
 import { forAllBranches, treeName } from '../../src/model/lease/tree-name.ts'
@@ -153,7 +153,7 @@ it.each([
 ])('ends the run with 125 after: %s', async (why, cause, edit) => {
   sh(root, 'git clone -qb other home clone')
   const fail = async () => {
-    await cause()
+    await Promise.resolve(cause())
     home(edit)
     await untilStopped()
   }
@@ -174,13 +174,28 @@ it.each([
   ['attached', 1000, []],
 ])('renews the TTL of a box that was %s, with %i s left, by %j within its cap', async (origin, left, wanted) => {
   let leftMs = left * 1000
-  const extend = vi.fn(async ({ bySeconds }) => {
+  const asked = []
+  const extend = async ({ bySeconds }) => {
+    asked.push(Math.floor(bySeconds / 100) * 100)
     if (bySeconds > 2000) throw new ApiError(409, { error: 'cannot_extend', message: 'capped' })
     leftMs = Infinity
-  })
+  }
   const handle = { extend, endsAt: () => Date.now() + leftMs, endsByItself: () => true }
   await watch(() => Promise.resolve(home('echo more > a')).then(() => has('a', 'more')), { origin, handle })
-  expect(extend.mock.calls.slice(0, 3).map(([{ bySeconds }]) => Math.floor(bySeconds / 100) * 100)).toEqual(wanted)
+  expect(asked).toEqual(wanted)
+})
+
+it("reports an install's latest line while it runs", async () => {
+  const seen = []
+  const during = async (step, work, detail) => {
+    if (step !== 'install') return work
+    seen.push(await until(() => detail() === 'second' && detail(), 'the line arrives'))
+    inBox('touch ../go')
+    return work
+  }
+  const install = { run: String.raw`printf 'first\n\033[1msecond\r\n'; until [ -e ../go ]; do sleep 0.1; done`, files: ['lock'] }
+  await runnerAt(folder, lease, box).run(':', { install, onStep: during })
+  expect(seen).toEqual(['second'])
 })
 
 describe('random edits, renames and deletions', () => {

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { startProgram } from '../cli/boxes/box.ts'
 import { sh } from '../cli/boxes/checkout.ts'
 import { browserSuite, useBrowser } from '../dashboard/browser.ts'
@@ -113,7 +113,7 @@ withDocker('developing in a box', () => {
     },
   )
 
-  describe.runIf(tier === 'release')('with Node.js', () =>
+  if (tier === 'release')
     browserSuite('and a browser', () => {
       const visit = useBrowser()
       it('reloads a Vite page in two work trees at once, and restarts node --watch for each edit', slow, async () => {
@@ -153,8 +153,7 @@ withDocker('developing in a box', () => {
         }
         for (const run of runs) expect((await run.interrupt()).err).not.toContain('warning')
       })
-    }),
-  )
+    })
 })
 
 it.runIf(tier !== 'release' && process.platform === 'linux')(

@@ -24,6 +24,7 @@ touch_inodes() {
   set -- "$links"/*-*
   [ $# -gt 100 ] || return 0
   watches=$(cat /proc/[0-9]*/fdinfo/* | sed -n 's/^inotify .* ino:\([0-9a-f]*\) .*/ \1 /p')
+  # shellcheck disable=SC2012 # The names are hashes.
   ls -i "$@" | while read -r inode link; do
     case $watches in *" $(printf %x "$inode") "*) ;; *) printf '%s\0' "$link" ;; esac
   done | xargs -0 rm -f

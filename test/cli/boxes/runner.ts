@@ -22,7 +22,7 @@ export const standInLease = () => {
 /** `getBox` serves Leasehold's own scripts, and `box` the commands. The checkout's data folder is beside it. */
 export const runnerAt = (folder, lease, box, getBox = () => box) => {
   const claims = openClaims(`${folder}.data`)
-  const connect = ({ origin = 'reused', onSaid, handle: more }) => {
+  const connect = ({ origin = 'reused', onSaid, onStep = (_step, work) => work, handle: more }) => {
     const lines = []
     const say = (text) => {
       lines.push(text)
@@ -40,7 +40,7 @@ export const runnerAt = (folder, lease, box, getBox = () => box) => {
       direct: {},
       client: { call: async () => ({ body: { lease } }), get: async () => ({ lease }) },
       environment: { PATH: process.env.PATH, GIT_CONFIG_GLOBAL: '/dev/null' },
-      reporter: { info: say, notice: say, warn: say, during: (_step, promise) => promise },
+      reporter: { info: say, notice: say, warn: say, during: onStep },
     }
     const use = { connection, ended: new AbortController().signal, call: (signal, call) => call(signal), end: async () => link.close() }
     const handle = {
