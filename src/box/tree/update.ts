@@ -78,7 +78,7 @@ export const updateBox = async (session: SyncSession, record: SyncRecord, update
     yield textEntry('entry', listEntry(rows, record.sent))
     yield textEntry('placed', nameList([...send, ...touch]))
     if (changedFiles) yield text('changes', [])
-    if (facts.isWatched && rows.length > 0) yield text('inodes', [...send, ...touch, ...remove].flatMap(inodeLink))
+    if (facts.isWatched && changedFiles) yield text('inodes', [...send, ...remove].flatMap(inodeLink))
     if (save) yield textEntry('save', nameList(save.paths))
     if (targets.length > 0) {
       yield textEntry('targets', nameList(targets.map(([path]) => path)))
