@@ -22,3 +22,10 @@ export const mayKeepCredentials = (live: JsonMap, declared: JsonMap): boolean =>
   const registry = registryOf(imageOf(declared))
   return registry !== null && registry === registryOf(imageOf(live))
 }
+
+/** The service's image without its tag, its digest and Docker Hub's optional prefixes. */
+export const repositoryOf = (service: JsonMap): string => {
+  const image = imageOf(service)
+  const name = image.replace(/@.*$/, '').replace(/:[^:/]*$/, '')
+  return registryOf(image) === 'docker.io' ? name.replace(/^(?:(?:index\.)?docker\.io\/)?(?:library\/)?/, '') : name
+}

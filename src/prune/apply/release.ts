@@ -9,6 +9,7 @@ import type { ReleaseUid } from '../../model/prune/record-names.ts'
 import { withRepairs, type Repairs } from '../../model/prune/repair.ts'
 import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published-ports.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import { checkWriters, type WriterScope } from '../loop/writers.ts'
 import { deployRecorded } from '../records/deploy.ts'
 import { confirmSwarm, type RecordsContext, type WriteFailure } from '../records/write.ts'
 import { plannedClaims } from './claims.ts'
@@ -28,6 +29,8 @@ export interface ApplyInput {
   /** Rendered without ownership labels (`stamp: null`). They are added here, once the release has its uid. */
   objects: ReleaseObjects
   oldVolumes?: OldVolumes | undefined
+  /** What the application and its neighbours declare. Missing: only this release. */
+  writerScope?: WriterScope
   /** How many revisions to keep; 0 keeps all. */
   historyMax: number
   /** What to do when the Swarm differs from a declaration that is already recorded. `repair` converges and also redeploys broken services. */
@@ -77,7 +80,14 @@ export const applyRelease = async (context: RecordsContext, input: ApplyInput): 
   const situation = situationOf(observation, asked)
   if (input.approved !== null && input.approved !== situation.hash) return { kind: 'changed', hash: situation.hash }
   const writes = [servicesToWrite(situation.objects, situation.plan)]
-  const why = [...whyRefused(situation, asked), ...portRefusals({ writes, swarm: observation.objects, dropped: new Map() }).flat()]
+  const scope = input.writerScope ?? { controllerId, own: [objects], others: [] }
+  const writers = checkWriters(situation.objects, situation.plan, { ...scope, observation, records: read.records.releases })
+  const why = [
+    ...whyRefused(situation, asked),
+    ...writers.refusals,
+    ...writers.waits,
+    ...portRefusals({ writes, swarm: observation.objects, dropped: new Map() }).flat(),
+  ]
   if (why.length > 0) return { kind: 'refused', why }
   if (input.approved === null && adopts(situation.diff)) return { kind: 'refused', why: [needsApproval] }
   const notes: string[] = []

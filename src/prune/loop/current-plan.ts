@@ -2,6 +2,7 @@
 import type { Application } from '../../model/prune/app-set.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
 import type { Reach } from '../volumes/reach.ts'
 import { withReusedVolumes } from '../volumes/reused.ts'
@@ -15,6 +16,7 @@ import { checkRollout, withServerHealth } from './rollout.ts'
 import type { Snapshot } from './snapshots.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
 import { noteDropped } from './succession.ts'
+import { planWithVolumeNodes } from './writers.ts'
 
 export interface PlanContext {
   loop: LoopContext
@@ -43,22 +45,25 @@ export const plannerFor =
     const { loop, swarms, leader, reach } = context
     const [now, snapshot] = await Promise.all([loop.store.now(), reading])
     const others = context.declared()
-    const planned = await planWithOldVolumes(
-      (oldVolumes) =>
-        planApplication(application, rendered, snapshot, {
-          clusterId: place.clusterId,
-          controllerId: loop.controllerId,
-          signer: loop.identity.signer,
-          others: context.declared(),
-          rendered: context.rendered(place.clusterId),
-          oldVolumes,
-        }),
-      async (volume) => {
-        const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
-        if (writer.kind !== 'may') return { state: 'unknown', where: `the nodes were not checked: ${writer.why}` }
-        return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
-      },
-    )
+    const plan = (nodesOf?: NodesOfVolume): Promise<PlannedApplication> =>
+      planWithOldVolumes(
+        (oldVolumes) =>
+          planApplication(application, rendered, snapshot, {
+            clusterId: place.clusterId,
+            controllerId: loop.controllerId,
+            signer: loop.identity.signer,
+            others: context.declared(),
+            rendered: context.rendered(place.clusterId),
+            oldVolumes,
+            nodesOf,
+          }),
+        async (volume) => {
+          const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
+          if (writer.kind !== 'may') return { state: 'unknown', where: `the nodes were not checked: ${writer.why}` }
+          return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
+        },
+      )
+    const planned = await planWithVolumeNodes(plan, { store: loop.store, signal: entry.abort.signal }, place, snapshot)
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })
     checkRollout(entry, planned, snapshot, now, context.graceMs)

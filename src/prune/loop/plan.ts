@@ -15,6 +15,7 @@ import { portRefusals, servicesToWrite } from '../../model/prune/swarm/published
 import { subnetRefusals } from '../../model/prune/swarm/subnets.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import { withVersions } from '../../model/prune/swarm/versions.ts'
+import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
 import { planFor, type PlannedRelease } from '../apply/plan.ts'
 import type { Signer } from '../records/keys.ts'
 import type { RenderedRelease } from '../render-releases.ts'
@@ -23,12 +24,15 @@ import type { Snapshot } from './snapshots.ts'
 import { applicationBehind } from './ownership.ts'
 import type { Rendered } from './render.ts'
 import type { PlanView, ReleasePlanView, ReleaseView } from './service.ts'
+import { checkWriters, type WriterScope } from './writers.ts'
 
 export interface PlannedPart extends RenderedRelease {
   planned: PlannedRelease
   notes: Note[]
   /** Why the release must not be applied; empty if it may be. */
   refusals: string[]
+  /** Why its apply must wait for a volume; empty if it need not. */
+  waits: string[]
 }
 
 export interface PlannedApplication {
@@ -44,6 +48,7 @@ export interface PlannedApplication {
   /** A deployed object is missing or changed. Rollbacks and extra objects do not count, because an apply cannot fix them. */
   repairable: boolean
   oldVolumes: OldVolumes | undefined
+  writerScope: WriterScope
   refusals: string[]
 }
 
@@ -56,6 +61,7 @@ export interface PlanAround {
   /** The releases that this process has rendered for the Swarm. A concurrent first sync has left no records yet. */
   rendered?: readonly ReleaseObjects[]
   oldVolumes?: OldVolumes
+  nodesOf?: NodesOfVolume | undefined
 }
 
 const unclaimedNote = (application: string, release: string): Note => ({
@@ -90,18 +96,26 @@ export const planApplication = (
   const orphaned = (records?.releases ?? []).filter(
     (one) => applicationBehind(one, controllerId) === application.name && !names.has(one.release.toLowerCase()),
   )
-  const isHandedOver = (release: string): boolean =>
-    around.others.some((one) => one.application !== application.name && one.clusterId === clusterId && one.release === release)
+  const others = around.others.filter((one) => one.application !== application.name && one.clusterId === clusterId)
+  const dropped = droppedServices(
+    snapshot,
+    application.syncPolicy,
+    plans.map(({ planned }) => planned.plan),
+    orphaned.filter(({ release }) => !others.some((one) => one.release === release)),
+  )
   const portClashes = portRefusals({
     writes: plans.map(({ one, planned }) => servicesToWrite(one.objects, planned.plan)),
     swarm: snapshot.observation.objects,
-    dropped: droppedServices(
-      snapshot,
-      application.syncPolicy,
-      plans.map(({ planned }) => planned.plan),
-      orphaned.filter((one) => !isHandedOver(one.release)),
-    ),
+    dropped,
   })
+  const writerScope = { controllerId, own: rendered.releases.map((one) => one.objects), others }
+  const writerInput = {
+    ...writerScope,
+    observation: snapshot.observation,
+    records: records?.releases ?? [],
+    dropped,
+    nodesOf: around.nodesOf,
+  }
   const newNetworks = plans.map(({ one, planned }) => networksToCreate(one.objects, planned.plan))
   const parts = plans.map(({ one, planned }, index): PlannedPart => {
     const rivals = twice.find((each) => each.clusterId === clusterId && each.release.toLowerCase() === one.entry.name.toLowerCase())
@@ -111,7 +125,8 @@ export const planApplication = (
         : [`applications ${rivals.applications.join(' and ')} both declare release ${one.entry.name}, so neither deploys it`]
     const overlaps = subnetRefusals(newNetworks[index] ?? [], newNetworks.slice(0, index).flat())
     const volumes = volumeRefusals(one.objects, application.allow, owners)
-    const refused = [...new Set([...planned.refusals, ...overlaps, ...volumes, ...(portClashes[index] ?? [])])]
+    const writers = checkWriters(one.objects, planned.plan, writerInput)
+    const refused = [...new Set([...planned.refusals, ...overlaps, ...volumes, ...writers.refusals, ...(portClashes[index] ?? [])])]
     const oldRecords = snapshot.observation.releases.swarmcliRecords(one.entry.name)
     const warnings = [...oldControllerWarning(one.entry.name, oldRecords), ...one.warnings.map(faultLine)]
     const refusals = [...claimed, ...refused]
@@ -121,12 +136,12 @@ export const planApplication = (
       ...planned.drift.entries.flatMap((each): Note[] => (each.drift === 'rolled-back' ? [{ code: 'rolled-back', text: each.why }] : [])),
       ...(planned.unclaimed ? [unclaimedNote(application.name, one.entry.name)] : []),
       ...planned.notes.map((text): Note => ({ code: 'doubt', text })),
-      ...warnings.map((text): Note => ({ code: 'warning', text })),
+      ...[...writers.warnings, ...writers.waits, ...warnings].map((text): Note => ({ code: 'warning', text })),
     ]
     const objects = withVersions(one.objects, signer.digest, ({ kind, base }) =>
       planned.versioned.some((each) => each.kind === kind && each.base === base),
     )
-    return { ...one, objects, planned, notes, refusals }
+    return { ...one, objects, planned, notes, refusals, waits: writers.waits }
   })
   const planned = parts.map((one) => one.planned)
   return {
@@ -139,6 +154,7 @@ export const planApplication = (
     ]),
     parts,
     oldVolumes: around.oldVolumes,
+    writerScope,
     orphaned: orphaned.map((one) => one.release),
     sync: records === null ? 'unknown' : syncOf(planned.map((one) => one.sync)),
     health: worst(planned.map((one) => one.health.health)),

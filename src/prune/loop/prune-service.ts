@@ -6,6 +6,7 @@ import { LeaseholdError } from '../../model/errors.ts'
 import type { Application } from '../../model/prune/app-set.ts'
 import type { OldVolume } from '../../model/prune/diff/volumes.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
+import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
 import {
   applicationRow,
   appSetRow,
@@ -21,13 +22,14 @@ import type { AppSetKeeper } from './app-set.ts'
 import type { LoopContext } from './context.ts'
 import type { DeclaredFrom } from '../../model/prune/holds.ts'
 import { historyOf } from './history.ts'
-import { imagesToDeploy, planApplication, planView } from './plan.ts'
+import { imagesToDeploy, planApplication, planView, type PlannedApplication } from './plan.ts'
 import { renderApplication } from './render.ts'
 import type { PlanAnswer, PruneService, RequestView, StatusView } from './service.ts'
 import type { Sources } from './sources.ts'
 import type { FoundSwarm, Swarms } from './swarm-place.ts'
 import { about } from './status-events.ts'
 import { applicationView, diffView, passes, statusView } from './views.ts'
+import { planWithVolumeNodes } from './writers.ts'
 import { createImages } from '../apply/images.ts'
 import { sweepOfApplication } from '../sweep/views.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
@@ -116,13 +118,15 @@ export const createPruneService = (parts: ServiceParts): PruneService => {
     const around = { clusterId, controllerId, signer: identity.signer, others }
     const snapshot = await snapshots.after(askedMs)
     const readOnly = { ...around, swarm, signal, trustedKeys: [], epoch: 0, ownsLease: () => false, now: () => store.now() }
-    const planned = await planWithOldVolumes(
-      (oldVolumes) => planApplication(application, rendered.rendered, snapshot, { ...around, oldVolumes }),
-      async (volume) => {
-        const old = await findOldVolume(parts.reach, readOnly, snapshot.observation.tasks, volume)
-        return old.state === 'unknown' ? lastCheckOf(row, volume.name) : old
-      },
-    )
+    const plan = (nodesOf?: NodesOfVolume): Promise<PlannedApplication> =>
+      planWithOldVolumes(
+        (oldVolumes) => planApplication(application, rendered.rendered, snapshot, { ...around, oldVolumes, nodesOf }),
+        async (volume) => {
+          const old = await findOldVolume(parts.reach, readOnly, snapshot.observation.tasks, volume)
+          return old.state === 'unknown' ? lastCheckOf(row, volume.name) : old
+        },
+      )
+    const planned = await planWithVolumeNodes(plan, { store, signal }, found.place, snapshot)
     const images = createImages({ swarm, signal }, context.logins?.(application.registryAuth), [])
     const refusals = [...planned.refusals, ...(await images.problems(imagesToDeploy(planned.parts)))]
     const now = await store.now()

@@ -207,6 +207,7 @@ const apply = async (
       logins: context.loop.logins?.(application.registryAuth),
       exactly: request !== null && request.approve !== null,
       oldVolumes: planned.oldVolumes,
+      writerScope: planned.writerScope,
       history: entry.rolloutHistory,
       passed,
       startedAt: now,
@@ -309,6 +310,9 @@ const steps = async (context: ReconcileContext, entry: Entry, request: RequestVi
     const first = before.kind === 'prune-first' && { prunesFirstAt: planned.commit }
     return { end: { outcome: 'refused', text: before.why, failed: false, held: true, ...first }, synced: false }
   }
+  const waits = planned.parts.flatMap((part) => part.waits)
+  if (waits.length > 0)
+    return { end: { outcome: 'refused', text: `the sync is waiting: ${waits.join('; ')}`, failed: false, held: true }, synced: false }
   entry.prunesFirstAt = null
   const { end, outcome, passed } = await apply(context, entry, place, planned, request, writer)
   // Plan again from the live state, also after a failure.

@@ -11,7 +11,7 @@ import type { PlannedPart } from './plan.ts'
 import { rolloutRelease } from './rollout.ts'
 import type { Slots } from './slots.ts'
 
-export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVolumes'> {
+export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVolumes'>, Required<Pick<ApplyInput, 'writerScope'>> {
   application: string
   commit: string
   /** In the order in which they are applied. */
@@ -82,6 +82,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         drift,
         logins,
         oldVolumes: input.oldVolumes,
+        writerScope: input.writerScope,
         approved: exactly ? part.planned.hash : null,
       }),
     )

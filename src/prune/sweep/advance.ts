@@ -63,8 +63,8 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
     now: unitNow(survey, removal),
     others,
   })
-  const withdraw = async (why: string): Promise<Reached> => {
-    await restore(journal, records, why)
+  const withdraw = async (cause: string): Promise<Reached> => {
+    const why = [cause, ...(await restore(journal, records, cause))].join('; ')
     const until = body.outage === undefined ? null : await restartServers(journal, body.outage)
     return until === null
       ? { state: 'withdrawn', why }

@@ -18,6 +18,7 @@ import { Paused } from './context.ts'
 import { aboutRemoval, audit, permitted, save, written, type Journal, type Work } from './journal.ts'
 import { refusalText, serviceIds, verdictOn } from './member.ts'
 import { findNeighbours } from './neighbours.ts'
+import { secondWriters } from './second-writers.ts'
 import { noteVolumeNodes } from './volume-stage.ts'
 
 const servicesOf = async (work: Journal) => {
@@ -99,22 +100,28 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
 }
 
 /**
- * Scales the remaining services back up. Holds and freezes do not block this.
+ * Scales the remaining services back up, except those that would be a second writer on a volume. Holds and freezes do not block this.
+ * @returns why services stay at zero; empty if none does
  * @throws as `scaleDown`
  */
-export const restore = async (work: Journal, records: ReleaseRecords | undefined, why: string): Promise<void> => {
+export const restore = async (work: Journal, records: ReleaseRecords | undefined, why: string): Promise<string[]> => {
   const { removal, context } = work
-  const { services } = await servicesOf(work)
+  const { services, users } = await servicesOf(work)
   // A different Swarm would list none of the services, and they would stay at zero.
   written(await confirmSwarm(context))
   const step = stepOf(work, { stage: 'withdrawn', removal: removal.id, why }, services, await context.now())
   // If this is interrupted and the removal continues after all, it scales down again and waits a full grace period.
   if (isReversible(removal.state)) removal.state = 'begun'
   removal.body.scaledAt = null
-  for (const change of step.kind === 'restore' ? step.changes : []) {
+  const changes = step.kind === 'restore' ? step.changes : []
+  const stopped = services.filter(({ ID }) => changes.some(({ id, to }) => id === ID && to !== null))
+  const blocked = await secondWriters(work, stopped, users)
+  for (const change of changes.filter(({ id }) => !blocked.has(id))) {
     await save(work, (tx) => audit(tx, removal, 'operator', { action: 'prune-restore', ...change, why }))
     await update(work, services, change)
   }
-  if (isReversible(removal.state) && removal.body.markedHead && records?.head?.state.state === 'removing')
+  // A release with a service at zero stays out of sync, so that an apply starts the service once the volume is free.
+  if (blocked.size === 0 && isReversible(removal.state) && removal.body.markedHead && records?.head?.state.state === 'removing')
     written(await moveHead(context, records.head, { state: 'active' }))
+  return [...blocked.values()]
 }

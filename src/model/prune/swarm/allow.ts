@@ -3,6 +3,7 @@ import type { Allow } from '../app-set.ts'
 import type { Compose, Problem, VolumeDef } from '../compose/types.ts'
 import { mayExpandTo } from './templates.ts'
 import type { ReleaseObjects } from './types.ts'
+import { networkFileSystems } from './volume-mounts.ts'
 
 const sections = ['networks', 'volumes', 'configs', 'secrets'] as const
 
@@ -64,14 +65,12 @@ export const volumeRefusals = ({ release, volumes }: ReleaseObjects, allow: Allo
     ]
   })
 
-const notOfTheNode: ReadonlySet<string> = new Set(['nfs', 'nfs4', 'cifs', 'smb3', 'ceph', 'tmpfs'])
-
 /** The host path that the `local` driver would mount, given its mount(8) options. `/` if it could be any path; null if there is none. */
 const hostPathOf = ({ driver = '', driver_opts: options = {} }: VolumeDef): string | null => {
   const { device, type = '', o: flags = '' } = options
   if (!['', 'local'].includes(driver) || device === undefined) return null
   const binds = flags.split(',').some((flag) => flag === 'bind' || flag === 'rbind')
-  if (!binds && notOfTheNode.has(type)) return null
+  if (!binds && (type === 'tmpfs' || networkFileSystems.has(type))) return null
   return device.startsWith(binds ? '/' : '/dev/') && type !== 'overlay' ? device : '/'
 }
 

@@ -20,6 +20,7 @@ import {
   type VolumeUse,
 } from './types.ts'
 import { roleLabel } from '../role.ts'
+import { sharingLabel } from './writers.ts'
 
 export interface ConvertInput {
   release: string
@@ -167,6 +168,9 @@ const checkLabels = (compose: Compose, blame: Blame): void => {
     const role = labels?.[roleLabel]
     if (role !== undefined && role !== 'server' && role !== 'task')
       blame([...path, roleLabel], `the label ${roleLabel} has the unknown value "${role}"`, 'Use server or task')
+    const sharing = labels?.[sharingLabel]
+    if (sharing !== undefined && sharing !== 'true' && sharing !== 'false')
+      blame([...path, sharingLabel], `the label ${sharingLabel} has the unknown value "${sharing}"`, 'Use "true" or "false"')
   }
   for (const [name, service] of Object.entries(compose.services)) {
     checkReserved(service.labels, ['services', name, 'labels'])

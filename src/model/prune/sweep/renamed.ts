@@ -1,28 +1,20 @@
 /** Recognizes a renamed release. Its volumes get new names, so it starts empty and looks healthy. */
-import { registryOf } from '../../../lib/docker/registry.ts'
-import { valueAt, type JsonMap } from '../document.ts'
-import { imageOf } from '../image.ts'
-import { fieldsOf } from '../records.ts'
+import type { JsonMap } from '../document.ts'
+import { repositoryOf } from '../image.ts'
+import { volumeMountsOf } from '../swarm/volume-mounts.ts'
 
 interface Stack {
   release: string
   services: readonly JsonMap[]
 }
 
-const repositoryOf = (image: string): string => {
-  const name = image.replace(/@.*$/, '').replace(/:[^:/]*$/, '')
-  return registryOf(image) === 'docker.io' ? name.replace(/^(?:(?:index\.)?docker\.io\/)?(?:library\/)?/, '') : name
-}
-
 const volumesOf = ({ release, services }: Stack) =>
-  services.flatMap((service) => {
-    const mounts = valueAt(service, ['TaskTemplate', 'ContainerSpec', 'Mounts'])
-    return (Array.isArray(mounts) ? mounts : []).map(fieldsOf).flatMap(({ Type: type, Source: name, Target: path }) => {
-      if (type !== 'volume' || typeof name !== 'string' || name === '') return []
+  services.flatMap((service) =>
+    volumeMountsOf(service).map(({ name, path }) => {
       const key = name.startsWith(`${release}_`) ? name.slice(release.length + 1) : null
-      return [{ name, key, path, repository: repositoryOf(imageOf(service)) }]
-    })
-  })
+      return { name, key, path, repository: repositoryOf(service) }
+    }),
+  )
 
 /**
  * The dropped release's volumes that have a counterpart in the added one, with the same key and image repository. Records do not have the

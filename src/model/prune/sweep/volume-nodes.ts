@@ -1,6 +1,7 @@
 /** Where a pruned release's data is. Swarm does not schedule a task near its volume, and any other node creates an empty one. */
 import type { LiveTask } from '../diff/observed.ts'
 import { isUp } from '../health.ts'
+import type { RecordedNode } from './coverage.ts'
 import { nodeText } from './facts.ts'
 import { placesIn, type VolumePlace } from './node-volumes.ts'
 import type { VolumeNode } from './unit.ts'
@@ -15,8 +16,9 @@ export const volumeNodesOf = (places: readonly Omit<VolumeNode, 'isStale'>[], ta
     return { ...place, isStale: nodes.length > 0 && !nodes.includes(place.nodeId) }
   })
 
-const namesOf = (nodes: readonly VolumeNode[]): string => nodes.map(({ nodeId, hostname }) => nodeText({ id: nodeId, hostname })).join(', ')
-const constraintOf = ({ nodeId, hostname }: VolumeNode): string => (hostname ? `"node.hostname == ${hostname}"` : `"node.id == ${nodeId}"`)
+const nodeOf = ({ nodeId, hostname }: VolumeNode): RecordedNode => ({ id: nodeId, hostname })
+const namesOf = (nodes: readonly VolumeNode[]): string => nodes.map(nodeOf).map(nodeText).join(', ')
+export const constraintOf = ({ id, hostname }: RecordedNode): string => (hostname ? `"node.hostname == ${hostname}"` : `"node.id == ${id}"`)
 
 /** For each volume, its nodes and the constraint that brings a task back to the data. */
 export const volumeNodeTexts = (nodes: readonly VolumeNode[]): string[] =>
@@ -24,7 +26,7 @@ export const volumeNodeTexts = (nodes: readonly VolumeNode[]): string[] =>
     const current = all.filter((one) => !one.isStale)
     const stale = all.filter((one) => one.isStale)
     const earlier = stale.length === 0 ? '' : ` (and was used earlier on ${namesOf(stale)})`
-    return `volume ${volume} is on node ${namesOf(current)}${earlier}, so its service needs the placement constraint ${current.map(constraintOf).join(' or ')}`
+    return `volume ${volume} is on node ${namesOf(current)}${earlier}, so its service needs the placement constraint ${current.map(nodeOf).map(constraintOf).join(' or ')}`
   })
 
 /** For each volume whose task runs on another node instead of the one with its data. */

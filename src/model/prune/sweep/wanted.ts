@@ -55,6 +55,7 @@ export const releaseWants = (objects: ReleaseObjects, object: ObjectName, owner:
 }
 
 const ended: ReadonlySet<string> = new Set(['complete', 'shutdown', 'failed', 'rejected', 'orphaned', 'remove'])
+export const hasEnded = ({ state }: LiveTask): boolean => ended.has(state)
 
 /**
  * The users of an object: services at any scale, services that a rollback would point at it, and tasks that still run an older spec.
@@ -65,7 +66,7 @@ export const referencesTo = (object: ObjectName, services: readonly LiveObject[]
   const formerly = services.filter((one) => specUses(one.PreviousSpec, object) && !using.includes(one))
   const running = tasks.filter(
     (one) =>
-      !ended.has(one.state) &&
+      !hasEnded(one) &&
       referencesIn(one.spec, object.kind).some((reference) => refersTo(reference, object)) &&
       !using.some(({ ID }) => ID === one.serviceId),
   )

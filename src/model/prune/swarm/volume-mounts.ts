@@ -1,0 +1,42 @@
+/** The named volumes that a service or a task mounts. */
+import { nameIn } from '../diff/observed.ts'
+import { isMap, valueAt, type JsonMap } from '../document.ts'
+import { mayExpandTo } from './templates.ts'
+
+export interface VolumeMount {
+  name: string
+  path: string
+  isWritable: boolean
+  /** Its data is not on the node, so every node sees the same. The driver of an external volume is unknown, and counts as local. */
+  isRemote: boolean
+}
+
+export const networkFileSystems: ReadonlySet<unknown> = new Set(['nfs', 'nfs4', 'cifs', 'smb3', 'ceph'])
+
+const isRemote = (mount: JsonMap): boolean => {
+  const driver = valueAt(mount, ['VolumeOptions', 'DriverConfig', 'Name']) || 'local'
+  return driver !== 'local' || networkFileSystems.has(valueAt(mount, ['VolumeOptions', 'DriverConfig', 'Options', 'type']))
+}
+
+export const volumeMountsOf = (service: JsonMap): VolumeMount[] => {
+  const mounts = valueAt(service, ['TaskTemplate', 'ContainerSpec', 'Mounts'])
+  return (Array.isArray(mounts) ? mounts : []).filter(isMap).flatMap((mount) => {
+    const { Type: type, Source: name, Target: path, ReadOnly: readOnly } = mount
+    if (type !== 'volume' || typeof name !== 'string' || name === '') return []
+    return [{ name, path: typeof path === 'string' ? path : '', isWritable: readOnly !== true, isRemote: isRemote(mount) }]
+  })
+}
+
+/** Template fields that no two services have in common. */
+const uniqueToService = /\{\{-?\s*\.(?:Service\.ID|Task\.ID|Task\.Name)\s*-?\}\}/
+
+const writableMountsOf = (service: JsonMap): VolumeMount[] =>
+  volumeMountsOf(service)
+    .filter(({ name, isWritable }) => isWritable && !uniqueToService.test(name))
+    .map((mount) => ({ ...mount, name: mount.name.replace(/\{\{\s*\.Service\.Name\s*\}\}/g, nameIn(service)) }))
+
+/** The volumes of `service` that both services mount writable. */
+export const writtenByBoth = (service: JsonMap, other: JsonMap): VolumeMount[] => {
+  const theirs = writableMountsOf(other)
+  return writableMountsOf(service).filter(({ name }) => theirs.some((one) => mayExpandTo(one.name, name) || mayExpandTo(name, one.name)))
+}

@@ -1,0 +1,43 @@
+/** Finds the stopped services that a cancelled removal must leave at zero, because another service has their volume now. */
+import { labelOf, nameIn, type LiveObject } from '../../model/prune/diff/observed.ts'
+import { readManifest } from '../../model/prune/manifest.ts'
+import { uidLabel } from '../../model/prune/swarm/stamp.ts'
+import { volumeMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
+import { whyNotRestored, type Origin } from '../../model/prune/swarm/writers.ts'
+import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
+import { applicationBehind } from '../loop/ownership.ts'
+import type { Journal } from './journal.ts'
+import { serviceIds } from './member.ts'
+import type { Users } from './object-facts.ts'
+
+/**
+ * @returns the reason for each, by service id
+ * @throws if the records could not be read
+ */
+export const secondWriters = async (journal: Journal, stopped: readonly LiveObject[], users: Users): Promise<Map<string, string>> => {
+  const { sweep, removal } = journal
+  const { services, tasks } = users
+  const blocked = new Map<string, string>()
+  if (stopped.every(({ Spec }) => volumeMountsOf(Spec).length === 0)) return blocked
+  if (!services.ok) throw new Error(`the services could not be listed: ${services.why}`)
+  const { records } = await sweep.place.snapshots.within(inspectedForMs)
+  if (records.kind !== 'read') throw new Error(`the records could not be read: ${records.error}`)
+  const droppedAt = removal.body.droppedAt ?? removal.body.firstSeenAt
+  const successors = sweep.declared.applications.filter(({ formerNames }) => formerNames.includes(removal.application))
+  const ownNames = [removal.application, ...successors.map((one) => one.application)]
+  const originOf = ({ Spec }: LiveObject): Origin => {
+    const release = records.records.releases.find(({ uid }) => uid === labelOf(Spec, uidLabel))
+    const application = release === undefined ? null : applicationBehind(release, sweep.controllerId)
+    if (release === undefined || application === null) return { owner: 'unmanaged', specAtDrop: undefined }
+    const revision = release.revisions.findLast(({ body }) => body.createdAt < droppedAt)
+    const specAtDrop = readManifest(revision?.body.manifest ?? '')?.services.get(nameIn(Spec))
+    return { owner: ownNames.includes(application) ? 'own' : 'other', specAtDrop }
+  }
+  const members = serviceIds(journal)
+  const swarm = { services: services.list.filter(({ ID }) => !members.includes(ID)), tasks: tasks.ok ? tasks.list : [] }
+  for (const { ID, Spec } of stopped) {
+    const why = whyNotRestored(Spec, swarm, originOf)
+    if (why !== null) blocked.set(ID, why)
+  }
+  return blocked
+}

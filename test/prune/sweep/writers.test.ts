@@ -1,0 +1,173 @@
+/** The application `shop` has the release `pg`, whose service `db` writes to the volume `pg_data`. */
+import { describe, expect, it } from 'vitest'
+import { addHold } from '../../../src/engine/admin/index.ts'
+import { root } from '../../support/engine.ts'
+import { mentions } from '../../support/mentions.ts'
+import { pruneWorld } from '../../support/prune-sweeps.ts'
+import { playedNode } from '../../support/prune-volumes.ts'
+import { releaseFile, writesOn } from '../../support/prune-world.ts'
+
+const db = { image: 'postgres:17', volumes: ['data:/data'] }
+const shares = { ...db, deploy: { labels: { 'leasehold-shared-volumes': 'true' } } }
+const stack = (services, data = {}) => JSON.stringify({ services, volumes: { data: { name: 'pg_data', ...data } } })
+const more = { allow: { volumes: ['pg_data'] } }
+const pruning = { prune: true, pruneResources: true }
+
+const deployed = async (policy = {}, services = { db }, data = {}) => {
+  const files = { 'shop.releases.yaml': releaseFile({ pg: {} }), 'pg.yml': stack(services, data) }
+  const w = await pruneWorld({ apps: [{ name: 'shop', policy, more }], files })
+  const shown = (name = 'shop') => w.prune().service.application(name)
+  return {
+    ...w,
+    error: async (name?) => (await shown(name)).error,
+    notes: async () => (await shown()).releases.flatMap((one) => one.notes.map(({ text }) => text)),
+    async push(next) {
+      w.repo.commit({ 'pg.yml': stack(next, data) })
+      await w.pass()
+    },
+    async renameRelease(name = 'shop') {
+      w.repo.commit({ [`${name}.releases.yaml`]: releaseFile({ store: {} }), 'store.yml': stack({ db }) })
+      await w.pass()
+    },
+    hold: () => addHold(w.context, root, { targetType: 'resource', targetID: `swarm/${w.fake.clusterId}/pg`, reason: 'wanted' }),
+  }
+}
+
+describe('a new writer', { timeout: 120_000 }, () => {
+  it.each([
+    [{}, 'set syncPolicy.pruneResources and syncPolicy.pruneFirst'],
+    [pruning, 'set syncPolicy.pruneFirst'],
+  ])('is refused beside a dropped service before any change, with the policy %j', async (policy, remedy) => {
+    const w = await deployed(policy)
+    w.fake.change('service', 'pg_db', (spec) => (spec.Mode = { Replicated: { Replicas: 0 } }))
+    const from = w.fake.calls.length
+    await w.push({ postgres: db })
+    await w.pass(3)
+    expect(writesOn(w.fake, from)).toEqual([])
+    expect(await w.error()).toEqual(mentions('pg_postgres', 'pg_data', remedy, 'docker service rm pg_db', 'leasehold-shared-volumes'))
+    expect(await w.error()).not.toMatch(/placement|commit/)
+  })
+
+  it('starts only when the tasks of the deleted service have ended', async () => {
+    const w = await deployed()
+    w.linger('pg_db', { Spec: w.service('pg_db').spec.TaskTemplate })
+    w.fake.take('service', 'pg_db')
+    await w.push({ postgres: db })
+    expect([w.service('pg_postgres'), await w.error()]).toEqual([undefined, mentions('waiting', 'a task of a deleted service')])
+    w.wire.tasks.length = 0
+    await w.pass(1, 15_000)
+    expect(w.replicas('pg_postgres')).toBe(1)
+  })
+
+  it.each([
+    ['service', (w) => w.push({ postgres: db }), 'pg_postgres'],
+    ['release', (w) => w.renameRelease(), 'store_db'],
+  ])('follows the deletion of a renamed %s under pruneFirst', async (_, rename, name) => {
+    const w = await deployed({ ...pruning, pruneFirst: true })
+    const overlaps = []
+    w.wire.after = () => w.service('pg_db') && w.service(name) && overlaps.push(name)
+    await rename(w)
+    await w.pass(4)
+    expect([overlaps, w.replicas('pg_db'), w.replicas(name), await w.error()]).toEqual([[], undefined, 1, null])
+  })
+
+  it.each([
+    [{}, true],
+    [{ driver_opts: { type: 'nfs', o: 'addr=nas', device: ':/pg' } }, false],
+  ])('is told its node on a larger Swarm, for the volume %j: %s', async (data, isTold) => {
+    const w = await deployed({}, { db }, data)
+    w.wire.nodes = ['node1', 'node2'].map((id) => playedNode(id).listed)
+    await w.push({ postgres: db })
+    const [{ plan }] = await w.prune().service.plan('shop')
+    expect([await w.error(), ...plan.refused].map((text) => text.includes('"node.hostname == host-node1"'))).toEqual([isTold, isTold])
+  })
+
+  it.each([
+    ['has the label', { db }, { postgres: shares }],
+    ['only reads', { db }, { postgres: { ...db, volumes: ['data:/data:ro'] } }],
+    ['follows a reader', { db: { ...db, volumes: ['data:/data:ro'] } }, { postgres: db }],
+    ['is declared with the other', { db }, { db, postgres: db }],
+  ])('is applied if it %s', async (_, before, after) => {
+    const w = await deployed({}, before)
+    await w.push(after)
+    expect([w.replicas('pg_postgres'), await w.notes()]).toEqual([1, []])
+  })
+
+  it.each([
+    ['complete', 1],
+    ['running', undefined],
+  ])('follows a job only once that has completed: %s', async (state, replicas) => {
+    const w = await deployed({}, { db: { ...db, deploy: { mode: 'replicated-job' } } })
+    w.fake.tasks.set('pg_db', [{ state }])
+    await w.push({ postgres: db })
+    expect(w.replicas('pg_postgres')).toBe(replicas)
+  })
+
+  it('is refused when a commit scales it up from zero', async () => {
+    const w = await deployed()
+    await w.push({ postgres: { ...db, deploy: { replicas: 0 } } })
+    await w.push({ postgres: db })
+    expect([w.replicas('pg_postgres'), await w.error()]).toEqual([0, mentions('docker service rm pg_db')])
+  })
+
+  it.each([
+    ['postgres:18', undefined],
+    ['backup:1', 1],
+  ])('beside the service of another application is refused only for the same repository: %s', async (image, replicas) => {
+    const w = await deployed()
+    w.repo.commit({ 'other.releases.yaml': releaseFile({ store: {} }), 'store.yml': stack({ db: { ...db, image } }) })
+    w.declare({ name: 'shop' }, { name: 'other', more })
+    await w.pass(2)
+    expect([w.replicas('store_db'), await w.error('other')]).toEqual([replicas, replicas ? null : mentions('pg_db of application shop')])
+  })
+
+  it('is refused if the other writer appears between the plan and the apply', async () => {
+    const w = await deployed({}, { web: { image: 'web:1' } })
+    w.repo.commit({ 'shop.releases.yaml': releaseFile({ pg: {}, store: { wave: 1 } }), 'store.yml': stack({ db }) })
+    const ContainerSpec = { Image: 'postgres:16', Mounts: [{ Type: 'volume', Source: 'pg_data', Target: '/data' }] }
+    w.wire.before = (call) =>
+      /^POST \/services\/.*update/.test(call) && w.byHand('service', { Name: 'manual', TaskTemplate: { ContainerSpec } })
+    w.repo.commit({ 'pg.yml': JSON.stringify({ services: { web: { image: 'web:2' } } }) })
+    await w.pass()
+    expect([w.replicas('store_db'), await w.error()]).toEqual([undefined, mentions('pg deployed', 'unmanaged service manual')])
+  })
+})
+
+describe('a writer that already runs', { timeout: 120_000 }, () => {
+  it('moves to another application under its own name', async () => {
+    const w = await deployed(pruning)
+    w.repo.commit({ 'shop.releases.yaml': releaseFile({}), 'other.releases.yaml': releaseFile({ pg: {} }) })
+    w.declare({ name: 'shop', policy: pruning }, { name: 'other', more })
+    await w.pass(3)
+    expect([await w.prune().service.application('other'), w.replicas('pg_db')]).toMatchObject([{ sync: 'synced', error: null }, 1])
+  })
+
+  it('is updated and reported, and a service that was declared with it is restored', async () => {
+    const w = await deployed(pruning, { db, worker: db })
+    await w.pass()
+    await w.push({ db: { ...db, image: 'postgres:18' } })
+    expect([await w.error(), await w.notes()]).toEqual([null, [mentions('pg_db writes to volume pg_data', 'pg_worker')]])
+    await w.pass()
+    expect(w.replicas('pg_worker')).toBe(0)
+    await w.hold()
+    await w.pass()
+    expect(w.replicas('pg_worker')).toBe(1)
+  })
+
+  it.each([
+    ['a hold', (w) => w.hold()],
+    ['a revert', (w) => w.repo.commit({ 'pg.yml': stack({ db }) })],
+  ])('keeps the service that it replaced at zero after %s', async (_, cancel) => {
+    const w = await deployed(pruning)
+    await w.pass()
+    // The overlap that an earlier version allowed.
+    await w.push({ postgres: shares })
+    await w.push({ postgres: db })
+    await w.pass(1, 0)
+    expect(w.replicas('pg_db')).toBe(0)
+    await cancel(w)
+    await w.pass(2)
+    const whys = (await w.prune().service.explain('pg_db')).map(({ why }) => why)
+    expect([w.replicas('pg_db'), w.replicas('pg_postgres'), whys.join()]).toEqual([0, 1, mentions('pg_db was not restored', 'pg_postgres')])
+  })
+})
