@@ -225,6 +225,9 @@ export const ReceiptRemoval = component(
     open: Type.Array(text(), { description: 'Facts that are still pending or were never recorded.' }),
     missing: Type.Array(text(), { description: 'Expected audit records that are missing.' }),
     absences: Type.Array(text(), { description: 'Members that are gone without a confirmed delete call, each with its cause if known.' }),
+    volumesLeft: Type.Optional(
+      Type.Array(text(), { description: 'For a Swarm removal: the volumes that it does not delete, each with the reason.' }),
+    ),
   },
   'One removal: its basis, its provider calls and how the deletion was verified.',
 )

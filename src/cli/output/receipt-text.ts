@@ -112,6 +112,7 @@ const removalLines = (one: ReceiptRemovalView): string[] => [
         `${proof.at}  Verified absence of ${proof.resource.kind} ${proof.resource.nativeID}: ${proof.proof} ${sealText(proof.record)}`,
     ),
     ...one.absences.map((point) => `unconfirmed: ${point}`),
+    ...(one.volumesLeft ?? []).map((point) => `left: ${point}`),
     ...one.missing.map((point) => `MISSING: ${point}`),
     ...one.open.map((point) => `note: ${point}`),
   ]),
@@ -164,6 +165,7 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
     ['Result:', `${resultText(one)}${one.goneAt === null || one.verdict === 'unknown' ? '' : ` Verified at ${one.goneAt}.`}`],
     ...labelled('Resources:', firstFew(resources)),
     ...labelled('Unconfirmed:', one.absences),
+    ...labelled('Left:', one.volumesLeft ?? []),
     ['Reason:', reasonText(one)],
     ['Requested:', `${one.orderedAt} by ${one.orderedBy ?? 'an unrecorded actor'} (removal ${one.removalID})`],
     ...labelled('Approved:', approval ? [`${approval.approvedAt} by ${approval.approvedBy}: ${approval.reason ?? 'no reason given'}`] : []),
@@ -173,6 +175,8 @@ const removalFields = (one: ReceiptRemovalView): [string, string][] => {
 
 const nextStep = ({ key, whole, removals: [newest] }: ReceiptView): Step => {
   if (!whole) return step('admin audit verify', 'find where the audit log was altered')
+  if (newest?.state === 'gone' && newest.volumesLeft?.length)
+    return advice('When the data of a volume under "Left" is no longer needed, run "docker volume rm" on its node.')
   if (newest?.state === 'gone') return advice('No action is needed.')
   return step(`${newest?.instanceID === '' ? 'prune ' : ''}explain ${newest?.removalID ?? key}`, 'show whether and when it will be deleted')
 }

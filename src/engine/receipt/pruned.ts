@@ -2,11 +2,20 @@
 import { counted } from '../../lib/counted.ts'
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { noProject } from '../../model/sweep/plans.ts'
-import { objectText, ruleTexts, swarmProvider, swarmScope, type PruneRemoval, type PruneState } from '../../model/prune/sweep/unit.ts'
+import {
+  objectText,
+  ruleTexts,
+  swarmProvider,
+  swarmScope,
+  volumeLeftNote,
+  type PruneRemoval,
+  type PruneState,
+} from '../../model/prune/sweep/unit.ts'
 import { systemActor } from '../../model/removal/evidence.ts'
 import type { ReceiptCallView, ReceiptFoundView, ReceiptRecordView, ReceiptRemovalView, ReceiptVerdict } from '../../model/wire/audit.ts'
 import type { RemovalState } from '../../model/removal/state.ts'
 import { bodyOf, recordsOfRemovals } from '../../store/audit.ts'
+import { coverageOfRemoval } from '../../store/prune/volumes.ts'
 import type { Session } from '../../store/store.ts'
 import { detailOf, inner, numberIn, resourceIn, textIn } from './record-fields.ts'
 import { chainedRecords } from './verify-chain.ts'
@@ -57,6 +66,7 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
   const { id, state, body, clusterId, release, application } = removal
   const records = await recordsOfRemovals(session, [id])
   const chained = await chainedRecords(session, records)
+  const coverage = await coverageOfRemoval(session, id)
   const all = records.map((one) => ({ ...one, at: iso(one.at), fields: bodyOf(one), record: chained.get(one.id) as ReceiptRecordView }))
   const calls = all
     .filter((one) => one.kind === 'intent')
@@ -128,5 +138,6 @@ export const prunedReceipt = async (session: Session, removal: PruneRemoval): Pr
     open: removal.endedAt === null ? [body.why] : [],
     missing,
     absences: [],
+    volumesLeft: [...(body.volumesLeft ?? []).map(volumeLeftNote), ...(coverage?.reported ?? [])],
   }
 }

@@ -213,6 +213,8 @@ export interface ReceiptRemovalView {
   missing: string[]
   /** Members that are gone without a confirmed delete call, each with its cause if known. */
   absences: string[]
+  /** For a Swarm removal: the volumes that it does not delete, each with the reason. */
+  volumesLeft?: string[]
 }
 
 export interface ReceiptDiscardView {

@@ -4,7 +4,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
 import { decideContinuation, type ContinuationInput } from '../../model/prune/sweep/continuation.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
-import { isDormant, retainedUntil, retentionText } from '../../model/prune/sweep/retention.ts'
+import { dataOf, isDormant, retainedUntil, retentionText } from '../../model/prune/sweep/retention.ts'
 import { isReversible, objectText, swarmScope, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
 import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -21,6 +21,7 @@ import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remo
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
 import { noteMounted } from './volume-stage.ts'
+import { leaveVolumes, takeoversOf } from './volumes-left.ts'
 
 const unitNow = (survey: Read<Survey>, { id, body: { uid } }: PruneRemoval): ContinuationInput['now'] => {
   if (!survey.read) return survey
@@ -52,15 +53,18 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   const snapshot = await place.snapshots.within(inspectedForMs)
   if (snapshot.records.kind !== 'read') throw new Paused(`the records could not be read: ${snapshot.records.error}`)
   const records = snapshot.records.records.releases.find((one) => one.uid === body.uid)
+  // Earlier versions did not record the revision.
+  body.revision ??= records?.revisions.findLast((one) => one.body.createdAt <= removal.openedAt)?.number ?? 0
   const now = await loop.store.now()
   const doubt = await compareNeighbours(journal)
+  const unit = unitNow(survey, removal)
   const continuation = decideContinuation({
     removal,
     declaredBy:
       sweep.declared.applications.find((one) => one.clusterId === sweep.clusterId && declaresAgain(one.releases, removal))?.application ??
       null,
     ...blockOn(removal, body, await loop.store.read((session) => readObstacles(session, now))),
-    now: unitNow(survey, removal),
+    now: unit,
     others,
   })
   const withdraw = async (cause: string): Promise<Reached> => {
@@ -74,7 +78,11 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   // Also while the removal waits, because the other release may be gone again when it continues.
   const remaining = body.members.filter((one) => !one.gone)
   noteWanted(journal, wantedIn(sweep, removal.release, remaining, body.volumeNames))
+  leaveVolumes(removal, takeoversOf(sweep, removal.release, body.volumeNames))
   if (records === undefined) return withoutRecords(journal)
+  // Earlier versions did not record these.
+  if (unit.read && unit.value.volumes === body.volumes) leaveVolumes(removal, unit.value.volumesLeft ?? [])
+  if (body.retention !== undefined && dataOf(body).length === 0) body.retention.until = Math.min(body.retention.until, now)
   const keepsVolumes = continuation.kind === 'go' && continuation.volumes === 'keep'
   if (body.retention !== undefined && isDormant(removal, sweep.pruning, sweep.startedAt) && !keepsVolumes) {
     noteMounted(journal, snapshot.observation.objects.services)

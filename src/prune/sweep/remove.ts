@@ -38,7 +38,10 @@ export const giveUpVolumes = (journal: Journal, why: string): void => {
     journal,
     body.volumeNames.map((name) => `volume ${name} may remain: ${why} (${where})`),
   )
-  if (body.volumeNames.length > 0) body.volumes = 'keep'
+  if (body.volumeNames.length === 0) return
+  body.volumes = 'keep'
+  const others = (body.volumesLeft ?? []).filter(({ name }) => !body.volumeNames.includes(name))
+  body.volumesLeft = [...others, ...body.volumeNames.map((name) => ({ name, why: `${why} before its deletion was verified` }))]
 }
 
 export const gone = ({ removal: { body } }: Journal): Reached => ({

@@ -11,6 +11,7 @@ import { newestOf } from '../../model/prune/history.ts'
 import { applicationOf } from '../../model/prune/owner.ts'
 import { placeKey } from '../../model/prune/places.ts'
 import { namespaceLabel } from '../../model/prune/swarm/stamp.ts'
+import { mayExpandTo } from '../../model/prune/swarm/templates.ts'
 import { departed, stampForSweep, type Candidate, type OwnedRelease, type SparedRelease } from '../../model/prune/sweep/departed.ts'
 import { known, listedKinds, type ByKind, type RunningObject } from '../../model/prune/sweep/facts.ts'
 import type { Gate } from '../../model/prune/sweep/gate.ts'
@@ -18,7 +19,16 @@ import { networksLeft, removalOf } from '../../model/prune/sweep/removal-order.t
 import { orderingOf } from '../../model/prune/sweep/ordering.ts'
 import { anonymousVolumesOf } from '../../model/prune/sweep/specs.ts'
 import { beginWalk, byKind, endWalk, isDone, undeclaredIn, walk, walkFolded } from '../../model/prune/sweep/undeclared.ts'
-import { keptNote, objectText, ruleTexts, type PruneRemoval, type Unit, type UnitObject } from '../../model/prune/sweep/unit.ts'
+import {
+  keptNote,
+  objectText,
+  ruleTexts,
+  volumeLeftNote,
+  type PruneRemoval,
+  type Unit,
+  type UnitObject,
+  type VolumeLeft,
+} from '../../model/prune/sweep/unit.ts'
 import { reasonToSpare } from '../../model/prune/sweep/verdict.ts'
 import { namesIn, specUses } from '../../model/prune/sweep/wanted.ts'
 import type { Observation } from '../apply/observe.ts'
@@ -26,8 +36,9 @@ import { applicationBehind } from '../loop/ownership.ts'
 import { claimsOf, type ReleaseRecords, type SwarmRecords } from '../records/read.ts'
 import type { Sweep, SweepParts } from './context.ts'
 import { sameName, type Declaration } from './declarations.ts'
-import { externalsOf, factsOf, labelledVolumesOf, runningOf } from './object-facts.ts'
+import { externalsOf, factsOf, runningOf } from './object-facts.ts'
 import { droppedAtOf, hostPortHint, outageIn, removalTerms, rolloutTerms, takenOverIn, wantedIn } from './signs.ts'
+import { volumesLeftBy, volumesOf } from './volumes-left.ts'
 
 export interface Survey {
   /** In deletion order. */
@@ -89,6 +100,7 @@ const allIn = (near: Near) => Object.values(near).flatMap((listed) => (listed.ok
 
 interface Found extends Pick<Unit, 'rule' | 'application' | 'mode' | 'volumes' | 'notes'> {
   records: ReleaseRecords
+  volumesLeft: readonly VolumeLeft[]
   objects: ReturnType<typeof allIn>
   /** The objects that an open removal has already bound, if they are not among `objects`. */
   bound?: ReturnType<typeof allIn>
@@ -107,7 +119,7 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
 
 /** Each object needs its own proof of ownership, even when the whole release is deleted. */
 const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: SurveyInput, found: Found): Unit => {
-  const { records, rule, application, mode, volumes } = found
+  const { records, rule, application, mode, volumes, volumesLeft } = found
   const { clusterId, release, uid, wave, createdAt } = ownedOf(sweep, records)
   const users = { services: observation.objects.services, tasks: observation.tasks }
   const notes = [...found.notes]
@@ -137,7 +149,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
   const objects = order.kind === 'members' ? (order.members as readonly UnitObject[]) : []
   const declaration = sweep.declared.applications.find((one) => one.application === application)
   const inSet = declaration && { name: application, automated: declaration.policy.automated, progress: declaration.progress }
-  const volumeNames = volumes === 'delete' ? prunableVolumesOf(records) : []
+  const volumeNames = volumes === 'delete' ? volumesToDelete(records, volumesLeft) : []
   const adoptedVolumes = claims.flatMap(({ object, name }) => (object === adoptedVolume && volumeNames.includes(name) ? [name] : []))
   const adopted = [
     ...ownedObjects.filter(isAdoptedSecret).map(({ name }) => ({ kind: 'secret' as const, name })),
@@ -154,7 +166,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     adopted,
     renames: sweep.declared.applications.flatMap(({ history }) => history.renames ?? []).filter((one) => one.uid === uid),
     emptiedOf: found.emptiedOf ?? [],
-    takenOver: volumeNames.length === 0 ? [] : takenOverIn(withdrawn, uid),
+    takenOver: takenOverIn(withdrawn, uid).filter((name) => volumeNames.some((source) => mayExpandTo(source, name))),
   })
   const drop = {
     droppedAt: droppedAtOf(sweep, found, rule === 'undeclared' ? objects.map(({ id }) => id) : [uid]),
@@ -164,7 +176,8 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
   const unworked = rollout.waitsFor && (outage ?? `${rollout.waitsFor}${hostPortHint(declaration, ownedObjects)}`)
   const effect = rule === 'undeclared' ? 'is kept' : 'protects the whole release'
   const stoppedBy = labelled.map((one) => `${objectText(one)} ${effect}: ${one.kept}`).join('; ') || (rollout.stoppedBy && unworked)
-  const wanted = wantedIn(sweep, release, objects, volumeNames)
+  const takenOver = volumes === 'delete' ? volumesLeft.flatMap((one) => (one.isTakenOver ? [one.name] : [])) : []
+  const wanted = wantedIn(sweep, release, objects, takenOver)
   const newest = newestOf(records.revisions)
   const proof = [
     `${ruleTexts[rule]}${declaration?.commit ? ` (commit ${declaration.commit})` : ''}`,
@@ -197,6 +210,8 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     mode,
     volumes,
     volumeNames,
+    volumesLeft,
+    revision: records.highest,
     adopted,
     wanted,
     stoppedBy,
@@ -208,14 +223,8 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
   }
 }
 
-const volumesOf = (records: ReleaseRecords): string[] => claimsOf(records).flatMap((one) => (one.kind === 'volume' ? [one.name] : []))
-
-/** If the external volumes cannot be read, the plan names all, and the volume stage refuses to run. */
-const prunableVolumesOf = (records: ReleaseRecords): string[] => {
-  const external = externalsOf(records, 'volume')
-  const labelled = labelledVolumesOf(records)
-  return volumesOf(records).filter((name) => !labelled.has(name) && (!external.read || !external.value.includes(name)))
-}
+const volumesToDelete = (records: ReleaseRecords, left: readonly VolumeLeft[]): string[] =>
+  volumesOf(records).filter((name) => !left.some((one) => one.name === name))
 
 const wholeRelease = (
   sweep: Sweep,
@@ -227,17 +236,17 @@ const wholeRelease = (
   const { networks } = input.observation.objects
   const externals = externalsOf(records, 'network')
   const left = networksLeft(externals.read ? externals.value : [], networks.ok ? networks.list.map((one) => one.Name) : null)
+  const volumesLeft = volumesLeftBy(sweep, records, candidate.volumes, [...input.open, ...input.withdrawn])
   const notes = [
     ...left.map((name) => `network ${name} is kept: the release used it as an external network, so it may be shared`),
-    ...(candidate.volumes === 'keep'
-      ? volumesOf(records).map((name) => `volume ${name} is kept: volume pruning is disabled`)
-      : [...labelledVolumesOf(records)].map(([name, why]) => keptNote({ kind: 'volume', name }, why))),
+    ...volumesLeft.map(volumeLeftNote),
   ]
   return unitOf(sweep, input, {
     ...candidate,
     rule: candidate.reason,
     records,
     notes,
+    volumesLeft,
     emptiedOf,
     removal: input.open.find(({ body }) => body.uid === records.uid && body.rule !== 'undeclared'),
     objects: allIn(nearTo(records, input.observation)),
@@ -270,11 +279,10 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
   const objects = allIn(running).filter(
     ({ id, kind }) => proved.some((one) => one.object.id === id) && !bound.has(id) && (kind === 'service' || !servicesOnly),
   )
-  const volumes = volumesOf(records).filter((name) => !wanted.volumes.some((one) => one.Name === name))
-  const notes = [
-    ...unexpected.map(({ object, why }) => `${objectText(object)} is kept: ${why}`),
-    ...volumes.map((name) => `volume ${name} is kept: volumes are deleted only with their entire release`),
-  ]
+  const volumes = volumesOf(records)
+    .filter((name) => !wanted.volumes.some((one) => one.Name === name))
+    .map((name) => ({ name, why: 'volumes are deleted only with their entire release' }))
+  const notes = [...unexpected.map(({ object, why }) => `${objectText(object)} is kept: ${why}`), ...volumes.map(volumeLeftNote)]
   const mode = policy.pruneResources ? 'delete' : 'report'
   return {
     rule: 'undeclared',
@@ -283,6 +291,7 @@ const droppedObjects = (sweep: Sweep, input: SurveyInput, declaration: Declarati
     volumes: 'keep',
     records,
     notes,
+    volumesLeft: volumes.filter(({ name }) => objects.some(({ spec }) => specUses(spec, { kind: 'volume', name }))),
     objects,
     bound: allIn(running).filter(({ id }) => bound.has(id)),
   }
@@ -298,7 +307,7 @@ const droppedUnits = (sweep: Sweep, input: SurveyInput, found: Found): Unit[] =>
   if (specs.length === 0 || unused.length === 0 || found.mode === 'report' || input.appSetChanged) return [whole]
   return [
     unitOf(sweep, input, { ...found, objects: found.objects.filter((one) => !unused.includes(one)) }),
-    { ...unitOf(sweep, input, { ...found, objects: unused, notes: [] }), isSplitOff: true },
+    { ...unitOf(sweep, input, { ...found, objects: unused, notes: [], volumesLeft: [] }), isSplitOff: true },
   ]
 }
 
@@ -341,7 +350,9 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
   const emptiedOf = ({ application, reason, volumes }: Candidate): string[] => {
     if (reason !== 'orphaned' || volumes === 'keep' || gate.ground.declared.some((one) => one.application === application)) return []
     const lost = new Set(candidates.flatMap((one) => (one.application === application ? [one.uid] : [])))
-    return input.records.releases.filter(({ uid }) => lost.has(uid) && !retained.has(uid)).flatMap(prunableVolumesOf)
+    return input.records.releases
+      .filter(({ uid }) => lost.has(uid) && !retained.has(uid))
+      .flatMap((records) => volumesToDelete(records, volumesLeftBy(sweep, records, volumes, [...input.open, ...input.withdrawn])))
   }
   for (const one of candidates) {
     const records = input.records.releases.find(({ uid }) => uid === one.uid)

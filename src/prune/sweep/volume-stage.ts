@@ -8,7 +8,6 @@ import { volumeNodesOf } from '../../model/prune/sweep/volume-nodes.ts'
 import { referencesTo } from '../../model/prune/sweep/wanted.ts'
 import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
 import { placesOn } from '../../store/prune/volumes.ts'
-import { claimsOf } from '../records/read.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
 import { recordPlaces } from '../volumes/places.ts'
 import { purgeVolumes, type Purged } from '../volumes/purge.ts'
@@ -18,6 +17,7 @@ import { declaresAgain } from './declarations.ts'
 import { audit, identityOf, intend, note, noteWanted, requireNeverWanted, type Work } from './journal.ts'
 import { applicationsWanting, externalsOf, labelledVolumesOf, type Users } from './object-facts.ts'
 import { removalTerms, requireWorked } from './signs.ts'
+import { leaveVolumes, takeoversOf, volumesOf } from './volumes-left.ts'
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
@@ -29,7 +29,7 @@ export const noteVolumeNodes = async ({ sweep, context, removal: { body } }: Wor
   const isSingleNode = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.nodes === 1
   const places = isSingleNode ? [] : await sweep.loop.store.read((session) => placesOn(session, sweep.clusterId, [body.uid]))
   body.volumeNodes ??= volumeNodesOf(
-    places.filter(({ volume }) => body.volumeNames.includes(volume)),
+    places.filter(({ volume }) => body.volumeNames.includes(volume) || body.volumesLeft?.some(({ name }) => name === volume)),
     tasks.list,
   )
 }
@@ -113,9 +113,10 @@ export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
   const declared = () => sweep.declarations().applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
   const external = externalsOf(records, 'volume')
   if (!external.read) return { unread: external.why }
-  const claimed = claimsOf(records).flatMap(({ kind, name }) => (kind === 'volume' ? [name] : []))
+  const claimed = volumesOf(records)
+  const left = (removal.body.volumesLeft ?? []).map(({ name }) => name)
   const labelled = labelledVolumesOf(records)
-  if (claimed.length > 0 && claimed.every((name) => labelled.has(name))) return { complete: true }
+  if (claimed.length > 0 && claimed.every((name) => labelled.has(name) || left.includes(name))) return { complete: true }
   const wantedBy = (name: string, services: readonly LiveObject[]): string[] => {
     const volume = { kind: 'volume', name } as const
     // A task's container protects its volume on that node, so tasks are not consulted.
@@ -123,6 +124,8 @@ export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
     const applications = applicationsWanting(sweep.declarations(), sweep.clusterId, volume, release)
     const all = [...live, ...applications.map((one) => `application ${one}`)]
     if (all.length > 0) noteWanted(work, [volume])
+    // Only a node shows the expansions of a templated name.
+    leaveVolumes(removal, takeoversOf({ ...sweep, declared: sweep.declarations() }, release, [name]))
     return all
   }
   const { stage, lines, notes } = await purgeVolumes({
@@ -137,6 +140,7 @@ export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
       uid: records.uid,
       names: claimed,
       labelled,
+      left,
       external: external.value,
       adopted: approvedAdopted(removal.body, 'volume'),
       policy: { kind: 'after', minAgeMs: sweep.pruning.graceMs },

@@ -1,15 +1,17 @@
-/** Tells a plan and a status about the volumes that a release kept through a prune. It contacts no node. */
+/** Tells a plan and a status about the volumes that a release kept through a prune, or takes over from another. It contacts no node. */
 import type { Note } from '../../model/prune/application.ts'
+import type { PlanEntry } from '../../model/prune/diff/plan.ts'
 import { strayTaskTexts, volumeNodeTexts } from '../../model/prune/sweep/volume-nodes.ts'
-import { retainingPruneRemovals } from '../../store/prune/removals.ts'
+import { recentPruneRemovals, retainingPruneRemovals } from '../../store/prune/removals.ts'
 import type { LoopContext } from '../loop/context.ts'
+import { deployedVolumes } from '../loop/deployed.ts'
 import type { PlannedApplication } from '../loop/plan.ts'
 import type { Snapshot } from '../loop/snapshots.ts'
 
 /** How long after a release's return a task on another node is reported. */
 const reportedForMs = 30 * 86_400_000
 
-export const withReusedVolumes = async (
+const withOwnVolumes = async (
   { store, controllerId }: LoopContext,
   planned: PlannedApplication,
   { records, observation: { tasks } }: Snapshot,
@@ -31,3 +33,40 @@ export const withReusedVolumes = async (
   })
   return { ...planned, parts }
 }
+
+const isNewVolume = ({ kind, action }: PlanEntry): boolean => kind === 'volume' && action === 'create'
+
+/** A node mounts the volume that it already has under a name, so the plan must not say that it is created. */
+const withOthersVolumes = async (
+  { store, controllerId }: LoopContext,
+  planned: PlannedApplication,
+  snapshot: Snapshot,
+): Promise<PlannedApplication> => {
+  if (!planned.parts.some((part) => part.planned.plan.entries.some(isNewVolume))) return planned
+  const removals = await store.read((session) => recentPruneRemovals(session, { controllerId, clusterId: planned.clusterId }))
+  const parts = planned.parts.map((part) => {
+    const { plan } = part.planned
+    const texts: string[] = []
+    const entries = plan.entries.map((entry): PlanEntry => {
+      if (!isNewVolume(entry)) return entry
+      const { name } = entry
+      const last = removals.find(({ body }) => body.volumeNames.includes(name) || body.volumesLeft?.some((one) => one.name === name))
+      const leftBy = last?.body.volumesLeft?.some((one) => one.name === name) ? last.release : undefined
+      const from = deployedVolumes(snapshot).find(({ stack, volume }) => volume === name && stack !== plan.release)?.stack ?? leftBy
+      if (from === undefined) return entry
+      const nodes = (last?.body.volumeNodes ?? []).filter(({ volume }) => volume === name)
+      texts.push(`volume ${name} is reused with the data of release ${from}, unless it has been deleted since`, ...volumeNodeTexts(nodes))
+      return { ...entry, action: 'unchanged', why: null }
+    })
+    const notes = [...texts.map((text): Note => ({ code: 'warning', text })), ...part.notes]
+    return { ...part, planned: { ...part.planned, plan: { ...plan, entries } }, notes }
+  })
+  return { ...planned, parts }
+}
+
+export const withReusedVolumes = async (
+  loop: LoopContext,
+  planned: PlannedApplication,
+  snapshot: Snapshot,
+  now: number,
+): Promise<PlannedApplication> => withOthersVolumes(loop, await withOwnVolumes(loop, planned, snapshot, now), snapshot)

@@ -128,6 +128,7 @@ export const visitNodes = async (
     const kept: { name: string; why: string }[] = []
     for (const volume of volumesIn(reply)) {
       const decision = decide(volume)
+      if (decision.kind === 'left') continue
       if (decision.kind === 'reported')
         reported.push(`volume ${volume.name} is kept on ${nodeText({ id: nodeId, hostname })}: ${decision.why}`)
       else

@@ -104,6 +104,9 @@ export const pruneRemovalsOfObject = async (session: Session, name: string): Pro
     .execute()
   return rows
     .map(removalOf)
-    .filter(({ body }) => body.members.some((one) => one.name === name) || body.volumeNames.some((one) => mayExpandTo(one, name)))
+    .filter(({ body }) => {
+      const volumes = [...body.volumeNames, ...(body.volumesLeft ?? []).map((one) => one.name)]
+      return body.members.some((one) => one.name === name) || volumes.some((one) => mayExpandTo(one, name))
+    })
     .slice(0, 50)
 }

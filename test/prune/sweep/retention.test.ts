@@ -1,6 +1,8 @@
 /** The stack of the release `db` is pruned, and its volume waits. */
 import { describe, expect, it } from 'vitest'
 import { notWell } from '../../../src/cli/prune/text.ts'
+import { shortReceiptText } from '../../../src/cli/output/receipt-text.ts'
+import { readReceipt } from '../../../src/engine/receipt/index.ts'
 import { addHold } from '../../../src/engine/admin/index.ts'
 import { iso } from '../../../src/lib/iso-time.ts'
 import { defaultLimits } from '../../../src/model/sweep/limits.ts'
@@ -23,6 +25,7 @@ const deployed = async (pruning = {}) => {
   return {
     ...w,
     item: async () => (await w.prune().service.explain('db_data'))[0],
+    receipt: async () => shortReceiptText({ fields: String }, await readReceipt(w.context, root, 'db')),
     async drop() {
       w.repo.commit(releases({ api: {} }))
       await w.pass(3)
@@ -62,6 +65,7 @@ describe('a volume that outlives its release', { timeout: 120_000 }, () => {
     expect([calls[0], w.left(), w.records()]).toEqual(['fetch', ['', '', ''], []])
     const events = (await toldOf(w.store, 'db')).filter((code) => /prune|retained/.test(code))
     expect(events).toEqual(['application.volumes-retained', 'application.pruned'])
+    expect(await w.receipt()).toContain('No action is needed')
   })
 
   it('is reused when the release returns, and waits in full after the next drop', async () => {
@@ -125,6 +129,37 @@ describe('a volume that outlives its release', { timeout: 120_000 }, () => {
     w.repo.commit({ 'other.txt': 'unrelated' })
     await w.pass(1, 7 * day)
     expect(w.a.names()).toEqual([])
+  })
+})
+
+describe('a volume that a declared release takes over', { timeout: 120_000 }, () => {
+  const takeOver = (w, more = {}) => {
+    const store = { services: { main: { image: 'db:1', volumes: ['data:/data'] } }, volumes: { data: { name: 'db_data' } } }
+    w.repo.commit({ ...releases({ api: {}, store: {} }), 'store.yml': JSON.stringify(store) })
+    w.declare({ name: 'db', policy: { ...policy, ...more }, more: { allow: { volumes: ['db_data'] } } })
+  }
+
+  it('leaves a removal that waits, and is not deleted after either release', async () => {
+    const w = await retained()
+    takeOver(w)
+    await w.pass(2)
+    expect([await w.stages(), notWell(wire(await w.prune().service.status()))]).toEqual([[], []])
+    expect(await w.receipt()).toEqual(mentions('Left:', 'db_data', 'release store took it over', 'manual deletion', 'docker volume rm'))
+    await w.drop()
+    await w.pass(2, 7 * day)
+    expect([w.names('store_'), w.a.names(), await w.stages()]).toEqual([[], ['db_data'], []])
+  })
+
+  it('is promised no deletion in a rename, whose plan says that it is reused', async () => {
+    const w = await deployed()
+    takeOver(w, { pruneFirst: true })
+    await w.pass()
+    const { text } = (await w.prune().service.plan('db'))[0].plan
+    expect(text).toEqual(mentions('db_data is reused with the data of release db', 'node.hostname == host-node1'))
+    expect(text).not.toMatch(/create +volume/)
+    expect((await w.sweep()).items).toMatchObject([{ stage: 'quarantine', volumes: [], notes: [mentions('took it over')] }])
+    await w.pass(3)
+    expect([w.replicas('store_main'), w.a.names(), await w.stages()]).toEqual([1, ['db_data'], []])
   })
 })
 

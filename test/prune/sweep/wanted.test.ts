@@ -58,7 +58,7 @@ describe('a volume', { timeout: 120_000 }, () => {
     expect(w.a.names()).toEqual(['db_shard-2'])
   })
 
-  it('that another release took over needs a new quarantine and an approval', async () => {
+  it('that another release took over stays after that use ends, even if its removal starts over', async () => {
     const user = mounting({ external: true, name: 'db_data' }, { networks: { default: { external: true, name: 'db_default' } } })
     const files = { 'user.releases.yaml': releaseFile({ user: {} }), 'user.yml': user }
     const w = await volumeWorld({ files })
@@ -68,12 +68,8 @@ describe('a volume', { timeout: 120_000 }, () => {
     expect(await explained(w, 'db')).toContain('network db_default is kept: it is declared by application user')
     w.repo.commit({ 'user.releases.yaml': releaseFile({}) })
     await w.pass(10)
-    expect([w.names('user_'), w.left(), await w.stages()]).toEqual([[], everywhere('db_data'), ['db waiting']])
-    expect((await w.sweep()).plan?.why).toContain('another release or service used db_data')
-    await w.approve()
-    await w.pass(3)
-    expect([w.names('db_'), w.left(), w.records()]).toEqual([[], everywhere(''), []])
-    expect((await w.prune().service.explain('db'))[0].notes.join()).not.toContain('is kept')
+    expect([w.names('user_'), w.names('db_'), w.left(), w.records(), await w.stages()]).toEqual([[], [], everywhere('db_data'), [], []])
+    expect((await w.prune().service.explain('db'))[0].notes).toEqual([expect.stringContaining('release user took it over')])
   })
 
   it('needs an approval even if it was used only while its node was unreachable', async () => {

@@ -13,7 +13,9 @@ export interface ContinuationInput {
   blockedBy: string | null
   isHeld: boolean
   /** This sweep's classification of the release. */
-  now: Read<Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'waitsFor' | 'settling' | 'stoppedBy' | 'objects'>>
+  now: Read<
+    Pick<Unit, 'application' | 'rule' | 'mode' | 'volumes' | 'volumesLeft' | 'revision' | 'waitsFor' | 'settling' | 'stoppedBy' | 'objects'>
+  >
   /** All open removals on its Swarm. */
   others: readonly PruneRemoval[]
 }

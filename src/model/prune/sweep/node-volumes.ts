@@ -61,15 +61,18 @@ export interface VolumeOwner extends Pick<VolumeFacts, 'release' | 'uid' | 'poli
   adopted: readonly string[]
   /** By volume name, why a keep label in a recorded revision protects it. */
   labelled: ReadonlyMap<string, string>
+  /** The volumes that the removal already names as left. */
+  left?: readonly string[]
 }
 
-/** `kept`: the release owns it, so its node stays open. `reported`: it is external, has a keep label, or its ownership is not verified, so it is reported and blocks nothing. */
-export type VolumeDecision = { kind: 'delete' } | { kind: 'kept' | 'reported'; why: string }
+/** `kept`: the release owns it, so its node stays open. `reported`: it is external, has a keep label, or its ownership is not verified, so it is reported and blocks nothing. `left`: the removal has reported it already. */
+export type VolumeDecision = { kind: 'delete' } | { kind: 'left' } | { kind: 'kept' | 'reported'; why: string }
 
 /** @param services the services and releases that want the volume */
 export const decideVolume = (owner: VolumeOwner, volume: NodeVolume, services: readonly string[]): VolumeDecision => {
   const { name, stack, mounting, unused, driver } = volume
   const isIt = (source: string): boolean => mayExpandTo(source, name)
+  if (owner.left?.some(isIt)) return { kind: 'left' }
   const labelled = keptByLabel('volume', { Name: name, Labels: volume.labels }) ?? [...owner.labelled].find(([source]) => isIt(source))?.[1]
   if (labelled !== undefined) return { kind: 'reported', why: labelled }
   if (owner.external.some(isIt)) return { kind: 'reported', why: 'the release used it as an external volume, so it may be shared' }

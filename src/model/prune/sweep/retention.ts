@@ -27,7 +27,7 @@ export const retainedUntil = ({ since, until }: Retention, { volumeGraceMs }: Gr
 
 /** Whether the removal has nothing to do but wait. */
 export const isDormant = ({ state, body }: PruneRemoval, graces: Graces, now: number): boolean =>
-  state === 'retaining' && body.retention !== undefined && now < retainedUntil(body.retention, graces)
+  state === 'retaining' && body.retention !== undefined && dataOf(body).length > 0 && now < retainedUntil(body.retention, graces)
 
 /** The date, the way back, and how to delete sooner. */
 export const retentionText = ({ release, body }: PruneRemoval, until: number): string => {
@@ -38,7 +38,7 @@ export const retentionText = ({ release, body }: PruneRemoval, until: number): s
   return [
     `${data.map(objectText).join(', ')} will be deleted after ${iso(until)}`,
     `to get back the data that still exists, declare release ${release} again`,
-    ...volumeNodeTexts(body.volumeNodes ?? []),
+    ...volumeNodeTexts((body.volumeNodes ?? []).filter(({ volume }) => body.volumeNames.includes(volume))),
     `to delete the data sooner, run ${commands.join(' and ')}, or lower --prune-volume-grace`,
   ].join('; ')
 }

@@ -34,6 +34,16 @@ export interface Wanted {
 /** The note for an object that is not deleted. */
 export const keptNote = (object: Wanted, why: string): string => `${objectText(object)} is kept: ${why}`
 
+/** A volume of the release that the removal does not delete. */
+export interface VolumeLeft {
+  name: string
+  why: string
+  /** Another release has its data now, so it stays even after that use ends. */
+  isTakenOver?: true
+}
+
+export const volumeLeftNote = ({ name, why }: VolumeLeft): string => keptNote({ kind: 'volume', name }, why)
+
 export interface Unit extends Place {
   uid: string
   application: string
@@ -53,6 +63,10 @@ export interface Unit extends Place {
   volumes: 'keep' | 'delete'
   /** The volumes to delete with it. They have no ids, and are found node by node. */
   volumeNames: readonly string[]
+  /** Missing in data from earlier versions. */
+  volumesLeft?: readonly VolumeLeft[]
+  /** The number of the release's newest revision. Missing in data from earlier versions. */
+  revision?: number
   /** The secrets and volumes to delete that existed before the release was adopted. Missing in data from earlier versions. */
   adopted?: readonly { kind: 'secret' | 'volume'; name: string }[]
   /** The members and volumes that a declared release uses now. */
@@ -152,6 +166,8 @@ export interface PruneRemovalBody extends Pick<
   | 'createdAt'
   | 'volumes'
   | 'volumeNames'
+  | 'volumesLeft'
+  | 'revision'
   | 'adopted'
   | 'first'
   | 'droppedAt'
