@@ -22,6 +22,7 @@ export const inheritedHistory = (application: Application, leaving: readonly App
     services: Object.fromEntries(leaving.flatMap((row) => Object.entries(rolloutHistoryIn(row).services))),
     droppedAt: Object.fromEntries(leaving.flatMap((row) => Object.entries(rolloutHistoryIn(row).droppedAt ?? {}))),
     renames: leaving.flatMap((row) => rolloutHistoryIn(row).renames ?? []),
+    arrivals: renamed.length === 1 ? rolloutHistoryIn(renamed[0]).arrivals : undefined,
     isInstalled: renamed.length > 0,
     formerNames: renamed.flatMap((row) => [row.application, ...(rolloutHistoryIn(row).formerNames ?? [])]),
   }

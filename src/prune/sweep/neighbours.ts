@@ -4,7 +4,15 @@ import type { JsonMap } from '../../model/prune/document.ts'
 import { isUp, restartText } from '../../model/prune/health.ts'
 import { roleOf } from '../../model/prune/role.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
-import { compareNeighbour, isStarting, isUnchanged, neighbourOf, staysDown, type LiveService } from '../../model/prune/sweep/neighbours.ts'
+import {
+  compareNeighbour,
+  isStarting,
+  isUnchanged,
+  neighbourOf,
+  staysDown,
+  whileChanged,
+  type LiveService,
+} from '../../model/prune/sweep/neighbours.ts'
 import { runsNothing } from '../../model/prune/sweep/scale-first.ts'
 import { scaledService } from '../../model/prune/sweep/specs.ts'
 import type { Neighbour, Outage } from '../../model/prune/sweep/unit.ts'
@@ -96,7 +104,11 @@ export const compareNeighbours = async ({ sweep, removal: { body }, context }: J
       declarationOf(one)?.progress === 'prune-first' || overrides.some(({ services }) => services?.failing.includes(one.name))
     return isExempt || service === undefined || !isUnchanged(one, service) ? [] : [compareNeighbour(one, service, clock)]
   })
-  body.neighbours = neighbours.map((one) => compared.find(({ neighbour }) => neighbour.name === one.name)?.neighbour ?? one)
+  body.neighbours = neighbours.map((one) => {
+    const service = find.value(one)
+    if (service !== undefined && !isUnchanged(one, service)) return whileChanged(one)
+    return compared.find(({ neighbour }) => neighbour.name === one.name)?.neighbour ?? one
+  })
   const broken = compared.filter(({ state }) => state === 'broken')
   // Further services may fail before the restore takes effect.
   for (const { neighbour, why } of broken) {

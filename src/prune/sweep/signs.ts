@@ -23,7 +23,8 @@ export const wantedIn = (
     .filter((object) => applicationsWanting(declared, clusterId, object, release).length > 0)
     .map(({ kind, name }) => ({ kind, name }))
 
-type Dropped = Pick<Unit, 'application' | 'rule' | 'droppedAt' | 'hasAnonymousVolumes'>
+type Dropped = Pick<Unit, 'application' | 'rule' | 'droppedAt' | 'hasAnonymousVolumes'> &
+  Partial<Pick<PruneRemoval['body'], 'servicesGoneAt'>>
 
 const dependentsOf = ({ declared: { applications } }: Sweep, unit: Dropped): Declaration[] => {
   const names = applications.map((one) => one.application)

@@ -83,6 +83,22 @@ describe('a stopped database', { timeout: 120_000 }, () => {
     expect([await w.fail('other_near', [ended(), ended(), ended(), {}]), await w.fail('other_near')]).toEqual([0, 1])
   })
 
+  it.each([
+    ['the reverted template', true, undefined],
+    ['the recorded template', false, 1],
+  ])('is restored after a bad commit and its revert only for failures of the recorded template: %s', async (_, old, replicas) => {
+    const w = await deployed()
+    await w.drop()
+    for (const image of ['app:bad', 'app:1']) {
+      w.repo.commit({ 'other.yml': shared({ near: { ...linked, image }, far: {} }) })
+      await w.prune().service.apply('other', { actor: root })
+      await w.pass(1, 20_000)
+    }
+    await w.fail('other_near', [{ ...ended(), old }, { ...ended(), old }, {}])
+    await w.pass(2)
+    expect(w.replicas('db_app')).toBe(replicas)
+  })
+
   it('is deleted although a service on another network fails, and one of two replicas is replaced', async () => {
     const w = await deployed({ app: { deploy: { replicas: 2 } } })
     await w.drop()

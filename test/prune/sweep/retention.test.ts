@@ -132,6 +132,31 @@ describe('a volume that outlives its release', { timeout: 120_000 }, () => {
   })
 })
 
+describe('a service of unknown role', { timeout: 120_000 }, () => {
+  const unknown = (name) =>
+    JSON.stringify({ services: { [name]: { image: 'tool:1', deploy: { restart_policy: { condition: 'on-failure' } } } } })
+  const add = (release, name) => ({ ...releases({ api: {}, [release]: {} }), [`${release}.yml`]: unknown(name) })
+  const empty = { 'job.yml': compose() }
+
+  it.each([
+    ['comes after the prune', [releases({ api: {} }), add('job', 'one')], []],
+    ['comes after the prune and is replaced', [releases({ api: {} }), add('job', 'one'), add('job', 'two')], []],
+    ['comes with the drop', [add('job', 'one')], ['db_data']],
+    ['replaces a migration', [add('job', 'one'), add('job', 'two')], ['db_data']],
+    ['replaces a migration in another release', [add('job', 'one'), add('next', 'one')], ['db_data']],
+    ['replaces a migration a commit later', [add('job', 'one'), empty, add('job', 'two')], ['db_data']],
+  ])('that %s is awaited only if it may be the migration', async (_, commits, left) => {
+    const w = await deployed({ volumeGraceMs: day })
+    for (const commit of commits) {
+      w.repo.commit(commit)
+      await w.pass(3)
+    }
+    await w.restart()
+    await w.pass(2, day)
+    expect(w.a.names()).toEqual(left)
+  })
+})
+
 describe('a volume that a declared release takes over', { timeout: 120_000 }, () => {
   const takeOver = (w, more = {}) => {
     const store = { services: { main: { image: 'db:1', volumes: ['data:/data'] } }, volumes: { data: { name: 'db_data' } } }

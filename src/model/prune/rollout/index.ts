@@ -5,6 +5,7 @@
  * Time is measured between the controller's own checks, never by task timestamps, so a node's clock cannot shorten a wait.
  */
 import { nameIn } from '../diff/observed.ts'
+import { nextArrivals } from './arrivals.ts'
 import { checkService } from './service.ts'
 import { rolloutStates, type Rollout, type RolloutHistory, type RolloutInput, type ServiceHistory, type ServiceRollout } from './types.ts'
 
@@ -75,7 +76,8 @@ export const rolloutOf = (input: RolloutInput): RolloutCheck => {
       workedAt: worked?.at ?? null,
       services,
     },
-    history: state === 'unknown' ? history : { ...history, services: histories, worked, isInstalled },
+    history:
+      state === 'unknown' ? history : { ...history, services: histories, worked, isInstalled, arrivals: nextArrivals(services, input) },
     stuck: checks.some((one) => one.stuck !== undefined),
   }
 }

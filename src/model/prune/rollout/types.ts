@@ -89,6 +89,17 @@ export interface Rename {
   volumes: readonly string[]
 }
 
+/** Since when an application has had a service, or the unfinished migration that the service replaced. */
+export interface Arrival {
+  release: string
+  /** 0 if that is unknown. */
+  at: number
+  /** It may be a migration that has not completed. */
+  isUnfinished: boolean
+  /** An earlier commit dropped it, and no service of its release has replaced it. */
+  isDropped?: true
+}
+
 /** What earlier checks saw of an application. It is stored with the application's status. */
 export interface RolloutHistory {
   /** By service id, or by name once the service is deleted. */
@@ -101,6 +112,8 @@ export interface RolloutHistory {
   /** When it was first seen without a deployed release or object, by uid or id. */
   droppedAt?: Readonly<Record<string, number>>
   renames?: readonly Rename[]
+  /** By service name. Missing in data from earlier versions. */
+  arrivals?: Readonly<Record<string, Arrival>> | undefined
 }
 
 export const noHistory: RolloutHistory = { services: {}, worked: null }

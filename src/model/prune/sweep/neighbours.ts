@@ -82,7 +82,17 @@ export interface Compared {
   why: string
 }
 
-/** The exit status makes no difference, because a worker may exit with 0 when it loses its database. */
+/** Ignores forced restarts and placement, which a task's own copy of the template may not show. */
+const taskText = (template: JsonMap): string => templateText({ ...template, ForceUpdate: 0 })
+
+/** While a neighbour runs another template, Swarm replaces its recorded tasks. Their end is then no failure. */
+export const whileChanged = (neighbour: Neighbour): Neighbour => ({ ...neighbour, running: [], downAt: null })
+
+/**
+ * Only tasks of the recorded template count, so a bad commit and its revert are no outage. The exit status makes no difference, because a
+ * worker may exit with 0 when it loses its database.
+ * @param service it has the recorded template
+ */
 export const compareNeighbour = (before: Neighbour, service: LiveService, { now, graceMs }: Clock): Compared => {
   const { name, role, replicas } = before
   const { tasks } = service
@@ -90,7 +100,11 @@ export const compareNeighbour = (before: Neighbour, service: LiveService, { now,
   const ended = idsOf(tasks.filter(endedByItself))
   // A Swarm that keeps no task history shows an exit only as a missing task.
   const vanished = before.running.filter((id) => !idsOf(tasks).includes(id))
-  const endings = before.endings + vanished.length + ended.filter((id) => !before.ended.includes(id)).length
+  const template = taskText((service.live.Spec['TaskTemplate'] ?? {}) as JsonMap)
+  const fresh = tasks.filter((one) => endedByItself(one) && !before.ended.includes(one.id))
+  const own = fresh.filter((one) => taskText(one.spec) === template)
+  // The failures of another template push the recorded tasks out of the history.
+  const endings = before.endings + own.length + (own.length === fresh.length ? vanished.length : 0)
   const downAt = before.downAt ?? (running.some((id) => before.running.includes(id)) ? null : now)
   const isRecent = downAt !== null && now < downAt + Math.min(graceMs, recoveryMs)
   const neighbour = { ...before, running, ended, endings, downAt: isRecent || running.length === 0 ? downAt : null }

@@ -22,6 +22,8 @@ interface Deletion extends Pick<Unit, 'droppedAt' | 'hasAnonymousVolumes'> {
   overrides: readonly HoldOverride[]
   /** Since when its services are stopped and their neighbours compared; null before that. */
   comparedSince: number | null
+  /** When its services were deleted; null or missing before that. */
+  servicesGoneAt?: number | null
 }
 
 const isFailing = (state: RolloutState): boolean => state === 'failed' || state === 'progressing'
@@ -50,7 +52,9 @@ export const rolloutWait = ({ application, progress, rollout, history }: Depende
   const downBefore = counted.filter((one) => one.state !== 'worked' && (historyOf(one)?.downAt ?? Infinity) < droppedAt)
   const awaited = hasAnonymousVolumes ? counted : counted.filter((one) => !downBefore.includes(one))
   const downText = `data is not deleted while a service is down (${stateOfAll(downBefore).why}); ${overrideText(application)}`
-  const wait = { ...noWait, volumesWaitFor: downBefore.length > 0 ? downText : volumeWait(application, counted) }
+  // A service that came after the dropped ones were deleted cannot be their migration.
+  const earlier = counted.filter(({ service }) => (history.arrivals?.[service]?.at ?? 0) <= (deletion.servicesGoneAt ?? Infinity))
+  const wait = { ...noWait, volumesWaitFor: downBefore.length > 0 ? downText : volumeWait(application, earlier) }
 
   const { state, why, steadyAt } = rollout.state === 'unknown' || rollout.state === 'pending' ? rollout : stateOfAll(awaited)
   // A failure that does not count may hide a release that is not applied.

@@ -5,12 +5,12 @@ import { strayTaskTexts, volumeNodesOf } from '../../../../src/model/prune/sweep
 
 describe('a neighbour', () => {
   const graceMs = 900_000
-  /** @param text `ID:STATE` of each task */
+  /** @param text `ID:STATE` of each task, with `:IMAGE` if it has another template */
   const service = (text: string) => ({
     live: { ID: 's', Spec: { Name: 'api' } },
     tasks: text.split(' ').map((one) => {
-      const [id, state] = one.split(':')
-      return { id, state, slot: 1, desiredState: ['failed', 'complete'].includes(state) ? 'shutdown' : 'running' }
+      const [id, state, image] = one.split(':')
+      return { id, state, spec: { image }, slot: 1, desiredState: ['failed', 'complete'].includes(state) ? 'shutdown' : 'running' }
     }),
   })
   const recorded = (more = {}) =>
@@ -22,6 +22,7 @@ describe('a neighbour', () => {
     ['never starts again', Array(3).fill('a:failed b:starting'), ['recovering', 'recovering', 'broken']],
     ['exits with status 0', ['a:complete'], ['broken']],
     ['keeps ending', ['a:complete b:running', 'b:complete c:running'], ['recovering', 'broken']],
+    ['gets a bad commit and its revert', Array(3).fill('b:failed:bad c:failed:bad d:running'), ['recovering', 'recovering', 'up']],
     ['keeps ending without a task history', ['b:running', 'c:running'], ['recovering', 'broken']],
   ])('that %s is classified minute by minute', (_, moments, states) => {
     let neighbour = recorded()
