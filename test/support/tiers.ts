@@ -67,6 +67,7 @@ const partlyRelease = [
   'test/library/boxes.test.ts',
   'test/providers/docker/services.test.ts',
   'test/prune/apply/advice.test.ts',
+  'test/prune/sweep/previews.test.ts',
   'test/leasing/endings.test.ts',
   'test/modes/{rules,waking,work-day}.test.ts',
   'test/simulation/prune.test.ts',

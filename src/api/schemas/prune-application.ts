@@ -47,4 +47,5 @@ export const policy = Type.Object({
   pruneVolumes: flag(),
   pruneResources: flag(),
   pruneFirst: flag(),
+  disposable: Type.Optional(flag()),
 })

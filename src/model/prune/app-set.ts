@@ -31,6 +31,8 @@ export interface SyncPolicy {
   pruneVolumes: boolean
   pruneResources: boolean
   pruneFirst: boolean
+  /** Dropping one of its releases is routine. Absent unless true, so that existing applications keep their spec hash. */
+  disposable?: true
 }
 
 export interface Application {
@@ -139,7 +141,18 @@ const readAllow = (reader: Reader, index: number): Allow => {
 const readPolicy = (reader: Reader, index: number): SyncPolicy => {
   const path = ['applications', index, 'syncPolicy']
   const at = (key: string): (string | number)[] => [...path, key]
-  const keys = ['automated', 'interval', 'wait', 'timeout', 'historyMax', 'prune', 'pruneVolumes', 'pruneResources', 'pruneFirst']
+  const keys = [
+    'automated',
+    'interval',
+    'wait',
+    'timeout',
+    'historyMax',
+    'prune',
+    'pruneVolumes',
+    'pruneResources',
+    'pruneFirst',
+    'disposable',
+  ]
   optional(reader, path, keys)
   const policy: SyncPolicy = {
     automated: flag(reader, at('automated'), false),
@@ -151,6 +164,7 @@ const readPolicy = (reader: Reader, index: number): SyncPolicy => {
     pruneVolumes: flag(reader, at('pruneVolumes'), false),
     pruneResources: flag(reader, at('pruneResources'), false),
     pruneFirst: flag(reader, at('pruneFirst'), false),
+    ...(flag(reader, at('disposable'), false) && { disposable: true }),
   }
   if (policy.pruneVolumes && !policy.prune)
     blame(reader, at('pruneVolumes'), 'pruneVolumes requires prune', 'Add prune: true, or remove pruneVolumes')

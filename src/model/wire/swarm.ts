@@ -179,6 +179,7 @@ export interface ApplicationView {
     pruneVolumes: boolean
     pruneResources: boolean
     pruneFirst: boolean
+    disposable?: boolean
   }
   /** The commit read by the latest reconciliation. */
   commit: string | null

@@ -1,5 +1,6 @@
 /** The plan of a reconciliation. It also updates the application's rollout from the same snapshot. */
 import type { Application } from '../../model/prune/app-set.ts'
+import { specHash } from '../../model/prune/application.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
 import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
@@ -15,7 +16,7 @@ import type { Rendered } from './render.ts'
 import { checkRollout, withServerHealth } from './rollout.ts'
 import type { Snapshot } from './snapshots.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
-import { noteDropped } from './succession.ts'
+import { noteDisposable, noteDropped } from './succession.ts'
 import { planWithVolumeNodes } from './writers.ts'
 
 export interface PlanContext {
@@ -67,6 +68,8 @@ export const plannerFor =
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })
     checkRollout(entry, planned, snapshot, now, context.graceMs)
+    // A commit that cannot be rendered is planned from an older rendering, which may predate the policy.
+    if (rendered.specHash === specHash(application)) noteDisposable(entry, application, planned)
     const checked = withServerHealth(planned, entry, snapshot)
     const staying = others.filter(
       (one) => one.application !== application.name && keepsItsReleases(context.entryOf(one.application), application, rendered.commit),

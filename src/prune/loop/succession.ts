@@ -62,3 +62,10 @@ export const noteDropped = (
     ),
   ]
 }
+
+/** `syncPolicy.disposable` does not reach back: it covers a release only once the application has declared it under that policy. */
+export const noteDisposable = (entry: Entry, { syncPolicy }: Application, { parts, orphaned, sync }: PlannedApplication): void => {
+  const dropped = (entry.rolloutHistory.disposable ?? []).filter((release) => sync === 'unknown' || orphaned.includes(release))
+  const disposable = syncPolicy.disposable ? [...new Set([...dropped, ...parts.map((one) => one.entry.name)])] : []
+  entry.rolloutHistory = { ...entry.rolloutHistory, disposable }
+}

@@ -18,7 +18,7 @@ export const applicationView = (row: ApplicationRow): ApplicationView => {
     swarm: spec.swarm,
     clusterId: row.cluster_id,
     source: spec.source,
-    policy: spec.syncPolicy,
+    policy: { ...spec.syncPolicy, disposable: spec.syncPolicy.disposable ?? false },
     commit: row.commit_id,
     sync: row.sync,
     health: row.health,

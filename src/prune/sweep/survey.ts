@@ -117,6 +117,10 @@ const anonymousVolumeNotes = ({ name, spec }: Found['objects'][number]): string[
     : [`service ${name} loses the data in its anonymous volumes (${paths}) when scaled to zero or deleted, even without volume pruning`]
 }
 
+const isDisposable = ({ declared }: Sweep, { application, rule, release }: Pick<Unit, 'application' | 'rule' | 'release'>): boolean =>
+  rule === 'orphaned' &&
+  declared.applications.some((one) => one.application === application && one.policy.disposable && one.history.disposable?.includes(release))
+
 /** Each object needs its own proof of ownership, even when the whole release is deleted. */
 const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: SurveyInput, found: Found): Unit => {
   const { records, rule, application, mode, volumes, volumesLeft } = found
@@ -156,6 +160,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     ...adoptedVolumes.map((name) => ({ kind: 'volume' as const, name })),
   ]
   const outage = found.removal ? null : outageIn(sweep, withdrawn, found, objects)
+  const disposable = isDisposable(sweep, { application, rule, release })
   const ordering = orderingOf({
     outage,
     rule,
@@ -164,8 +169,8 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     appSetChanged,
     volumeNames,
     adopted,
-    renames: sweep.declared.applications.flatMap(({ history }) => history.renames ?? []).filter((one) => one.uid === uid),
-    emptiedOf: found.emptiedOf ?? [],
+    renames: disposable ? [] : sweep.declared.applications.flatMap(({ history }) => history.renames ?? []).filter((one) => one.uid === uid),
+    emptiedOf: disposable ? [] : (found.emptiedOf ?? []),
     takenOver: takenOverIn(withdrawn, uid).filter((name) => volumeNames.some((source) => mayExpandTo(source, name))),
   })
   const drop = {
@@ -187,6 +192,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
       (name) =>
         `the records claim volume ${name}, which is deleted only where it has the ${adoptedVolumes.includes(name) ? 'stack' : 'release'}'s label`,
     ),
+    ...(disposable ? [`${application} declared the release while syncPolicy.disposable was set`] : []),
     ...rollout.proof,
     ...gate.ground.overridden.map((one) => `the prune block from ${one.application} was overridden (${one.id})`),
   ]
@@ -219,6 +225,7 @@ const unitOf = (sweep: Sweep, { gate, observation, appSetChanged, withdrawn }: S
     ...ordering,
     waitsFor: stoppedBy ?? unworked ?? ordering.waitsFor,
     settling: rollout.settling,
+    ...(disposable && { isDisposable: true }),
     ...refusal,
   }
 }
@@ -349,7 +356,11 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
   const { candidates, spared } = departed({ ground: gate.ground, owned: rest, policies, optIn: sweep.pruning, ownStack })
   const emptiedOf = ({ application, reason, volumes }: Candidate): string[] => {
     if (reason !== 'orphaned' || volumes === 'keep' || gate.ground.declared.some((one) => one.application === application)) return []
-    const lost = new Set(candidates.flatMap((one) => (one.application === application ? [one.uid] : [])))
+    const lost = new Set(
+      candidates
+        .filter((one) => one.application === application && !isDisposable(sweep, { ...one, rule: one.reason }))
+        .map(({ uid }) => uid),
+    )
     return input.records.releases
       .filter(({ uid }) => lost.has(uid) && !retained.has(uid))
       .flatMap((records) => volumesToDelete(records, volumesLeftBy(sweep, records, volumes, [...input.open, ...input.withdrawn])))

@@ -15,11 +15,14 @@ export const nextArrivals = (services: readonly ServiceRollout[], { history, rel
   const before = new Map(Object.entries(arrivals ?? {}))
   const declared = new Set(services.map((one) => one.service))
   const dropped = [...before].filter(([name, one]) => one.isUnfinished && !declared.has(name))
+  // One preview does not continue the work of another.
+  const isHandedOn = ({ release, isDropped }: Arrival): boolean =>
+    !isDropped && (releases.some((one) => one.release === release) || !history.disposable?.includes(release))
   const replaced = new Set<string>()
   const arrivalOf = ({ release, service }: ServiceRollout): Arrival => {
     if (arrivals === undefined) return { release, at: 0, isUnfinished: false }
     const spec = releases.flatMap((one) => one.services).find(({ Name }) => Name === service) as unknown as JsonMap
-    const predecessors = roleOf(spec) === 'server' ? [] : dropped.filter(([, one]) => one.release === release || !one.isDropped)
+    const predecessors = roleOf(spec) === 'server' ? [] : dropped.filter(([, one]) => one.release === release || isHandedOn(one))
     for (const [name, one] of predecessors) if (one.release === release) replaced.add(name)
     return { release, at: Math.min(now, ...predecessors.map(([, one]) => one.at)), isUnfinished: predecessors.length > 0 }
   }

@@ -112,6 +112,8 @@ export interface RolloutHistory {
   /** When it was first seen without a deployed release or object, by uid or id. */
   droppedAt?: Readonly<Record<string, number>>
   renames?: readonly Rename[]
+  /** The releases that it has declared while `syncPolicy.disposable` was set. */
+  disposable?: readonly string[]
   /** By service name. Missing in data from earlier versions. */
   arrivals?: Readonly<Record<string, Arrival>> | undefined
 }

@@ -83,14 +83,15 @@ const isReady = (one: Watched): boolean => one.unit.waitsFor === null
 
 /**
  * A single departed application counts as one against the share limit, unless it has too many releases or loses a volume.
- * Several departures at once may be a bad merge, so each of their releases counts.
+ * Several departures at once may be a bad merge, so each of their releases counts. Disposable releases do not count.
  */
 const shareCount = (plan: readonly Watched[], { watched, limits }: AdmitInput): number => {
   const departed = plan.filter(({ unit }) => unit.rule === 'departed')
   const applications = new Set(departed.map(({ unit }) => unit.application))
   const releases = watched.filter(({ unit }) => applications.has(unit.application))
   const asOne = applications.size === 1 && releases.length <= limits.perSweep && releases.every(({ unit }) => unit.volumeNames.length === 0)
-  return asOne ? plan.length - departed.length + 1 : plan.length
+  const { length } = plan.filter(({ unit }) => !unit.isDisposable)
+  return asOne ? length - departed.length + 1 : length
 }
 
 /** Lifts the share limit for a plan that is within it. The limits per sweep and per day always count releases. */
@@ -131,22 +132,33 @@ export const admit = (input: AdmitInput): Admitted => {
   const rest = wanted.filter((one) => !approvedTargets.has(one.target))
   const automatic = rest.filter((one) => one.unit.needsPerson === null)
   const limited = automatic.filter(isCounted)
-  const free = limited.filter(isReady)
-  const due = free.filter(isDue)
-  const earliest = Math.min(...free.map((one) => one.quarantine.firstSeenAt))
-  const first = due.length > 0 ? due : free.filter((one) => one.quarantine.firstSeenAt === earliest)
-  // Units found together count together, due or not. Otherwise a bad merge could pass the limits one application at a time.
-  const found = new Set(first.map((one) => one.foundAt))
   const wait = waitNow(wanted, input)
-  const awaitsApproval = limited.some(({ unit }) => wait.keys.includes(keyOf(unit)))
-  // New units join a plan that already waits.
-  const next = awaitsApproval ? limited : limited.filter((one) => found.has(one.foundAt))
-  const decision = planRemovals(
-    next.map((one) => ({ ...one, awaitsApproval })),
-    { ...context, begunInLastDay: input.begunInLastDay + begin.filter(({ one }) => isCounted(one)).length },
-    limitsFor(next, input),
-  )
-  if (decision.kind === 'begin') {
+  const isWaiting = ({ unit }: Watched): boolean => wait.keys.includes(keyOf(unit))
+  const planFor = (units: readonly Watched[]) => {
+    const free = units.filter(isReady)
+    const due = free.filter(isDue)
+    const earliest = Math.min(...free.map((one) => one.quarantine.firstSeenAt))
+    const first = due.length > 0 ? due : free.filter((one) => one.quarantine.firstSeenAt === earliest)
+    // Units found together count together, due or not. Otherwise a bad merge could pass the limits one application at a time.
+    const found = new Set(first.map((one) => one.foundAt))
+    const awaitsApproval = units.some(isWaiting)
+    // New units join a plan that already waits.
+    const next = awaitsApproval ? units : units.filter((one) => found.has(one.foundAt))
+    const decision = planRemovals(
+      next.map((one) => ({ ...one, awaitsApproval })),
+      { ...context, begunInLastDay: input.begunInLastDay + begin.filter(({ one }) => isCounted(one)).length },
+      limitsFor(next, input),
+    )
+    return { due, next, decision }
+  }
+  const all = planFor(limited)
+  const disposable = limited.filter(({ unit }) => unit.isDisposable)
+  // Disposable releases do not wait with others that exceed the share. The limit per sweep counts both kinds together.
+  const isApart =
+    keepsWaiting(all.decision) && disposable.length > 0 && !disposable.some(isWaiting) && all.next.length <= Math.max(1, limits.perSweep)
+  const plans = isApart ? [planFor(limited.filter((one) => !disposable.includes(one))), planFor(disposable)] : [all]
+  for (const { due, decision } of plans) {
+    if (decision.kind !== 'begin') continue
     // The canary sets how many units of each rule start, and wave order picks them.
     const room = Map.groupBy(decision.entries, canaryKey)
     for (const one of due) if (room.get(canaryKey(one))?.pop() !== undefined) begin.push({ one, plan: decision.id, by: 'limits' })
@@ -154,13 +166,14 @@ export const admit = (input: AdmitInput): Admitted => {
   for (const one of automatic)
     if (!isCounted(one) && isReady(one) && isDue(one)) begin.push({ one, plan: planId([one], input.hash), by: 'limits' })
 
-  const entries = rest.filter((one) => (one.unit.needsPerson !== null && isReady(one)) || (decision.kind === 'wait' && next.includes(one)))
-  const whys = new Set([...entries.flatMap((one) => one.unit.needsPerson ?? []), ...(decision.kind === 'wait' ? [decision.why] : [])])
+  const blocked = plans.flatMap(({ next, decision }) => (decision.kind === 'wait' ? [{ next, why: decision.why }] : []))
+  const entries = rest.filter((one) => (one.unit.needsPerson !== null && isReady(one)) || blocked.some(({ next }) => next.includes(one)))
+  const whys = new Set([...entries.flatMap((one) => one.unit.needsPerson ?? []), ...blocked.map(({ why }) => why)])
   // Units that need approval for another reason keep waiting too if there are too many, because that reason can end.
   const reviewed = entries.filter(isCounted).filter(({ unit }) => unit.needsPerson !== null)
-  const joining =
-    keepsWaiting(decision) || reviewed.length > allowedFor(reviewed, input) ? entries.filter(isCounted).map(({ unit }) => keyOf(unit)) : []
-  const freesItself = !keepsWaiting(decision)
+  const freesItself = !plans.some(({ decision }) => keepsWaiting(decision))
+  const joiners = entries.filter((one) => isCounted(one) && !(isApart && disposable.includes(one)))
+  const joining = !freesItself || reviewed.length > allowedFor(reviewed, input) ? joiners.map(({ unit }) => keyOf(unit)) : []
   return {
     granted,
     begin,

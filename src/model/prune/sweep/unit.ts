@@ -87,6 +87,8 @@ export interface Unit extends Place {
   hasAnonymousVolumes?: boolean
   /** It has the unused objects of a release whose dropped services are another unit. */
   isSplitOff?: true
+  /** It is a whole release that `syncPolicy.disposable` covers, so it does not count towards the share limit. */
+  isDisposable?: true
 }
 
 /** A unit's key in findings and plans. */
