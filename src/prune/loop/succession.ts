@@ -24,6 +24,7 @@ export const inheritedHistory = (application: Application, leaving: readonly App
     renames: leaving.flatMap((row) => rolloutHistoryIn(row).renames ?? []),
     arrivals: renamed.length === 1 ? rolloutHistoryIn(renamed[0]).arrivals : undefined,
     isInstalled: renamed.length > 0,
+    renamedFrom: renamed.flatMap((row) => [row.application, ...(rolloutHistoryIn(row).renamedFrom ?? [])]),
     formerNames: renamed.flatMap((row) => [row.application, ...(rolloutHistoryIn(row).formerNames ?? [])]),
   }
 }

@@ -126,8 +126,10 @@ const revisionFor = async (
   intent: Intent,
 ): Promise<Write<{ revision: RevisionRecord; recorded: boolean }>> => {
   const newest = newestOf(records.revisions)
+  // The records must show a return from a removal, or a restored database would still delete the volumes on the old date.
+  const isReturn = newest?.state === 'committed' && (records.head?.state.state ?? 'active') !== 'active'
   // An unreadable revision with a higher number may be newer, so a new one is written above both.
-  if (newest !== null && newest.number === records.highest && matchesIntent(newest, intent))
+  if (newest !== null && newest.number === records.highest && matchesIntent(newest, intent) && !isReturn)
     return { kind: 'done', value: { revision: newest, recorded: newest.state === 'committed' } }
   const begun = await beginRevision(context, records, intent)
   return begun.kind === 'done' ? { kind: 'done', value: { revision: begun.value, recorded: false } } : begun

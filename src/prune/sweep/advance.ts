@@ -20,6 +20,7 @@ import { keepOverrides, removalTerms, wantedIn } from './signs.ts'
 import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remove.ts'
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
+import { checkWaitingVolumes } from './volume-check.ts'
 import { noteMounted } from './volume-stage.ts'
 import { leaveVolumes, takeoversOf } from './volumes-left.ts'
 
@@ -82,6 +83,8 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   if (records === undefined) return withoutRecords(journal)
   // Earlier versions did not record these.
   if (unit.read && unit.value.volumes === body.volumes) leaveVolumes(removal, unit.value.volumesLeft ?? [])
+  if (continuation.kind === 'go' && continuation.volumes === 'delete' && isDormant(removal, sweep.pruning, sweep.startedAt))
+    await checkWaitingVolumes({ ...journal, records })
   if (body.retention !== undefined && dataOf(body).length === 0) body.retention.until = Math.min(body.retention.until, now)
   const keepsVolumes = continuation.kind === 'go' && continuation.volumes === 'keep'
   if (body.retention !== undefined && isDormant(removal, sweep.pruning, sweep.startedAt) && !keepsVolumes) {
@@ -157,7 +160,7 @@ const advanceOne = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Surv
     const about = aboutRemoval(removal)
     if (state === 'gone' || state === 'withdrawn') removal.endedAt = tx.now
     if (state !== before.state) await appendEvents(tx, eventsOf(tx, removal))
-    if (before.retention === undefined && body.retention !== undefined) {
+    if (before.retention === undefined && body.retention !== undefined && dataOf(body).length > 0) {
       const { until } = body.retention
       await appendEvents(tx, [
         event(tx, 'application.volumes-retained', { release, until: iso(until), why: retentionText(removal, until) }, about),

@@ -331,13 +331,15 @@ export const surveyOf = (sweep: Sweep, input: SurveyInput): Survey => {
   const byName = new Map(applications.map((one) => [one.application, one]))
   const rest: OwnedRelease[] = []
   const retained = new Set(input.open.flatMap(({ body }) => (body.retention === undefined ? [] : [body.uid])))
+  const successorOf = ({ uid, application }: OwnedRelease): string | undefined =>
+    retained.has(uid) ? applications.find(({ history }) => history.renamedFrom?.includes(application ?? ''))?.application : undefined
   for (const records of input.records.releases) {
     const owned = ownedOf(sweep, records)
     if (owned.application !== null && !retained.has(owned.uid)) survey.managedCount++
     const [first, second] = declaring.get(placeKey(owned)) ?? []
     const declaration = second === undefined && first?.application === owned.application ? byName.get(first.application) : undefined
     const spare = (code: SparedRelease['code'], why: string): void => void survey.spared.push({ ...owned, code, why, warn: false })
-    if (declaration === undefined) rest.push(owned)
+    if (declaration === undefined) rest.push({ ...owned, successor: successorOf(owned) })
     else if (owned.doubts.length > 0) spare('doubtful', `its objects are not pruned: ${owned.doubts.join('; ')}`)
     else if (sameName(ownStack ?? '', owned.release))
       spare('own-stack', "this is the controller's own stack, so its objects are not pruned")

@@ -11,7 +11,7 @@ import { advanceAll } from './advance.ts'
 import { fenced, type Sweep } from './context.ts'
 import { basisOf, declaresAgain } from './declarations.ts'
 import { surveyOf, type Survey } from './survey.ts'
-import { removalItem, sparedItem, waitingItem, watchedItem, withForecast } from './views.ts'
+import { removalItem, reprievedItems, sparedItem, waitingItem, watchedItem, withForecast } from './views.ts'
 import type { PruneItemView, PruneSweepView } from './view-types.ts'
 import { clearJobs } from './volume-stage.ts'
 import { approveCommand, endFindings, openFindings, unitIn, watch } from './watch.ts'
@@ -102,10 +102,10 @@ const plan = async ({ sweep, survey, at }: Surveyed, open: readonly PruneRemoval
 }
 
 /** Includes past removals from the database, so that a restart loses nothing. */
-const emptied = async ({ sweep, survey }: Surveyed, worked: readonly PruneRemoval[]): Promise<Emptied> => {
+const emptied = ({ sweep, survey }: Surveyed, worked: readonly PruneRemoval[], recent: readonly PruneRemoval[]): Emptied => {
   if (!survey.read) return { pruned: [], residual: [], orphaned: [] }
   const { candidates, spared } = survey.value
-  const past = (await sweep.loop.store.read((session) => recentPruneRemovals(session, sweep))).filter(
+  const past = recent.filter(
     ({ state, body, application }) =>
       state === 'gone' && body.rule === 'departed' && !sweep.declared.applications.some((one) => one.application === application),
   )
@@ -148,6 +148,7 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
   const planned = await plan(seen, before)
   const open = await loop.store.read((session) => openPruneRemovals(session, begun))
   await sweep.swarms.during(place, () => advanceAll(sweep, open, survey))
+  const recent = await loop.store.read((session) => recentPruneRemovals(session, sweep))
   const view: PruneSweepView = {
     swarm: place.name,
     clusterId,
@@ -157,8 +158,12 @@ export const sweepOnce = async (begun: Begun): Promise<{ view: PruneSweepView; b
     why: survey.read ? [gateText(gate, planned.plan !== null), ...survey.value.unlisted].join('; ') : survey.why,
     heldBy: gate.kind === 'held' ? gate.by : [],
     plan: planned.plan,
-    items: [...open.filter((one) => one.endedAt === null).map((one) => removalItem(one, at)), ...planned.items],
-    ...(await emptied(seen, open)),
+    items: [
+      ...open.filter((one) => one.endedAt === null).map((one) => removalItem(one, at)),
+      ...planned.items,
+      ...reprievedItems(sweep, recent, at),
+    ],
+    ...emptied(seen, open, recent),
   }
   return { view, basis: sweep.basis, again: open.some((one) => one.endedAt !== null) }
 }

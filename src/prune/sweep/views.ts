@@ -5,8 +5,10 @@ import { forecastView } from '../../model/explain/forecast-text.ts'
 import { removalOutlook } from '../../model/explain/prune-outlook.ts'
 import type { Watched } from '../../model/prune/sweep/admit.ts'
 import type { Place } from '../../model/prune/places.ts'
-import { releaseKey, type PruneRemoval, type PruneRule, type Unit } from '../../model/prune/sweep/unit.ts'
+import { releaseKey, volumeLeftNote, type PruneRemoval, type PruneRule, type Unit } from '../../model/prune/sweep/unit.ts'
 import { eligibleAt, isEligible } from '../../model/sweep/quarantine.ts'
+import type { Sweep } from './context.ts'
+import { declaresAgain } from './declarations.ts'
 import { approveCommand, type Watch } from './watch.ts'
 import { counted } from '../../lib/counted.ts'
 import type { PruneItemView, PruneSweepView } from './view-types.ts'
@@ -49,6 +51,19 @@ export const removalItem = (removal: PruneRemoval, now: number): PruneItemView =
   }
   return removal.endedAt === null ? withForecast(item, removalOutlook(removal, now), now) : item
 }
+
+/** Volumes whose announced deletion was cancelled stay listed until its date, unless their release returns. @param recent newest first */
+export const reprievedItems = ({ declared }: Pick<Sweep, 'declared'>, recent: readonly PruneRemoval[], now: number): PruneItemView[] =>
+  recent.flatMap((removal) => {
+    const { state, release, body } = removal
+    if (state !== 'gone' || body.volumes !== 'keep' || now >= (body.retention?.until ?? now)) return []
+    const isBack =
+      recent.find((one) => one.release === release) !== removal ||
+      declared.applications.some(({ releases }) => declaresAgain(releases, removal))
+    const left = (body.volumesLeft ?? []).filter(({ name }) => body.volumeNames.includes(name))
+    const why = `${left.map(volumeLeftNote).join('; ')}; to delete the data, run "docker volume rm ${body.volumeNames.join(' ')}" on its node`
+    return isBack || left.length === 0 ? [] : [sparedItem({ ...removal, why })]
+  })
 
 export const waitingItem = (unit: Unit, finding: string, why: string): PruneItemView => {
   const { rule, notes, proof } = unit

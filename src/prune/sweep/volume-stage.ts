@@ -2,11 +2,11 @@
 import { inner, textIn } from '../../engine/receipt/record-fields.ts'
 import type { RemovalId } from '../../model/ids.ts'
 import { labelOf, type LiveObject } from '../../model/prune/diff/observed.ts'
-import { retentionText, volumeGraceOf } from '../../model/prune/sweep/retention.ts'
-import { approvedAdopted } from '../../model/prune/sweep/unit.ts'
+import { dataOf, retentionText, volumeGraceOf } from '../../model/prune/sweep/retention.ts'
 import { volumeNodesOf } from '../../model/prune/sweep/volume-nodes.ts'
 import { referencesTo } from '../../model/prune/sweep/wanted.ts'
 import { auditOfRemoval, bodyOf } from '../../store/audit.ts'
+import { retainingPruneRemovals } from '../../store/prune/removals.ts'
 import { placesOn } from '../../store/prune/volumes.ts'
 import { jobLabel } from '../volumes/job-spec.ts'
 import { recordPlaces } from '../volumes/places.ts'
@@ -15,22 +15,29 @@ import type { VolumeJournal } from '../volumes/visit.ts'
 import { fenced, type Sweep } from './context.ts'
 import { declaresAgain } from './declarations.ts'
 import { audit, identityOf, intend, note, noteWanted, requireNeverWanted, type Work } from './journal.ts'
-import { applicationsWanting, externalsOf, labelledVolumesOf, type Users } from './object-facts.ts'
+import { applicationsWanting, type Users } from './object-facts.ts'
 import { removalTerms, requireWorked } from './signs.ts'
-import { leaveVolumes, takeoversOf, volumesOf } from './volumes-left.ts'
+import { checkWaitingVolumes, volumeOwnerOf, withoutRemoteVolumes } from './volume-check.ts'
+import { leaveVolumes, takeoversOf } from './volumes-left.ts'
 
 /**
  * Records which nodes have the release's data, at the last moment at which its tasks show that.
  * @throws if the tasks could not be listed
  */
-export const noteVolumeNodes = async ({ sweep, context, removal: { body } }: Work, { tasks }: Users): Promise<void> => {
+export const noteVolumeNodes = async ({ sweep, context, removal, records }: Work, { tasks }: Users): Promise<void> => {
+  const { release, body } = removal
+  const { store } = sweep.loop
   if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
-  await recordPlaces(sweep.loop.store, context, tasks.list)
+  await recordPlaces(store, context, tasks.list)
+  if (body.volumeNodes !== undefined) return
   const isSingleNode = sweep.swarms.views().find((one) => one.name === sweep.place.name)?.nodes === 1
-  const places = isSingleNode ? [] : await sweep.loop.store.read((session) => placesOn(session, sweep.clusterId, [body.uid]))
-  body.volumeNodes ??= volumeNodesOf(
-    places.filter(({ volume }) => body.volumeNames.includes(volume) || body.volumesLeft?.some(({ name }) => name === volume)),
+  const places = isSingleNode ? [] : await store.read((session) => placesOn(session, sweep.clusterId, [body.uid]))
+  const names = [...body.volumeNames, ...(body.volumesLeft ?? []).map(({ name }) => name)]
+  const earlier = await store.read((session) => retainingPruneRemovals(session, sweep, [release], 0))
+  body.volumeNodes = volumeNodesOf(
+    withoutRemoteVolumes(places, records).filter(({ volume }) => names.includes(volume)),
     tasks.list,
+    earlier.find((one) => one.id !== removal.id && one.body.uid === body.uid)?.body.volumeNodes,
   )
 }
 
@@ -98,6 +105,8 @@ export const whyDataStays = async (work: Work, users: Users): Promise<{ why: str
     body.retention = { since, until: since + graceMs }
   }
   const until = body.retention?.until ?? -Infinity
+  if (sweep.startedAt < until) await checkWaitingVolumes(work)
+  if (dataOf(body).length === 0) return null
   if (sweep.startedAt < until) return { why: retentionText(removal, until), until }
   const why = removalTerms(sweep, removal).volumesWaitFor
   return why === null ? null : { why, until: null }
@@ -108,15 +117,13 @@ export const whyDataStays = async (work: Work, users: Users): Promise<{ why: str
  * @throws Paused, StartOver
  */
 export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
-  const { sweep, context, removal, records } = work
+  const { sweep, context, removal } = work
   const { application, release } = removal
   const declared = () => sweep.declarations().applications.flatMap((one) => (one.clusterId === sweep.clusterId ? one.releases : []))
-  const external = externalsOf(records, 'volume')
-  if (!external.read) return { unread: external.why }
-  const claimed = volumesOf(records)
-  const left = (removal.body.volumesLeft ?? []).map(({ name }) => name)
-  const labelled = labelledVolumesOf(records)
-  if (claimed.length > 0 && claimed.every((name) => labelled.has(name) || left.includes(name))) return { complete: true }
+  const owner = volumeOwnerOf(work)
+  if (!owner.read) return { unread: owner.why }
+  const { names, labelled, left = [] } = owner.value
+  if (names.length > 0 && names.every((name) => labelled.has(name) || left.includes(name))) return { complete: true }
   const wantedBy = (name: string, services: readonly LiveObject[]): string[] => {
     const volume = { kind: 'volume', name } as const
     // A task's container protects its volume on that node, so tasks are not consulted.
@@ -136,13 +143,7 @@ export const volumeStage = async (work: Work): Promise<Purged['stage']> => {
     journal: journalOf(work),
     removalId: removal.id as RemovalId,
     owner: {
-      release,
-      uid: records.uid,
-      names: claimed,
-      labelled,
-      left,
-      external: external.value,
-      adopted: approvedAdopted(removal.body, 'volume'),
+      ...owner.value,
       policy: { kind: 'after', minAgeMs: sweep.pruning.graceMs },
       undeclaredForMs: (await context.now()) - removal.body.firstSeenAt,
     },

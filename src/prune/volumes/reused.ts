@@ -1,6 +1,8 @@
 /** Tells a plan and a status about the volumes that a release kept through a prune, or takes over from another. It contacts no node. */
 import type { Note } from '../../model/prune/application.ts'
 import type { PlanEntry } from '../../model/prune/diff/plan.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
+import { volumeMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
 import { strayTaskTexts, volumeNodeTexts } from '../../model/prune/sweep/volume-nodes.ts'
 import { recentPruneRemovals, retainingPruneRemovals } from '../../store/prune/removals.ts'
 import type { LoopContext } from '../loop/context.ts'
@@ -25,7 +27,9 @@ const withOwnVolumes = async (
     const body = removals.find((one) => one.body.uid === part.planned.uid)?.body
     if (body === undefined) return part
     const names = body.volumeNames.filter((name) => part.objects.volumes.some(({ Name }) => Name === name))
-    const nodes = (body.volumeNodes ?? []).filter(({ volume }) => names.includes(volume))
+    const mounts = (part.objects.services as unknown as JsonMap[]).flatMap(volumeMountsOf)
+    const local = names.filter((name) => !mounts.some((one) => one.name === name && one.isRemote))
+    const nodes = (body.volumeNodes ?? []).filter(({ volume }) => local.includes(volume))
     const isBack = records.records.releases.some(({ uid, head }) => uid === body.uid && head?.state.state === 'active')
     const reused = names.map((name) => `volume ${name} is reused with its data from before the prune, unless it has been deleted since`)
     const texts = isBack ? strayTaskTexts(nodes, tasks.ok ? tasks.list : []) : [...reused, ...volumeNodeTexts(nodes)]

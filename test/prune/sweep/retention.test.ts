@@ -18,8 +18,8 @@ const policy = { prune: true, pruneVolumes: true }
 const crashed = [{ state: 'failed', desiredState: 'shutdown' }]
 const releases = (all) => ({ 'db.releases.yaml': releaseFile(all) })
 
-const deployed = async (pruning = {}) => {
-  const files = { ...releases({ db: { wave: 1 }, api: {} }), 'api.yml': compose() }
+const deployed = async (pruning = {}, more = {}) => {
+  const files = { ...releases({ db: { wave: 1 }, api: {} }), 'api.yml': compose(), ...more }
   const w = await volumeWorld({ files, pruning: { volumeGraceMs: 7 * day, ...pruning } })
   w.declare({ name: 'db', policy })
   return {
@@ -33,8 +33,8 @@ const deployed = async (pruning = {}) => {
   }
 }
 
-const retained = async (pruning = {}) => {
-  const w = await deployed(pruning)
+const retained = async (pruning = {}, files = {}) => {
+  const w = await deployed(pruning, files)
   await w.drop()
   expect([w.names('db_'), await w.stages()]).toEqual([[], ['db retaining']])
   return w
@@ -132,6 +132,99 @@ describe('a volume that outlives its release', { timeout: 120_000 }, () => {
   })
 })
 
+describe('what stays', { timeout: 120_000 }, () => {
+  const again = async (w) => {
+    w.repo.commit(releases({ db: {}, api: {} }))
+    await w.pass(2)
+  }
+
+  it('is named at the drop if an earlier release created it', async () => {
+    const w = await deployed()
+    w.declare({ name: 'db', policy: { prune: true } })
+    await w.drop()
+    expect(await w.receipt()).toEqual(mentions('Left:', 'db_data', 'volume pruning is disabled'))
+    w.declare({ name: 'db', policy })
+    await again(w)
+    await w.drop()
+    expect([await w.stages(), w.a.names()]).toEqual([[], ['db_data']])
+    expect(await w.receipt()).toEqual(mentions('Left:', 'db_data was created by another release', 'docker volume rm'))
+    expect(await toldOf(w.store, 'db')).not.toContain('application.volumes-retained')
+  })
+
+  it('is named at the drop on each node, while the other copies keep their date', async () => {
+    const w = await deployed()
+    w.b.volumes[0].Labels = { ...w.labels, DoNotDelete: 'true' }
+    w.engines.delete('c')
+    await w.drop()
+    expect(await w.item()).toMatchObject({
+      why: mentions('will be deleted', 'no volume can be deleted on node host-node3', 'nodeEngines'),
+      notes: [mentions('db_data is kept on host-node2', 'DoNotDelete')],
+    })
+    w.engines.set('c', w.c.engine)
+    await w.pass(1, day)
+    expect((await w.item()).why).not.toContain('no volume can be deleted')
+    await w.pass(1, 6 * day)
+    expect([w.left(), await w.receipt()]).toEqual([['', 'db_data', ''], mentions('Left:', 'kept on host-node2')])
+  })
+
+  it.each([
+    ['the same source and pruneVolumes', 'db', policy, 'retaining', []],
+    ['the same source', 'db', { prune: true }, 'spared', ['db_data']],
+    ['another source', 'other', policy, 'spared', ['db_data']],
+  ])('is listed after its application is renamed with %s', async (_, file, renamedPolicy, stage, left) => {
+    const w = await retained({ pruneVolumes: false })
+    w.repo.commit({ 'other.releases.yaml': releaseFile({ api: {} }) })
+    const source = { repoURL: `${w.scratch.folder}/repo`, revision: 'main', releaseFile: `${file}.releases.yaml` }
+    w.declare({ name: 'renamed', policy: renamedPolicy, more: { source } })
+    await w.pass(3)
+    await w.restart()
+    expect((await w.sweep()).items).toMatchObject([{ stage, why: mentions('db_data') }])
+    await w.pass(1, 7 * day)
+    expect([w.a.names(), (await w.receipt()).includes('Left:'), await w.stages()]).toEqual([left, left.length > 0, []])
+  })
+
+  it('waits in full for the second drop after the removals are restored from a backup', async () => {
+    const w = await retained()
+    const backup = await w.store.read((session) => session.db.selectFrom('prune_removals').selectAll().execute())
+    await w.pass(1, 5 * day)
+    await again(w)
+    await w.drop()
+    await w.store.write(async (tx) => {
+      await tx.db.deleteFrom('prune_removals').execute()
+      await tx.db.insertInto('prune_removals').values(backup).execute()
+    })
+    await w.restart()
+    await w.pass(3)
+    await w.pass(2, 3 * day)
+    expect(w.a.names()).toEqual(['db_data'])
+    await w.pass(1, day)
+    expect(w.a.names()).toEqual([])
+  })
+
+  it('is named with both nodes after a return on the wrong one', async () => {
+    const w = await deployed()
+    const elsewhere = { state: 'shutdown', desiredState: 'shutdown' }
+    w.fake.tasks.set('db_app', [{}])
+    await w.drop()
+    w.fake.tasks.set('db_app', [elsewhere, {}])
+    await again(w)
+    await w.drop()
+    expect((await w.item()).why).toEqual(mentions('on node host-node2', 'earlier prune, on host-node1', '== host-node1', '== host-node2'))
+  })
+
+  it.each([{ driver_opts: { type: 'cifs', device: '//nas/db' } }, { driver: 'rexray' }])(
+    'needs no node if it is remote: %j',
+    async (data) => {
+      const remote = JSON.stringify({ services: { app: { image: 'db:1', volumes: ['data:/data'] } }, volumes: { data } })
+      const w = await retained({}, { 'db.yml': remote })
+      expect((await w.item()).why).not.toContain('constraint')
+      w.fake.tasks.set('db_app', [{ state: 'shutdown', desiredState: 'shutdown' }, {}])
+      await again(w)
+      expect((await w.prune().service.application('db')).releases.flatMap(({ notes }) => notes)).toEqual([])
+    },
+  )
+})
+
 describe('a service of unknown role', { timeout: 120_000 }, () => {
   const unknown = (name) =>
     JSON.stringify({ services: { [name]: { image: 'tool:1', deploy: { restart_policy: { condition: 'on-failure' } } } } })
@@ -221,6 +314,17 @@ describe('a renamed release', { timeout: 120_000 }, () => {
     w.repo.commit({ ...releases({ api: {} }), 'other.txt': 'unrelated' })
     await w.pass(3)
     expect(await w.stages()).toEqual([`db ${stage}`])
+  })
+
+  it.each([
+    ['db:2', 'waiting'],
+    ['cache:1', 'retaining'],
+  ])('is suspected if an existing release gets a volume for the same image repository: %s', async (image, stage) => {
+    const w = await deployed()
+    const services = { app: { image: 'app:1' }, main: { image, volumes: ['pgdata:/data'] } }
+    w.repo.commit({ 'api.yml': JSON.stringify({ services, volumes: { pgdata: {} } }) })
+    await w.drop()
+    expect([await w.stages(), (await w.item()).why.includes('merged into api')]).toEqual([[`db ${stage}`], stage === 'waiting'])
   })
 
   it('needs no approval after two syncs', async () => {

@@ -87,6 +87,8 @@ export interface Rename {
   uid: string
   to: string
   volumes: readonly string[]
+  /** `to` existed before, and gained a similar service. */
+  isMerge?: true
 }
 
 /** Since when an application has had a service, or the unfinished migration that the service replaced. */
@@ -109,6 +111,8 @@ export interface RolloutHistory {
   isInstalled?: boolean
   /** The applications that it took over from, as in a rename. */
   formerNames?: readonly string[]
+  /** Those of them that left the app set as it joined with the same source. */
+  renamedFrom?: readonly string[]
   /** When it was first seen without a deployed release or object, by uid or id. */
   droppedAt?: Readonly<Record<string, number>>
   renames?: readonly Rename[]

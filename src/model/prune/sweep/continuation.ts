@@ -47,6 +47,9 @@ export const decideContinuation = ({ removal, declaredBy, blockedBy, isHeld, now
   const isSameDrop = unit.rule === body.rule || (body.retention !== undefined && (unit.rule === 'departed' || unit.rule === 'orphaned'))
   if (unbound || unit.application !== removal.application || !isSameDrop)
     return { kind: 'withdraw', why: 'the resources changed since they were planned' }
+  // A database that was restored from a backup has missed the release's return and its next drop.
+  if (whole && (unit.revision ?? 0) > (body.revision ?? Infinity))
+    return { kind: 'withdraw', why: 'the release was deployed again after this removal began, so its waits start over' }
   if (unit.volumes === 'keep' && body.adopted?.some(({ kind }) => kind === 'secret'))
     return { kind: 'withdraw', why: 'volume pruning was disabled, so the adopted secrets are kept' }
   if (blockedBy !== null) return { kind: 'wait', why: `blocked by ${blockedBy}` }

@@ -24,6 +24,8 @@ export interface OwnedRelease extends Place {
   createdAt: number
   /** Why its records cannot justify a deletion; empty if they are intact. */
   doubts: readonly string[]
+  /** The new name of its application, if that was renamed while the release's volumes waited. */
+  successor?: string | undefined
 }
 
 /** An application's prune settings and status. */
@@ -131,8 +133,11 @@ const classify = (one: OwnedRelease, { ground, policies, optIn, ownStack }: Depa
   const policy = policyOf(application)
   if (standing === 'moved' && policy?.converged !== true)
     return spared('not-converged', `${application} moved to another Swarm and has not converged there yet`)
-  // An application's own policy covers the releases that it drops. The controller's covers applications that left the set or the Swarm.
-  const optedIn = standing === 'orphaned' ? { prune: policy?.prune === true, pruneVolumes: policy?.pruneVolumes === true } : optIn
+  // An application's own policy covers the releases that it drops. The controller's covers applications that left the set or the Swarm,
+  // but a renamed application continues the wait for volumes that it began.
+  const successor = one.successor === undefined ? undefined : policyOf(one.successor)
+  const inherited = successor?.pruneVolumes ? successor : optIn
+  const optedIn = standing === 'orphaned' ? { prune: policy?.prune === true, pruneVolumes: policy?.pruneVolumes === true } : inherited
   return {
     kind: 'candidate',
     candidate: {

@@ -91,6 +91,12 @@ export const decideVolume = (owner: VolumeOwner, volume: NodeVolume, services: r
   return { kind: 'kept', why: `the volume uses the ${driver} driver, so other machines may share its data: delete it manually` }
 }
 
+/** Why the volume would stay even if nothing used it and its wait were over; null if it would be deleted. */
+export const whyNeverDeleted = (owner: VolumeOwner, volume: NodeVolume): string | null => {
+  const decision = decideVolume({ ...owner, policy: { kind: 'confirmed' } }, { ...volume, mounting: [], unused: true }, [])
+  return 'why' in decision ? decision.why : null
+}
+
 const longestRetryMs = 900_000
 
 /**

@@ -49,9 +49,13 @@ const whyVolumes = ({ application, emptiedOf = [], takenOver = [] }: OrderingInp
 ]
 
 const whyRenamed = ({ renames = [], volumeNames }: OrderingInput): string[] =>
-  renames.flatMap(({ to, volumes }) => {
+  renames.flatMap(({ to, volumes, isMerge }) => {
     const lost = volumes.filter((name) => volumeNames.includes(name))
-    return lost.length === 0 ? [] : [`the release seems to have been renamed to ${to}, which does not get the data in ${lost.join(', ')}`]
+    return lost.length === 0
+      ? []
+      : [
+          `the release seems to have been ${isMerge ? 'merged into' : 'renamed to'} ${to}, which does not get the data in ${lost.join(', ')}`,
+        ]
   })
 
 /**

@@ -28,3 +28,18 @@ export const volumesLeftBehind = (dropped: Stack, added: Stack): string[] => {
   )
   return [...new Set(matched.map(({ name }) => name))]
 }
+
+/**
+ * The dropped release's volumes that have a counterpart among the new volumes of an existing release. Its keys may be taken there, so the
+ * mount path is enough.
+ */
+export const volumesMergedAway = (dropped: Stack, receiver: Stack, created: readonly string[]): string[] => {
+  const all = volumesOf(receiver)
+  const fresh = all.filter(({ name }) => created.includes(name))
+  const matched = volumesOf(dropped).filter(
+    ({ name, key, path, repository }) =>
+      all.every((one) => one.name !== name) &&
+      fresh.some((one) => one.repository === repository && (one.path === path || (key !== null && one.key === key))),
+  )
+  return [...new Set(matched.map(({ name }) => name))]
+}

@@ -37,6 +37,7 @@ export const retentionText = ({ release, body }: PruneRemoval, until: number): s
   )
   return [
     `${data.map(objectText).join(', ')} will be deleted after ${iso(until)}`,
+    ...(body.retention?.unchecked ?? []).map(({ why }) => why),
     `to get back the data that still exists, declare release ${release} again`,
     ...volumeNodeTexts((body.volumeNodes ?? []).filter(({ volume }) => body.volumeNames.includes(volume))),
     `to delete the data sooner, run ${commands.join(' and ')}, or lower --prune-volume-grace`,

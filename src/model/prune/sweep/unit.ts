@@ -145,6 +145,10 @@ export interface Outage {
 export interface Retention {
   since: number
   until: number
+  /** When the nodes were last asked for the volumes. Missing until then. */
+  checkedAt?: number
+  /** The nodes that did not answer. */
+  unchecked?: readonly { nodeId: string; why: string }[]
 }
 
 export interface VolumeNode {
@@ -154,6 +158,8 @@ export interface VolumeNode {
   hostname: string | null
   /** At scale-down, the volume was in use only on other nodes. */
   isStale: boolean
+  /** The release had its data here at an earlier prune, and then returned on another node. */
+  hasEarlierData?: true
 }
 
 /** Times in ms. */

@@ -9,11 +9,20 @@ import type { VolumeNode } from './unit.ts'
 const mountedNow = (tasks: readonly LiveTask[], { uid, volume }: VolumePlace): string[] =>
   placesIn(tasks.filter(isUp)).flatMap((one) => (one.uid === uid && one.volume === volume ? [one.nodeId] : []))
 
-/** @param places every node that has ever mounted one of the release's volumes */
-export const volumeNodesOf = (places: readonly Omit<VolumeNode, 'isStale'>[], tasks: readonly LiveTask[]): VolumeNode[] =>
+/**
+ * @param places every node that has ever mounted one of the release's volumes
+ * @param earlier the result at the release's previous prune
+ */
+export const volumeNodesOf = (
+  places: readonly Omit<VolumeNode, 'isStale'>[],
+  tasks: readonly LiveTask[],
+  earlier: readonly VolumeNode[] = [],
+): VolumeNode[] =>
   places.map((place) => {
     const nodes = mountedNow(tasks, place)
-    return { ...place, isStale: nodes.length > 0 && !nodes.includes(place.nodeId) }
+    const isStale = nodes.length > 0 && !nodes.includes(place.nodeId)
+    const hadData = earlier.some((one) => one.volume === place.volume && one.nodeId === place.nodeId && !one.isStale)
+    return isStale && hadData ? { ...place, isStale: false, hasEarlierData: true } : { ...place, isStale }
   })
 
 const nodeOf = ({ nodeId, hostname }: VolumeNode): RecordedNode => ({ id: nodeId, hostname })
@@ -26,7 +35,10 @@ export const volumeNodeTexts = (nodes: readonly VolumeNode[]): string[] =>
     const current = all.filter((one) => !one.isStale)
     const stale = all.filter((one) => one.isStale)
     const earlier = stale.length === 0 ? '' : ` (and was used earlier on ${namesOf(stale)})`
-    return `volume ${volume} is on node ${namesOf(current)}${earlier}, so its service needs the placement constraint ${current.map(nodeOf).map(constraintOf).join(' or ')}`
+    const older = current.filter((one) => one.hasEarlierData)
+    const newer = current.filter((one) => !one.hasEarlierData)
+    const both = `${namesOf(newer)} and, with the data from before an earlier prune, on ${namesOf(older)}`
+    return `volume ${volume} is on node ${older.length > 0 && newer.length > 0 ? both : namesOf(current)}${earlier}, so its service needs the placement constraint ${current.map(nodeOf).map(constraintOf).join(' or ')}`
   })
 
 /** For each volume whose task runs on another node instead of the one with its data. */
