@@ -120,8 +120,10 @@ export const restore = async (work: Journal, records: ReleaseRecords | undefined
     await save(work, (tx) => audit(tx, removal, 'operator', { action: 'prune-restore', ...change, why }))
     await update(work, services, change)
   }
+  const wait = [...blocked.values()].find(({ kind }) => kind === 'wait')
+  if (wait !== undefined) throw new Paused(wait.why)
   // A release with a service at zero stays out of sync, so that an apply starts the service once the volume is free.
   if (blocked.size === 0 && isReversible(removal.state) && removal.body.markedHead && records?.head?.state.state === 'removing')
     written(await moveHead(context, records.head, { state: 'active' }))
-  return [...blocked.values()]
+  return [...blocked.values()].map((one) => one.why)
 }

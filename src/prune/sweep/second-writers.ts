@@ -3,7 +3,7 @@ import { labelOf, nameIn, type LiveObject } from '../../model/prune/diff/observe
 import { readManifest } from '../../model/prune/manifest.ts'
 import { uidLabel } from '../../model/prune/swarm/stamp.ts'
 import { volumeMountsOf } from '../../model/prune/swarm/volume-mounts.ts'
-import { whyNotRestored, type Origin } from '../../model/prune/swarm/writers.ts'
+import { whyNotRestored, type Origin, type RestoreBlock } from '../../model/prune/swarm/writers.ts'
 import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
 import { applicationBehind } from '../loop/ownership.ts'
 import type { Journal } from './journal.ts'
@@ -12,14 +12,15 @@ import type { Users } from './object-facts.ts'
 
 /**
  * @returns the reason for each, by service id
- * @throws if the records could not be read
+ * @throws if the services, tasks or records could not be read
  */
-export const secondWriters = async (journal: Journal, stopped: readonly LiveObject[], users: Users): Promise<Map<string, string>> => {
+export const secondWriters = async (journal: Journal, stopped: readonly LiveObject[], users: Users): Promise<Map<string, RestoreBlock>> => {
   const { sweep, removal } = journal
   const { services, tasks } = users
-  const blocked = new Map<string, string>()
+  const blocked = new Map<string, RestoreBlock>()
   if (stopped.every(({ Spec }) => volumeMountsOf(Spec).length === 0)) return blocked
   if (!services.ok) throw new Error(`the services could not be listed: ${services.why}`)
+  if (!tasks.ok) throw new Error(`the tasks could not be listed: ${tasks.why}`)
   const { records } = await sweep.place.snapshots.within(inspectedForMs)
   if (records.kind !== 'read') throw new Error(`the records could not be read: ${records.error}`)
   const droppedAt = removal.body.droppedAt ?? removal.body.firstSeenAt
@@ -34,10 +35,13 @@ export const secondWriters = async (journal: Journal, stopped: readonly LiveObje
     return { owner: ownNames.includes(application) ? 'own' : 'other', specAtDrop }
   }
   const members = serviceIds(journal)
-  const swarm = { services: services.list.filter(({ ID }) => !members.includes(ID)), tasks: tasks.ok ? tasks.list : [] }
+  const swarm = {
+    services: services.list.filter(({ ID }) => !members.includes(ID)),
+    tasks: tasks.list.filter(({ serviceId }) => !members.includes(serviceId)),
+  }
   for (const { ID, Spec } of stopped) {
-    const why = whyNotRestored(Spec, swarm, originOf)
-    if (why !== null) blocked.set(ID, why)
+    const block = whyNotRestored(Spec, swarm, originOf)
+    if (block !== null) blocked.set(ID, block)
   }
   return blocked
 }

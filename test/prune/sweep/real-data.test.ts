@@ -37,7 +37,7 @@ serviceOr(
     (await swarm.node(node).docker(['volume', 'ls', '-qf', `name=^${prefix}`])).split('\n').filter(Boolean).toSorted()
 
   /** Each release is named `NAME-KEY`. `apps` has the Compose files by application and key. */
-  const world = async (name: string, pruning = {}) => {
+  const world = async (name: string, pruning = {}, spec = { policy, allow: {} }) => {
     const w = await realWorld(swarm, image, name, { pruning: { ...noPruning, prune: true, pruneVolumes: true, ...pruning } })
     const services = async () => (await swarm.get('/services?status=true')).filter(({ Spec }) => Spec.Name.startsWith(`${name}-`))
     onTestFinished(async () => {
@@ -54,7 +54,9 @@ serviceOr(
         for (const [key, compose] of Object.entries(releases)) files[`${name}-${key}.yml`] = JSON.stringify(compose)
       }
       w.repo.commit(files)
-      w.declare(...Object.keys(apps).map((app) => ({ name: app, policy, more: { allow: { networks: ['link'] } } })))
+      w.declare(
+        ...Object.keys(apps).map((app) => ({ name: app, policy: spec.policy, more: { allow: { networks: ['link'], ...spec.allow } } })),
+      )
     }
     const run = (more = {}, deploy = {}) => w.service({ ...more, deploy: { ...on(1), update_config: { monitor: '1s' }, ...deploy } })
     return {
@@ -193,6 +195,57 @@ serviceOr(
     await w.push({ shop: { postgres: withData(w.run()) } })
     await w.pass(4, graceMs)
     expect([await volumesOn(1, 'renamed-pg'), await w.why('pg')]).toEqual([['renamed-pg_data'], mentions('renamed-postgres', '--approve')])
+  })
+
+  it('refuses to rename PostgreSQL directly, and keeps every row through the steps of the guide', long, async () => {
+    const spec = { policy, allow: { volumes: ['mv-pg_data'] } }
+    const w = await world('mv', {}, spec)
+    const postgres = await loadPostgres(`${w.scratch.folder}/image`, [swarm.node(2).socket])
+    const stack = (key: string) => ({
+      services: { [key]: { ...postgres, volumes: ['data:/data'], deploy: on(2) } },
+      volumes: { data: { name: 'mv-pg_data' } },
+    })
+    const { docker } = swarm.node(2)
+    const writers = async () =>
+      (await docker(['ps', '--filter', 'volume=mv-pg_data', '--format', '{{.Names}}'])).split('\n').filter(Boolean)
+    const psql = async (query: string) => docker(['exec', (await writers())[0], 'psql', '-Atc', query])
+    const shown = () => w.prune().service.application('shop')
+    let rows = 0
+    /** Waits until the service is the only writer, checks the rows, and adds 100. */
+    const serves = async (service: string) => {
+      await w.passUntil(async () => {
+        const names = await writers()
+        expect(names.length).toBeLessThan(2)
+        return names[0]?.startsWith(`${service}.`) === true
+      }, `${service} runs`)
+      await w.polled(() => psql('create table if not exists orders (id int)').then(Boolean, () => false), `${service} accepts connections`)
+      expect(Number(await psql('select count(*) from orders'))).toBe(rows)
+      await psql('insert into orders select generate_series(1, 100)')
+      rows += 100
+    }
+    w.write({ shop: { pg: stack('db') } })
+    await serves('mv-pg_db')
+
+    w.write({ shop: { pg: stack('postgres') } })
+    await w.pass(3, graceMs)
+    const [constraint] = on(2).placement.constraints
+    expect((await shown()).error).toEqual(mentions('syncPolicy.pruneFirst', 'docker service rm mv-pg_db', constraint))
+    expect(await namesOn(swarm, 'mv-pg_')).toEqual(['mv-pg_db', 'mv-pg_default'])
+
+    spec.policy = { ...policy, pruneFirst: true }
+    w.write({ shop: { pg: stack('postgres') } }, { 'file.txt': 'service' })
+    await serves('mv-pg_postgres')
+    w.write({ shop: { store: stack('postgres') } })
+    await serves('mv-store_postgres')
+
+    spec.policy = policy
+    w.write({ shop: { store: stack('main') } })
+    await w.pass(2)
+    expect((await shown()).error).toContain('docker service rm mv-store_postgres')
+    await swarm.docker(['service', 'rm', 'mv-store_postgres'])
+    await serves('mv-store_main')
+    await w.pass(2, 7 * day)
+    expect([await psql('select count(*) from orders'), await w.open(), (await shown()).error]).toEqual(['400\n', [], null])
   })
 
   it('gives PostgreSQL its rows back after six days, and deletes those of a twin after eight', long, async () => {

@@ -26,7 +26,7 @@ serviceOr(
     return w
   }
 
-  it('keeps volumes that a template declares or a label protects, and deletes the rest after an approval', async () => {
+  it('keeps volumes that a template declares or a label protects, and deletes the rest', async () => {
     const w = await worldOf('old')
     const name = 'old_shard-{{.Task.Slot}}'
     const app = w.service({ volumes: ['shard:/shard', 'kept:/kept', 'plain:/plain'], deploy: { replicas: 2 } })
@@ -34,13 +34,8 @@ serviceOr(
     const next = { services: { app: w.service({ volumes: ['shard:/shard'] }) }, volumes: { shard: { name, external: true } } }
     w.repo.commit(w.filesOf('next', next))
     w.declare({ name: 'next', automated: false, more: { allow: { volumes: [name] } } })
-    await w.reaches('residual')
-    expect(await w.volumes([1])).toEqual(['old_kept\nold_shard-1\nold_shard-2'])
-    w.declare()
-    await w.reaches('waiting')
-    await w.approve()
     await w.ends()
-    expect(await w.volumes([1])).toEqual(['old_kept'])
+    expect(await w.volumes([1])).toEqual(['old_kept\nold_shard-1\nold_shard-2'])
   })
 
   it('keeps a renamed service until the image of its replacement exists', async () => {

@@ -237,12 +237,13 @@ describe('a service of unknown role', { timeout: 120_000 }, () => {
     ['comes with the drop', [add('job', 'one')], ['db_data']],
     ['replaces a migration', [add('job', 'one'), add('job', 'two')], ['db_data']],
     ['replaces a migration in another release', [add('job', 'one'), add('next', 'one')], ['db_data']],
+    ['is dropped and declared again', [add('job', 'one'), releases({ api: {} }), add('job', 'one')], ['db_data']],
     ['replaces a migration a commit later', [add('job', 'one'), empty, add('job', 'two')], ['db_data']],
   ])('that %s is awaited only if it may be the migration', async (_, commits, left) => {
     const w = await deployed({ volumeGraceMs: day })
-    for (const commit of commits) {
+    for (const [index, commit] of commits.entries()) {
       w.repo.commit(commit)
-      await w.pass(3)
+      await w.pass(index === 0 ? 3 : 1)
     }
     await w.restart()
     await w.pass(2, day)

@@ -1,8 +1,9 @@
-/** The controller of the last release without a wait for volumes starts a removal, and this version takes over. */
+/** The controller of an earlier release starts a removal, and this version takes over. */
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createPrune } from '../../../src/prune/loop/index.ts'
 import { findBefore, unpackBefore } from '../../chaos/before.ts'
+import { mentions } from '../../support/mentions.ts'
 import { volumeWorld } from '../../support/prune-volumes.ts'
 import { releaseFile } from '../../support/prune-world.ts'
 import { serviceOr } from '../../support/services/skip.ts'
@@ -20,6 +21,32 @@ serviceOr(
     before = unpackBefore({ kind: 'found', commit: 'b56a9557', what: 'release b56a9557' })
   })
   afterAll(() => before?.remove())
+
+  it('from 0.5 restarts no service, moves no date, and reports two writers that already run', { timeout: 120_000 }, async () => {
+    const old = unpackBefore({ kind: 'found', commit: '32af7504', what: 'release 0.5' })
+    onTestFinished(() => old.remove())
+    const { createPrune: create } = await import(join(old.program, '../../src/prune/loop/index.ts'))
+    const w = await volumeWorld({ controller: { create }, pruning: { graceMs } })
+    const api = (key) => JSON.stringify({ services: { [key]: { image: 'api:1', volumes: ['data:/data'] } }, volumes: { data: {} } })
+    w.declare({ name: 'db', policy: { prune: true, pruneVolumes: true } })
+    w.repo.commit({ 'db.releases.yaml': releaseFile({ db: {}, api: {} }), 'api.yml': api('old') })
+    await w.pass(2, graceMs)
+    w.repo.commit({ 'db.releases.yaml': releaseFile({ api: {} }), 'api.yml': api('new') })
+    await w.pass(4, graceMs)
+    const [{ stage, nextAt, removal }] = await w.prune().service.explain('db_data')
+    expect([stage, w.replicas('api_old'), w.replicas('api_new')]).toEqual(['retaining', 1, 1])
+
+    const from = w.fake.calls.length
+    await w.restart({}, { create: createPrune })
+    await w.pass(1, nextAt - (await w.store.now()) - 1)
+    expect([w.a.names(), (await w.prune().service.explain('db_data'))[0]]).toMatchObject([['db_data'], { nextAt, removal }])
+    expect(await w.prune().service.application('db')).toMatchObject({
+      error: null,
+      releases: [{ notes: [{ code: 'warning', text: mentions('api_new writes to volume api_data', 'api_old') }] }],
+    })
+    await w.pass(1, 1)
+    expect([w.a.names(), w.fake.calls.slice(from).filter((call) => call.startsWith('POST /services'))]).toEqual([[], []])
+  })
 
   it.each([
     ['scaled', 'any', 2, {}],

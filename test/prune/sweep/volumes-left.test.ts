@@ -57,7 +57,8 @@ describe('the volume of a departed release', { timeout: 120_000 }, () => {
     const begun = await beginRevision(context, records, { ...body, manifest: JSON.stringify({ ...JSON.parse(body.manifest), format }) })
     expect(await commitRevision(context, begun.value, new Map())).toMatchObject({ kind: 'done' })
     w.engines.set('c', w.c.engine)
-    await w.pass(2)
+    // The newer revision makes the removal start over.
+    await w.pass(4)
     const [item] = await w.prune().service.explain('db')
     expect([w.c.names(), w.records().length > 0]).toEqual([left, format === 2])
     expect(item?.why).toContain(format === 2 ? 'a format that this version cannot read' : 'deletion verified')

@@ -154,6 +154,19 @@ describe('a writer that already runs', { timeout: 120_000 }, () => {
     expect(w.replicas('pg_worker')).toBe(1)
   })
 
+  it('delays a restore until its last task has ended', async () => {
+    const w = await deployed(pruning)
+    await w.push({ web: { image: 'web:1' } })
+    await w.pass()
+    w.linger('pg_db', { ServiceID: 'deleted', Spec: w.service('pg_db').spec.TaskTemplate })
+    await w.hold()
+    await w.pass()
+    expect(w.replicas('pg_db')).toBe(0)
+    w.wire.tasks.length = 0
+    await w.pass()
+    expect(w.replicas('pg_db')).toBe(1)
+  })
+
   it.each([
     ['a hold', (w) => w.hold()],
     ['a revert', (w) => w.repo.commit({ 'pg.yml': stack({ db }) })],

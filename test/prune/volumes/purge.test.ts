@@ -82,7 +82,10 @@ describe('which volumes are deleted', () => {
     const heir = compose('', { services, volumes: { data: { external: true, name: 'db_data' } } })
     const w = await volumeWorld({ files: { 'heir.releases.yaml': releaseFile({ heir: {} }), 'heir.yml': heir } })
     await w.depart({ name: 'heir', automated: false, more: { allow: { volumes: ['db_data'] } } })
-    expect([w.left(), (await w.coverage())?.nodes[0]?.why]).toEqual([everywhere, expect.stringContaining('application heir')])
+    expect([w.left(), (await w.prune().service.explain('db'))[0].notes]).toEqual([
+      everywhere,
+      [expect.stringContaining('release heir took it over')],
+    ])
   })
 
   it('none while the services cannot be listed', async () => {

@@ -67,6 +67,12 @@ export interface Overlap {
   isNew: boolean
 }
 
+/** The tasks of deleted services that may still run. */
+const stoppingTasks = ({ services, tasks }: SwarmServices): LiveTask[] => {
+  const listed = new Set(services.map(({ ID }) => ID))
+  return tasks.filter((one) => !listed.has(one.serviceId) && !hasEnded(one))
+}
+
 const nodesOf = (tasks: readonly LiveTask[]): string[] => {
   const placed = tasks.filter((one) => one.nodeId !== '').toSorted((a, b) => a.createdMs - b.createdMs)
   return [...new Set((placed.some(isUp) ? placed.filter(isUp) : placed.slice(-1)).map((one) => one.nodeId))]
@@ -98,9 +104,7 @@ export const overlapsOf = (
     const itsTasks = tasks.filter((one) => one.serviceId === live.ID)
     return overlaps(live.Spec, { name: nameIn(live.Spec), standing }, itsTasks)
   })
-  const listed = new Set(services.map(({ ID }) => ID))
-  const stopping = tasks.filter((one) => !listed.has(one.serviceId) && !hasEnded(one))
-  return [...withServices, ...stopping.flatMap((task) => overlaps({ TaskTemplate: task.spec }, null, [task]))]
+  return [...withServices, ...stoppingTasks({ services, tasks }).flatMap((task) => overlaps({ TaskTemplate: task.spec }, null, [task]))]
 }
 
 /** What the records say of another writer at the time when a service was dropped. */
@@ -111,12 +115,18 @@ export interface Origin {
   specAtDrop: JsonMap | undefined
 }
 
+export interface RestoreBlock {
+  /** `wait`: the restore is retried. `skip`: the service stays at zero. */
+  kind: 'wait' | 'skip'
+  why: string
+}
+
 /**
  * Why a stopped service must stay at zero; null if it may be restored. Writers that shared the volume with it before the drop do not count,
  * unless they are outside its application and have the same image repository.
- * @param swarm without the services that are restored with it
+ * @param swarm without the services of the same removal and their tasks
  */
-export const whyNotRestored = (stopped: JsonMap, swarm: SwarmServices, originOf: (live: LiveObject) => Origin): string | null => {
+export const whyNotRestored = (stopped: JsonMap, swarm: SwarmServices, originOf: (live: LiveObject) => Origin): RestoreBlock | null => {
   for (const live of swarm.services)
     for (const { name: volume } of contested(live.Spec, stopped)) {
       if (!startsTasks(live.Spec) || hasCompleted(live, swarm.tasks)) continue
@@ -124,7 +134,15 @@ export const whyNotRestored = (stopped: JsonMap, swarm: SwarmServices, originOf:
       const isSuccessor = owner !== 'unmanaged' && !writesTo(specAtDrop, volume)
       const isTwin = owner !== 'own' && repositoryOf(live.Spec) === repositoryOf(stopped)
       if (isSuccessor || isTwin)
-        return `service ${nameIn(stopped)} was not restored, because service ${nameIn(live.Spec)} now writes to its volume ${volume}`
+        return {
+          kind: 'skip',
+          why: `service ${nameIn(stopped)} was not restored, because service ${nameIn(live.Spec)} now writes to its volume ${volume}`,
+        }
     }
-  return null
+  const [mounted] = stoppingTasks(swarm).flatMap((task) => contested(stopped, { TaskTemplate: task.spec }))
+  if (mounted === undefined) return null
+  return {
+    kind: 'wait',
+    why: `service ${nameIn(stopped)} will be restored when the task of a deleted service no longer mounts volume ${mounted.name}`,
+  }
 }
