@@ -68,9 +68,9 @@ describe("a volume with the name of another release's volume", { timeout: 120_00
   })
 
   it('is deployed with allow.volumes, and a release that already mounts it keeps syncing without', async () => {
-    const w = await afterOwner(other, allowed)
+    const w = await afterOwner(release('web', 'volumes', 'api_data', {}, 'web:1'), allowed)
     expect(w.service('web_app')).toBeDefined()
-    w.repo.commit(release('web', 'volumes', 'api_data', {}, 'app:2'))
+    w.repo.commit(release('web', 'volumes', 'api_data', {}, 'web:2'))
     w.declare({ name: 'web_api' }, { name: 'web' })
     await w.pass()
     expect(await w.prune().service.application('web')).toMatchObject({ error: null, releases: [{ revision: 2 }] })

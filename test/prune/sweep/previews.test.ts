@@ -41,7 +41,9 @@ const world = async (apps, disposable: boolean, limits = defaultLimits) => {
     push,
     volumes: () => node.names().toSorted(),
     open: async () => (await w.stages()).filter((stage) => !stage.endsWith('spared')).toSorted(),
-    setDisposable: (value: boolean) => (disposable = value),
+    setDisposable: (value: boolean) => {
+      disposable = value
+    },
   }
 }
 
@@ -67,13 +69,19 @@ it.each(
     previews: {},
   }
   const w = await world(apps, disposable)
-  const commits = [
-    () => (app.environment = { MODE: 'new' }),
+  const commits: (() => unknown)[] = [
+    () => Object.assign(app, { environment: { MODE: 'new' } }),
     () => w.repo.commit({ 'conf.txt': 'b', 'key.txt': 'b' }),
     () => Object.assign(apps.previews, { pr1: database(), pr2: database() }),
     () => delete apps.previews.pr1,
-    () => delete web.services.queue && (apps.shop.queue = { services: { app: worker() } }),
-    () => delete apps.infra.redis && (apps.infra.valkey = database('valkey/valkey:8')),
+    () => {
+      delete web.services.queue
+      apps.shop.queue = { services: { app: worker() } }
+    },
+    () => {
+      delete apps.infra.redis
+      apps.infra.valkey = database('valkey/valkey:8')
+    },
     async () => {
       app.image = 'app:bad'
       w.fake.tasks.set('web_app', [{ state: 'failed', desiredState: 'shutdown' }])
@@ -81,14 +89,20 @@ it.each(
       app.image = 'app:1'
       w.fake.tasks.clear()
     },
-    () => delete apps.previews.pr2 && (apps.previews.pr3 = database()),
-    () => delete apps.shop.api && (apps.infra.api = api),
+    () => {
+      delete apps.previews.pr2
+      apps.previews.pr3 = database()
+    },
+    () => {
+      delete apps.shop.api
+      apps.infra.api = api
+    },
     () => {
       web.services.mailer.deploy.replicas = 0
       app.networks = ['default']
       delete web.networks
     },
-    () => (apps.shop.pg = database('postgres:17', 'fresh')),
+    () => Object.assign(apps.shop, { pg: database('postgres:17', 'fresh') }),
     () => delete apps.previews.pr3,
   ]
   const asked = []

@@ -10,6 +10,7 @@ import { releaseFile, writesOn } from '../../support/prune-world.ts'
 const db = { image: 'postgres:17', volumes: ['data:/data'] }
 const shares = { ...db, deploy: { labels: { 'leasehold-shared-volumes': 'true' } } }
 const stack = (services, data = {}) => JSON.stringify({ services, volumes: { data: { name: 'pg_data', ...data } } })
+const byHand = { ContainerSpec: { Image: 'postgres:16', Mounts: [{ Type: 'volume', Source: 'pg_data', Target: '/data' }] } }
 const more = { allow: { volumes: ['pg_data'] } }
 const pruning = { prune: true, pruneResources: true }
 
@@ -39,7 +40,7 @@ describe('a new writer', { timeout: 120_000 }, () => {
     [pruning, 'set syncPolicy.pruneFirst'],
   ])('is refused beside a dropped service before any change, with the policy %j', async (policy, remedy) => {
     const w = await deployed(policy)
-    w.fake.change('service', 'pg_db', (spec) => (spec.Mode = { Replicated: { Replicas: 0 } }))
+    w.fake.change('service', 'pg_db', (spec) => Object.assign(spec, { Mode: { Replicated: { Replicas: 0 } } }))
     const from = w.fake.calls.length
     await w.push({ postgres: db })
     await w.pass(3)
@@ -124,12 +125,17 @@ describe('a new writer', { timeout: 120_000 }, () => {
   it('is refused if the other writer appears between the plan and the apply', async () => {
     const w = await deployed({}, { web: { image: 'web:1' } })
     w.repo.commit({ 'shop.releases.yaml': releaseFile({ pg: {}, store: { wave: 1 } }), 'store.yml': stack({ db }) })
-    const ContainerSpec = { Image: 'postgres:16', Mounts: [{ Type: 'volume', Source: 'pg_data', Target: '/data' }] }
-    w.wire.before = (call) =>
-      /^POST \/services\/.*update/.test(call) && w.byHand('service', { Name: 'manual', TaskTemplate: { ContainerSpec } })
+    w.wire.before = (call) => /^POST \/services\/.*update/.test(call) && w.linger('pg_web', { ServiceID: 'deleted', Spec: byHand })
     w.repo.commit({ 'pg.yml': JSON.stringify({ services: { web: { image: 'web:2' } } }) })
     await w.pass()
-    expect([w.replicas('store_db'), await w.error()]).toEqual([undefined, mentions('pg deployed', 'unmanaged service manual')])
+    expect([w.replicas('store_db'), await w.error()]).toEqual([undefined, mentions('pg deployed', 'a task of a deleted service')])
+  })
+
+  it('is only reported beside an unmanaged service', async () => {
+    const w = await deployed({}, { web: { image: 'web:1' } })
+    await w.byHand('service', { Name: 'manual', TaskTemplate: byHand })
+    await w.push({ web: { image: 'web:1' }, db })
+    expect([w.replicas('pg_db'), await w.notes()]).toEqual([1, [mentions('pg_data', 'unmanaged service manual')]])
   })
 })
 

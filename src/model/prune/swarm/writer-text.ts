@@ -60,7 +60,9 @@ export const writerReport = (overlaps: readonly Overlap[], isWritten: (name: str
     const beside = `volume ${volume.name} beside ${otherText(name, standing)}, which can corrupt its data`
     const isPrunedFirst = standing.kind === 'dropped-here' && standing.missing.length === 0
     const placement = placementTexts(overlap, nodes)
-    if (!isNew) report.warnings.push(`service ${service} writes to ${beside}: stop one of them; ${sharing}`)
+    // Git says nothing about an unmanaged service, so it is no sign of a rename.
+    const isUnmanaged = standing.kind === 'foreign' && standing.application === null
+    if (!isNew || isUnmanaged) report.warnings.push(`service ${service} writes to ${beside}: stop one of them; ${sharing}`)
     else if (isPrunedFirst) report.warnings.push(...(isPinned(overlap) ? [] : placement))
     else
       report.refusals.push([`service ${service} would write to ${beside}: ${remedyText(name, standing)}`, ...placement, sharing].join('; '))
