@@ -15,7 +15,6 @@ import type { Observation } from '../apply/observe.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import { nodesOn } from '../volumes/nodes.ts'
 import { applicationBehind } from './ownership.ts'
-import type { PlannedApplication } from './plan.ts'
 import type { Snapshot } from './snapshots.ts'
 import type { SwarmPlace } from './swarm-place.ts'
 
@@ -65,12 +64,12 @@ export const checkWriters = (objects: ReleaseObjects, plan: ReleasePlan, input: 
 }
 
 /** Plans, and if another writer is in the way, plans again with the nodes that have its volumes. */
-export const planWithVolumeNodes = async (
-  plan: (nodesOf?: NodesOfVolume) => Promise<PlannedApplication>,
+export const planWithVolumeNodes = async <Plan>(
+  plan: (nodesOf?: NodesOfVolume) => Promise<Plan>,
   { store, signal }: { store: Store; signal: AbortSignal },
   { swarm, clusterId }: SwarmPlace,
   { records }: Snapshot,
-): Promise<PlannedApplication> => {
+): Promise<Plan> => {
   let isAsked = false
   const first = await plan(() => {
     isAsked = true
