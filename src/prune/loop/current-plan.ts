@@ -1,7 +1,9 @@
 /** The plan of a reconciliation. It also updates the application's rollout from the same snapshot. */
 import type { Application } from '../../model/prune/app-set.ts'
+import { specHash } from '../../model/prune/application.ts'
 import type { DeclaredRelease } from '../../model/prune/places.ts'
 import type { ReleaseObjects } from '../../model/prune/swarm/types.ts'
+import type { NodesOfVolume } from '../../model/prune/swarm/writer-text.ts'
 import { findOldVolume, planWithOldVolumes } from '../volumes/old.ts'
 import type { Reach } from '../volumes/reach.ts'
 import { withReusedVolumes } from '../volumes/reused.ts'
@@ -14,7 +16,8 @@ import type { Rendered } from './render.ts'
 import { checkRollout, withServerHealth } from './rollout.ts'
 import type { Snapshot } from './snapshots.ts'
 import type { SwarmPlace, Swarms } from './swarm-place.ts'
-import { noteDropped } from './succession.ts'
+import { noteDisposable, noteDropped } from './succession.ts'
+import { planWithVolumeNodes } from './writers.ts'
 
 export interface PlanContext {
   loop: LoopContext
@@ -43,25 +46,30 @@ export const plannerFor =
     const { loop, swarms, leader, reach } = context
     const [now, snapshot] = await Promise.all([loop.store.now(), reading])
     const others = context.declared()
-    const planned = await planWithOldVolumes(
-      (oldVolumes) =>
-        planApplication(application, rendered, snapshot, {
-          clusterId: place.clusterId,
-          controllerId: loop.controllerId,
-          signer: loop.identity.signer,
-          others: context.declared(),
-          rendered: context.rendered(place.clusterId),
-          oldVolumes,
-        }),
-      async (volume) => {
-        const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
-        if (writer.kind !== 'may') return { state: 'unknown', where: `the nodes were not checked: ${writer.why}` }
-        return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
-      },
-    )
+    const plan = (nodesOf?: NodesOfVolume): Promise<PlannedApplication> =>
+      planWithOldVolumes(
+        (oldVolumes) =>
+          planApplication(application, rendered, snapshot, {
+            clusterId: place.clusterId,
+            controllerId: loop.controllerId,
+            signer: loop.identity.signer,
+            others: context.declared(),
+            rendered: context.rendered(place.clusterId),
+            oldVolumes,
+            nodesOf,
+          }),
+        async (volume) => {
+          const writer = await swarms.writer(place, () => leader.isLeader(), entry.abort.signal)
+          if (writer.kind !== 'may') return { state: 'unknown', where: `the nodes were not checked: ${writer.why}` }
+          return findOldVolume(reach, writer.context, snapshot.observation.tasks, volume)
+        },
+      )
+    const planned = await planWithVolumeNodes(plan, { store: loop.store, signal: entry.abort.signal }, place, snapshot)
     if (snapshot.records.kind === 'read')
       noteDropped(entry, planned, snapshot.records.records.releases, { controllerId: loop.controllerId, others, now })
     checkRollout(entry, planned, snapshot, now, context.graceMs)
+    // A commit that cannot be rendered is planned from an older rendering, which may predate the policy.
+    if (rendered.specHash === specHash(application)) noteDisposable(entry, application, planned)
     const checked = withServerHealth(planned, entry, snapshot)
     const staying = others.filter(
       (one) => one.application !== application.name && keepsItsReleases(context.entryOf(one.application), application, rendered.commit),

@@ -22,7 +22,9 @@ export const inheritedHistory = (application: Application, leaving: readonly App
     services: Object.fromEntries(leaving.flatMap((row) => Object.entries(rolloutHistoryIn(row).services))),
     droppedAt: Object.fromEntries(leaving.flatMap((row) => Object.entries(rolloutHistoryIn(row).droppedAt ?? {}))),
     renames: leaving.flatMap((row) => rolloutHistoryIn(row).renames ?? []),
+    arrivals: renamed.length === 1 ? rolloutHistoryIn(renamed[0]).arrivals : undefined,
     isInstalled: renamed.length > 0,
+    renamedFrom: renamed.flatMap((row) => [row.application, ...(rolloutHistoryIn(row).renamedFrom ?? [])]),
     formerNames: renamed.flatMap((row) => [row.application, ...(rolloutHistoryIn(row).formerNames ?? [])]),
   }
 }
@@ -60,4 +62,11 @@ export const noteDropped = (
       planned.plan.entries.flatMap((one) => (one.kind === 'service' && one.action === 'delete' ? namesOf(planned.release, one) : [])),
     ),
   ]
+}
+
+/** `syncPolicy.disposable` does not reach back: it covers a release only once the application has declared it under that policy. */
+export const noteDisposable = (entry: Entry, { syncPolicy }: Application, { parts, orphaned, sync }: PlannedApplication): void => {
+  const dropped = (entry.rolloutHistory.disposable ?? []).filter((release) => sync === 'unknown' || orphaned.includes(release))
+  const disposable = syncPolicy.disposable ? [...new Set([...dropped, ...parts.map((one) => one.entry.name)])] : []
+  entry.rolloutHistory = { ...entry.rolloutHistory, disposable }
 }

@@ -4,7 +4,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { errorText } from '../../lib/redact.ts'
 import { decideContinuation, type ContinuationInput } from '../../model/prune/sweep/continuation.ts'
 import { known, unread, type Read } from '../../model/prune/sweep/facts.ts'
-import { isDormant, retainedUntil, retentionText } from '../../model/prune/sweep/retention.ts'
+import { dataOf, isDormant, retainedUntil, retentionText } from '../../model/prune/sweep/retention.ts'
 import { isReversible, objectText, swarmScope, type PruneRemoval } from '../../model/prune/sweep/unit.ts'
 import { inspectedForMs } from '../../model/prune/sweep/verdict.ts'
 import { appendEvents } from '../../store/events.ts'
@@ -20,7 +20,9 @@ import { keepOverrides, removalTerms, wantedIn } from './signs.ts'
 import { giveUpVolumes, gone, isPastVolumes, remove, type Reached } from './remove.ts'
 import { restore, scaleDown } from './scale.ts'
 import type { Survey } from './survey.ts'
+import { checkWaitingVolumes } from './volume-check.ts'
 import { noteMounted } from './volume-stage.ts'
+import { leaveVolumes, takeoversOf } from './volumes-left.ts'
 
 const unitNow = (survey: Read<Survey>, { id, body: { uid } }: PruneRemoval): ContinuationInput['now'] => {
   if (!survey.read) return survey
@@ -52,19 +54,22 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   const snapshot = await place.snapshots.within(inspectedForMs)
   if (snapshot.records.kind !== 'read') throw new Paused(`the records could not be read: ${snapshot.records.error}`)
   const records = snapshot.records.records.releases.find((one) => one.uid === body.uid)
+  // Earlier versions did not record the revision.
+  body.revision ??= records?.revisions.findLast((one) => one.body.createdAt <= removal.openedAt)?.number ?? 0
   const now = await loop.store.now()
   const doubt = await compareNeighbours(journal)
+  const unit = unitNow(survey, removal)
   const continuation = decideContinuation({
     removal,
     declaredBy:
       sweep.declared.applications.find((one) => one.clusterId === sweep.clusterId && declaresAgain(one.releases, removal))?.application ??
       null,
     ...blockOn(removal, body, await loop.store.read((session) => readObstacles(session, now))),
-    now: unitNow(survey, removal),
+    now: unit,
     others,
   })
-  const withdraw = async (why: string): Promise<Reached> => {
-    await restore(journal, records, why)
+  const withdraw = async (cause: string): Promise<Reached> => {
+    const why = [cause, ...(await restore(journal, records, cause))].join('; ')
     const until = body.outage === undefined ? null : await restartServers(journal, body.outage)
     return until === null
       ? { state: 'withdrawn', why }
@@ -74,7 +79,13 @@ const step = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Survey>, o
   // Also while the removal waits, because the other release may be gone again when it continues.
   const remaining = body.members.filter((one) => !one.gone)
   noteWanted(journal, wantedIn(sweep, removal.release, remaining, body.volumeNames))
+  leaveVolumes(removal, takeoversOf(sweep, removal.release, body.volumeNames))
   if (records === undefined) return withoutRecords(journal)
+  // Earlier versions did not record these.
+  if (unit.read && unit.value.volumes === body.volumes) leaveVolumes(removal, unit.value.volumesLeft ?? [])
+  if (continuation.kind === 'go' && continuation.volumes === 'delete' && isDormant(removal, sweep.pruning, sweep.startedAt))
+    await checkWaitingVolumes({ ...journal, records })
+  if (body.retention !== undefined && dataOf(body).length === 0) body.retention.until = Math.min(body.retention.until, now)
   const keepsVolumes = continuation.kind === 'go' && continuation.volumes === 'keep'
   if (body.retention !== undefined && isDormant(removal, sweep.pruning, sweep.startedAt) && !keepsVolumes) {
     noteMounted(journal, snapshot.observation.objects.services)
@@ -149,7 +160,7 @@ const advanceOne = async (sweep: Sweep, removal: PruneRemoval, survey: Read<Surv
     const about = aboutRemoval(removal)
     if (state === 'gone' || state === 'withdrawn') removal.endedAt = tx.now
     if (state !== before.state) await appendEvents(tx, eventsOf(tx, removal))
-    if (before.retention === undefined && body.retention !== undefined) {
+    if (before.retention === undefined && body.retention !== undefined && dataOf(body).length > 0) {
       const { until } = body.retention
       await appendEvents(tx, [
         event(tx, 'application.volumes-retained', { release, until: iso(until), why: retentionText(removal, until) }, about),

@@ -87,6 +87,19 @@ export interface Rename {
   uid: string
   to: string
   volumes: readonly string[]
+  /** `to` existed before, and gained a similar service. */
+  isMerge?: true
+}
+
+/** Since when an application has had a service, or the unfinished migration that the service replaced. */
+export interface Arrival {
+  release: string
+  /** 0 if that is unknown. */
+  at: number
+  /** It may be a migration that has not completed. */
+  isUnfinished: boolean
+  /** An earlier commit dropped it, and no service of its release has replaced it. */
+  isDropped?: true
 }
 
 /** What earlier checks saw of an application. It is stored with the application's status. */
@@ -98,9 +111,15 @@ export interface RolloutHistory {
   isInstalled?: boolean
   /** The applications that it took over from, as in a rename. */
   formerNames?: readonly string[]
+  /** Those of them that left the app set as it joined with the same source. */
+  renamedFrom?: readonly string[]
   /** When it was first seen without a deployed release or object, by uid or id. */
   droppedAt?: Readonly<Record<string, number>>
   renames?: readonly Rename[]
+  /** The releases that it has declared while `syncPolicy.disposable` was set. */
+  disposable?: readonly string[]
+  /** By service name. Missing in data from earlier versions. */
+  arrivals?: Readonly<Record<string, Arrival>> | undefined
 }
 
 export const noHistory: RolloutHistory = { services: {}, worked: null }

@@ -34,6 +34,16 @@ export interface Wanted {
 /** The note for an object that is not deleted. */
 export const keptNote = (object: Wanted, why: string): string => `${objectText(object)} is kept: ${why}`
 
+/** A volume of the release that the removal does not delete. */
+export interface VolumeLeft {
+  name: string
+  why: string
+  /** Another release has its data now, so it stays even after that use ends. */
+  isTakenOver?: true
+}
+
+export const volumeLeftNote = ({ name, why }: VolumeLeft): string => keptNote({ kind: 'volume', name }, why)
+
 export interface Unit extends Place {
   uid: string
   application: string
@@ -53,6 +63,10 @@ export interface Unit extends Place {
   volumes: 'keep' | 'delete'
   /** The volumes to delete with it. They have no ids, and are found node by node. */
   volumeNames: readonly string[]
+  /** Missing in data from earlier versions. */
+  volumesLeft?: readonly VolumeLeft[]
+  /** The number of the release's newest revision. Missing in data from earlier versions. */
+  revision?: number
   /** The secrets and volumes to delete that existed before the release was adopted. Missing in data from earlier versions. */
   adopted?: readonly { kind: 'secret' | 'volume'; name: string }[]
   /** The members and volumes that a declared release uses now. */
@@ -73,6 +87,8 @@ export interface Unit extends Place {
   hasAnonymousVolumes?: boolean
   /** It has the unused objects of a release whose dropped services are another unit. */
   isSplitOff?: true
+  /** It is a whole release that `syncPolicy.disposable` covers, so it does not count towards the share limit. */
+  isDisposable?: true
 }
 
 /** A unit's key in findings and plans. */
@@ -129,6 +145,10 @@ export interface Outage {
 export interface Retention {
   since: number
   until: number
+  /** When the nodes were last asked for the volumes. Missing until then. */
+  checkedAt?: number
+  /** The nodes that did not answer. */
+  unchecked?: readonly { nodeId: string; why: string }[]
 }
 
 export interface VolumeNode {
@@ -138,6 +158,8 @@ export interface VolumeNode {
   hostname: string | null
   /** At scale-down, the volume was in use only on other nodes. */
   isStale: boolean
+  /** The release had its data here at an earlier prune, and then returned on another node. */
+  hasEarlierData?: true
 }
 
 /** Times in ms. */
@@ -152,6 +174,8 @@ export interface PruneRemovalBody extends Pick<
   | 'createdAt'
   | 'volumes'
   | 'volumeNames'
+  | 'volumesLeft'
+  | 'revision'
   | 'adopted'
   | 'first'
   | 'droppedAt'
