@@ -14,6 +14,10 @@ export interface FoundEngine {
   tls: TlsFiles | null
   /** Such as `DOCKER_HOST`. */
   source: string
+  /** What makes `docker` use another Engine. */
+  rival?: string | null
+  /** The default socket, if it was passed over because nothing listens on it. */
+  deadSocket?: string
 }
 
 const homeOf = (environment: Environment): string => environment['HOME'] || homedir()
@@ -55,6 +59,7 @@ const usualSockets = (environment: Environment): [source: string, path: string][
     ['rootless Docker', join(runtime, 'docker.sock')],
     ['Docker Desktop', join(home, '.docker/run/docker.sock')],
     ['Docker Desktop', join(home, '.docker/desktop/docker.sock')],
+    ['OrbStack', join(home, '.orbstack/run/docker.sock')],
     ['Colima', join(environment['COLIMA_HOME'] || join(home, '.colima'), 'default/docker.sock')],
     ['Colima', join(config, 'colima/default/docker.sock')],
     ['Podman', join(runtime, 'podman/podman.sock')],
@@ -97,22 +102,32 @@ const realHost = (host: string): string => {
   return existsSync(path) ? realpathSync(path) : host
 }
 
+const whyNotRunning = async (path: string): Promise<'missing' | 'permission denied' | 'not running' | null> =>
+  whyUnusable(path) ?? ((await isListening(path)) ? null : 'not running')
+
 /** `LEASEHOLD_DOCKER_HOST` and the default socket come first, because scripts rely on that. @throws with what was tried */
-export const discoverEngine = async (environment: Environment): Promise<FoundEngine & { rival?: string | null }> => {
+export const discoverEngine = async (environment: Environment): Promise<FoundEngine> => {
   const host = defaultHost(environment)
   const socket = host.replace('unix://', '')
   const source = environment['LEASEHOLD_DOCKER_HOST'] ? 'LEASEHOLD_DOCKER_HOST' : 'the default socket'
-  const problem = environment['LEASEHOLD_DOCKER_HOST'] ? null : whyUnusable(socket)
+  const problem = environment['LEASEHOLD_DOCKER_HOST'] ? null : await whyNotRunning(socket)
   if (problem === null) return { host, source, tls: null, rival: rivalOf(host, environment) }
   const chosen = dockersChoice(environment)
-  if (chosen !== null) return chosen
-  const tried = [`${socket} (${problem})`, 'DOCKER_HOST (not set)', 'the Docker context (default)']
-  for (const [name, path] of usualSockets(environment)) {
-    const why = whyUnusable(path)
-    if (why === null && (await isListening(path))) return { host: `unix://${path}`, source: name, tls: null }
-    tried.push(why === 'missing' ? path : `${path} (${why ?? 'not running'})`)
+  const isDead = problem === 'not running'
+  if (chosen !== null && !isDead) return chosen
+  const tried = [`${socket} (${problem})`, ...(chosen ? [] : ['DOCKER_HOST (not set)', 'the Docker context (default)'])]
+  const candidates = usualSockets(environment)
+  // The default Engine may only be restarting, so a remote one never takes its place.
+  if (chosen?.host.startsWith('unix://')) candidates.unshift([chosen.source, chosen.host.replace('unix://', '')])
+  else if (chosen) tried.push(`${chosen.source} (remote; name it in LEASEHOLD_DOCKER_HOST to use it)`)
+  for (const [name, path] of candidates) {
+    const why = await whyNotRunning(path)
+    if (why === null) return { host: `unix://${path}`, source: name, tls: null, ...(isDead && { deadSocket: socket }) }
+    tried.push(why === 'missing' ? path : `${path} (${why})`)
   }
   const next =
-    problem === 'missing' ? 'Start Docker or Podman, or set DOCKER_HOST' : 'Add this user to the group "docker", and log in again'
+    problem === 'permission denied'
+      ? 'Add this user to the group "docker", and log in again'
+      : `Start Docker or Podman${isDead ? '' : ', or set DOCKER_HOST'}`
   throw new Error(`found no usable Docker Engine. ${next}. Tried ${tried.join(', ').replaceAll(`${homeOf(environment)}/`, '~/')}`)
 }

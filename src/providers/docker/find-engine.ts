@@ -5,11 +5,12 @@ import type { CompleteContext, Config } from '../contract.ts'
 
 export const withFoundEngine = async (config: Config, environment: NodeJS.ProcessEnv, context: CompleteContext): Promise<Config> => {
   if (context.given?.['host'] != null) return config
-  const { host, tls, source, rival } = await discoverEngine(environment)
+  const { host, tls, source, rival, deadSocket } = await discoverEngine(environment)
   if (rival)
     context.warn?.(
       `using the Docker Engine at ${host} (${source}), although "docker" uses that of ${rival}. For that one, add a backend with --host`,
     )
+  if (deadSocket) context.warn?.(`nothing listens on ${deadSocket}, so this backend uses the Docker Engine at ${host} (${source})`)
   if (host === config['host']) return config
   try {
     const address = parseAddress(host, tls)

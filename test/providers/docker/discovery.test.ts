@@ -10,6 +10,8 @@ const context = {
   '/run/home/.docker/config.json': '{"currentContext":"work"}',
   [`/run/home/.docker/contexts/meta/${sha256('work')}/meta.json`]: '{"Endpoints":{"docker":{"Host":"ssh://work.test"}}}',
 }
+const orbstack = '/run/home/.orbstack/run/docker.sock'
+const dead = { [standard]: '' }
 const tls = { DOCKER_HOST: 'tcp://far.test:2376', DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: '/certs' }
 
 const cases = [
@@ -25,6 +27,14 @@ const cases = [
   ['follows the context', { sockets: [colima], files: context }, /^ssh:..work.test/],
   ['fails for a missing context', { sockets: [colima], env: { DOCKER_CONTEXT: 'gone' } }, /"gone" does not exist/],
   ['skips a forbidden socket and a stale one', { forbidden: [standard], files: { [rootless]: '' }, sockets: [colima] }, /^unix:.*colima/],
+  ['skips a dead default socket, and says so', { files: dead, sockets: [orbstack] }, /^nothing listens on .*OrbStack.\nunix:.*orbstack/],
+  [
+    'follows a local DOCKER_HOST then',
+    { files: dead, sockets: [colima, '/run/own'], env: { DOCKER_HOST: 'unix:///run/own' } },
+    /\nunix:...run.own/,
+  ],
+  ['follows no remote context then', { files: { ...dead, ...context }, sockets: [colima] }, /\nunix:.*colima/],
+  ['names the remote context that it left', { files: { ...dead, ...context } }, /^found no usable.*not running.*"work" .remote/],
   ['names the missing group', { forbidden: [standard] }, /group "docker".*docker.sock .permission denied/],
   ['lists what it tried', {}, /Start Docker.*DOCKER_HOST.*colima.*podman/],
   ['chooses no remote Engine for a command that deletes', { files: context, onlyLocal: true }, /is a remote Engine/],
