@@ -28,6 +28,7 @@ const withHolder = async (options: api.AttachOptions, open: (holder: Holder, ope
   const { url, token, environment = process.env, onWarning, signal = new AbortController().signal } = options
   const variables = checkVariables(options.env)
   signal.throwIfAborted()
+  if (process.platform === 'win32') throw invalidInput('boxes need Linux or macOS; on Windows, run this program in WSL')
   const warn = (text: string): void => onWarning?.(text)
   const io = {
     environment: { ...environment, ...(url && { LEASEHOLD_URL: url }), ...(token && { LEASEHOLD_TOKEN: token }) },

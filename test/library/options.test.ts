@@ -118,3 +118,11 @@ it('installs before a job only with approval, which the library shares, and runs
   })
   expect([log(), (await cli(`${job} --trust --no-install`)).status, log()]).toEqual(['', 0, 'job'])
 })
+
+it('refuses Windows before it leases anything', async () => {
+  const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32')
+  const opening = [openBox(world.options), attachBox(box.id, world.options)]
+  platform.mockRestore()
+  for (const one of await Promise.allSettled(opening))
+    expect(one.reason).toMatchObject({ code: 'invalid_input', message: expect.stringContaining('WSL') })
+})
