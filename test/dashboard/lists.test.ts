@@ -51,7 +51,7 @@ browserSuite('the dashboard', () => {
         .locator('tbody tr')
         .allInnerTexts()
     problems.push(...(await checkLooks(page, 'application')))
-    expect(await rowsOf('Services')).toEqual([expect.stringMatching(/web_.*pending/s)])
+    expect(await rowsOf('Services')).toEqual([expect.stringMatching(/web_.*app:1\s+\d of 1\s+pending/s)])
     expect(await rowsOf('Waiting to be pruned')).toEqual([expect.stringMatching(/service old_/)])
 
     const dialog = page.getByRole('dialog')

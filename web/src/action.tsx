@@ -18,7 +18,7 @@ interface ActionProps {
   /** Admins have both roles. */
   role: 'operator' | 'approver' | 'operator, approver'
   /** This user may do it without the role, unless they are a reader. */
-  owner?: string
+  owner?: string | undefined
   /** Replaces the field for the reason. Its value has the name `value`. */
   field?: ComponentChildren
   /** What happens to machines. */
@@ -117,8 +117,14 @@ export const AddHold = ({ type, id }: { type: HoldView['targetType']; id: string
   />
 )
 
-export const Stop = ({ lease: { id, slug, owner, fleet, keep, endedAt } }: { lease: LeaseView }): JSX.Element => {
-  const returns = Boolean(fleet) && !keep && endedAt === null
+export const returnsToFleet = ({ fleet, keep, endedAt }: LeaseView): boolean => Boolean(fleet) && !keep && endedAt === null
+
+export const stopLease = async (lease: LeaseView): Promise<void> =>
+  void (await call('POST', at`/leases/${lease.id}/release`, returnsToFleet(lease) ? {} : { delete: true }))
+
+export const Stop = ({ lease }: { lease: LeaseView }): JSX.Element => {
+  const { slug, owner } = lease
+  const returns = returnsToFleet(lease)
   return (
     <Action
       label={returns ? 'Stop, wipe the machine' : 'Stop, delete the machine'}
@@ -127,7 +133,7 @@ export const Stop = ({ lease: { id, slug, owner, fleet, keep, endedAt } }: { lea
       field={false}
       deletes
       effect={`The machine of ${slug} is ${returns ? 'wiped for its fleet or deleted' : 'deleted'}, and its data is lost. A hold or freeze delays this.`}
-      send={async () => void (await call('POST', at`/leases/${id}/release`, returns ? {} : { delete: true }))}
+      send={() => stopLease(lease)}
     />
   )
 }

@@ -52,3 +52,9 @@ export const shortPlanId = (id: string): string => id.slice(0, 15)
 
 /** One word of a shell command. */
 export const quoted = (word: string): string => (/^[\w./:@=+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)
+
+/** A blocked or stuck removal keeps its stored state, which would hide that. */
+export const removalState = ({ state, stuck, heldBy }: { state: string; stuck: boolean; heldBy: string | null }): string => {
+  if (stuck) return 'stuck'
+  return heldBy === null || state === 'gone' || state === 'closed' ? state : 'held'
+}

@@ -21,6 +21,12 @@ export const Rollout = component(
         ...rolloutState(),
         role: may(oneOf(roles)),
         blocksVolumes: may(flag({ description: 'It may be an unfinished migration, so prune deletes no volume.' })),
+        image: may(textOrNull({ description: 'Of the live service, at the last check. Null: it is not deployed, or could not be read.' })),
+        replicas: may(
+          Type.Union([Type.Object({ running: whole(), desired: Type.Union([whole(), Type.Null()]) }), Type.Null()], {
+            description: 'Its tasks at the last check. `desired` is null for a global service or a job.',
+          }),
+        ),
       }),
     ),
   },

@@ -142,6 +142,10 @@ export interface RolloutView {
     role?: 'server' | 'task' | 'unknown'
     /** It may be an unfinished migration, so prune deletes no volume. */
     blocksVolumes?: boolean
+    /** Of the live service, at the last check. Null: it is not deployed, or could not be read. */
+    image?: string | null
+    /** Its tasks at the last check. `desired` is null for a global service or a job. */
+    replicas?: { running: number; desired: number | null } | null
   }[]
 }
 

@@ -15,6 +15,9 @@ export const Services = ({ services }: ApplicationView['rollout']): JSX.Element 
       columns={{
         Service: ({ service }) => service,
         Release: ({ release }) => release,
+        Image: ({ image }) => image && <code title={image}>{image.replace(/@sha256:(\w{12})\w+$/, '@$1')}</code>,
+        Replicas: ({ replicas }) =>
+          replicas && (replicas.desired === null ? `${replicas.running} running` : `${replicas.running} of ${replicas.desired}`),
         Rollout: ({ state }) => <Badge text={state} />,
         Why: ({ why }) => why && sentence(why),
         Steady: ({ steadyAt }) => <Time at={steadyAt} />,

@@ -5,6 +5,7 @@ import { untrackedTexts } from '../../../src/model/sweep/untracked.ts'
 import { verdictReasons, type VerdictReason } from '../../../src/model/sweep/verdict-reasons.ts'
 import { Freeze } from '../action.tsx'
 import { at, useData, withQuery } from '../api.ts'
+import { SweepNow } from '../daily-actions.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { quoted, sentence, shortPlanId } from '../format.ts'
 import { link } from '../route.ts'
@@ -135,7 +136,16 @@ export const Backend = ({ project, name }: { project: string; name: string }): J
         const backend = backends.find((one) => one.name === name)
         if (!backend) return <NotFound what="backend" />
         return (
-          <Page title={name} back={back} actions={backend.scope && <Freeze scope={backend.scope} />}>
+          <Page
+            title={name}
+            back={back}
+            actions={
+              <>
+                <SweepNow backend={backend} />
+                {backend.scope && <Freeze scope={backend.scope} />}
+              </>
+            }
+          >
             <Card title="Details">
               <Fields of={{ Provider: backend.provider, Project: project, Account: backend.scope && <code>{backend.scope}</code> }} />
               <Json title="Settings" value={backend.config} />

@@ -7,7 +7,7 @@ import { Discard, Resolve } from '../action.tsx'
 import { at, useData } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { KeepButtons, Receipt, Timeline, useExplanation, Why } from '../evidence.tsx'
-import { count, quoted, sentence, words } from '../format.ts'
+import { count, quoted, removalState, sentence, words } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
 import { Badge, Card, Command, Fields, Json, Load, Page, Table, Time } from '../ui.tsx'
 
@@ -83,7 +83,7 @@ export const Removal = ({ id }: { id: string }): JSX.Element => (
     {({ removal }) => (
       <Page
         title={`Removal of ${removal.name}`}
-        badge={removal.state}
+        badge={removalState(removal)}
         back={back}
         lead={removal.state !== 'gone' && sentence(removal.nextStep)}
         actions={removal.heldBy !== null && <Discard id={id} />}

@@ -2,6 +2,7 @@ import type { JSX } from 'preact'
 import type { Costs, FleetBoxView, FleetView } from '../../../src/model/wire/index.ts'
 import { useData, withQuery } from '../api.ts'
 import { totalText } from '../cost.tsx'
+import { FleetActions } from '../daily-actions.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
 import { duration, quoted, sentence } from '../format.ts'
 import { link, linkOfTarget } from '../route.ts'
@@ -84,7 +85,7 @@ export const Fleet = ({ project, name }: { project: string; name: string }): JSX
       const fleet = fleets.find((one) => one.name === name)
       if (!fleet) return <NotFound what="fleet" />
       return (
-        <Page title={name} badge={fleet.state} back={['#/fleets', 'Fleets']}>
+        <Page title={name} badge={fleet.state} back={['#/fleets', 'Fleets']} actions={<FleetActions fleet={fleet} />}>
           {[fleet.createError && `last error: ${fleet.createError}`, fleet.heldWhy, fleet.setAsideWhy].map(
             (text) => text && <Notice tone="warn">{sentence(text)}</Notice>,
           )}

@@ -1,6 +1,8 @@
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import type { LeaseView } from '../../../src/model/wire/index.ts'
 import { Hourly, ownerText } from '../cost.tsx'
+import { StopMany } from '../daily-actions.tsx'
 import { Choice, Mine, ProjectChoice, Search, useList } from '../filters.tsx'
 import { words } from '../format.ts'
 import { changedQuery, link, route } from '../route.ts'
@@ -25,6 +27,8 @@ export const stillRunning = ({ endedAt, retainedAt, cleanup }: LeaseView): strin
 }
 
 const isBilled = (lease: LeaseView): boolean => lease.endedAt === null || stillRunning(lease) !== null
+
+const canStop = (lease: LeaseView): boolean => lease.endedAt === null || stillRunning(lease) === 'retained'
 
 const columns: Columns<LeaseView> = {
   Lease: ({ id, slug }) => (
@@ -69,6 +73,22 @@ export const Leases = (): JSX.Element => {
   const { search, show = 'live', mine, before, project } = route.use().query
   const loaded = useList<{ leases: LeaseView[] }>('/leases', { search, state: states[show], mine: mine && 'true', before, limit: pageSize })
   const last = loaded.data?.leases[pageSize - 1]
+  const [checked, setChecked] = useState<readonly string[]>([])
+  // Only leases that are shown can be stopped.
+  const selected = loaded.data?.leases.filter((lease) => checked.includes(lease.id) && canStop(lease)) ?? []
+  const uncheck = (ids: readonly string[]): void => setChecked((before) => before.filter((id) => !ids.includes(id)))
+  const selectable: Columns<LeaseView> = {
+    Select: (lease) =>
+      canStop(lease) && (
+        <input
+          type="checkbox"
+          aria-label={`Select ${lease.slug}`}
+          checked={checked.includes(lease.id)}
+          onChange={(event) => (event.currentTarget.checked ? setChecked([...checked, lease.id]) : uncheck([lease.id]))}
+        />
+      ),
+    ...columns,
+  }
   const empty =
     search || mine || before || project ? (
       <Empty>No lease matches. Try another search, or show all states.</Empty>
@@ -78,7 +98,7 @@ export const Leases = (): JSX.Element => {
       </Empty>
     )
   return (
-    <Page title="Leases">
+    <Page title="Leases" actions={selected.length > 0 && <StopMany leases={selected} onStopped={uncheck} />}>
       <section class="card">
         <header class="filters">
           <Search name="search" label="Search leases" hint="Search by name, id, owner or cloud id" />
@@ -86,7 +106,7 @@ export const Leases = (): JSX.Element => {
           <ProjectChoice />
           <Mine />
         </header>
-        <Load from={loaded}>{({ leases }) => <Table rows={leases} columns={columns} sorts={sorts} empty={empty} />}</Load>
+        <Load from={loaded}>{({ leases }) => <Table rows={leases} columns={selectable} sorts={sorts} empty={empty} />}</Load>
         {(before ?? last) && (
           <footer>
             <span class="muted">Sorting applies to this page.</span>

@@ -14,8 +14,8 @@ const pageSize = 50
 export const machineColumns: Columns<MachineView> = {
   Machine: ({ subject, name, title = name, cloudID }) => (
     <>
-      <a href={linkOfTarget(subject) ?? undefined}>{title === name ? name : <code>{name}</code>}</a>
-      {title !== name && <small class="muted">created as {title}</small>}
+      <a href={linkOfTarget(subject) ?? undefined}>{title}</a>
+      {title !== name && <small class="muted mono">{name}</small>}
       {!name.endsWith(cloudID) && <small class="muted mono">{cloudID}</small>}
     </>
   ),
@@ -64,7 +64,9 @@ export const Machines = (): JSX.Element => {
         No running machine matches. The <a href={withQuery('#/leases', { search, show: 'all' })}>leases</a> also include deleted ones.
       </Empty>
     ) : (
-      <Empty command="leasehold warmup --ttl 1h">No machines are running.</Empty>
+      <Empty command="leasehold warmup --ttl 1h">
+        No managed machines are running. Clones and untracked resources are under <a href="#/review">Review</a>.
+      </Empty>
     )
   return (
     <Page title="Machines" lead={lead}>

@@ -7,7 +7,7 @@ import { Freeze, LiftFreeze, LiftHold, pendingText } from '../action.tsx'
 import { useData, withQuery } from '../api.ts'
 import { Hourly } from '../cost.tsx'
 import { ProjectChoice, useList } from '../filters.tsx'
-import { sentence, shortPlanId } from '../format.ts'
+import { removalState, sentence, shortPlanId } from '../format.ts'
 import { changedQuery, link, linkOfTarget, route } from '../route.ts'
 import { Badge, Card, Empty, Fields, Load, NotFound, Notice, Page, Table, Time } from '../ui.tsx'
 
@@ -132,7 +132,7 @@ export const Review = (): JSX.Element => {
               rows={data.removals}
               columns={{
                 Machine: ({ id, name }) => <a href={link('removals', id)}>{name}</a>,
-                State: ({ state, stuck }) => <Badge text={stuck ? 'stuck' : state} />,
+                State: (removal) => <Badge text={removalState(removal)} />,
                 'Next step': ({ nextStep }) => sentence(nextStep),
                 Since: ({ openedAt }) => <Time at={openedAt} />,
               }}

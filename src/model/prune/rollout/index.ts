@@ -4,7 +4,9 @@
  *
  * Time is measured between the controller's own checks, never by task timestamps, so a node's clock cannot shorten a wait.
  */
-import { nameIn } from '../diff/observed.ts'
+import { nameIn, type LiveObject } from '../diff/observed.ts'
+import { valueAt } from '../document.ts'
+import { isUp } from '../health.ts'
 import { checkService } from './service.ts'
 import { rolloutStates, type Rollout, type RolloutHistory, type RolloutInput, type ServiceHistory, type ServiceRollout } from './types.ts'
 
@@ -35,6 +37,18 @@ export const stateOfAll = (services: readonly ServiceRollout[]): Pick<Rollout, '
   }
 }
 
+const deployedAs = (live: LiveObject | undefined, { tasksOf }: RolloutInput): Pick<ServiceRollout, 'image' | 'replicas'> => {
+  if (live === undefined) return { image: null, replicas: null }
+  const image = valueAt(live.Spec, ['TaskTemplate', 'ContainerSpec', 'Image'])
+  const hasCount = ['Global', 'GlobalJob', 'ReplicatedJob'].every((mode) => valueAt(live.Spec, ['Mode', mode]) === undefined)
+  const desired = hasCount ? Number(valueAt(live.Spec, ['Mode', 'Replicated', 'Replicas']) ?? 1) : null
+  const tasks = tasksOf([live.ID])
+  return {
+    image: typeof image === 'string' ? image : null,
+    replicas: tasks.ok ? { running: tasks.list.filter(isUp).length, desired } : null,
+  }
+}
+
 export const rolloutOf = (input: RolloutInput): RolloutCheck => {
   const { releases, history, now } = input
   const revisions = JSON.stringify(releases.map((one) => one.revision))
@@ -46,10 +60,10 @@ export const rolloutOf = (input: RolloutInput): RolloutCheck => {
       const live = byName.get(declared.Name)
       const check = checkService({ release, declared, live, commitWorked: recorded !== null }, input)
       if (check.history !== undefined) histories[live?.ID ?? declared.Name] = check.history
-      return { ...check, release: release.release, service: declared.Name }
+      return { ...check, release: release.release, service: declared.Name, live }
     }),
   )
-  const services = checks.map(({ release, service, state, why, steadyAt = null, role = 'unknown', blocksVolumes = false }) => ({
+  const services = checks.map(({ release, service, state, why, steadyAt = null, role = 'unknown', blocksVolumes = false, live }) => ({
     release,
     service,
     state,
@@ -57,6 +71,7 @@ export const rolloutOf = (input: RolloutInput): RolloutCheck => {
     steadyAt,
     role,
     blocksVolumes,
+    ...deployedAs(live, input),
   }))
   const all = stateOfAll(services)
   const unapplied = releases.find((one) => one.revision === null)

@@ -26,6 +26,10 @@ export interface ServiceRollout {
   role?: Role
   /** It may be a migration that has not finished, so prune deletes no volume. */
   blocksVolumes?: boolean
+  /** Of the live service; null if it is not deployed or could not be read. This and the next field are missing in data from earlier versions. */
+  image?: string | null
+  /** `desired` is null for a global service or a job. */
+  replicas?: { running: number; desired: number | null } | null
 }
 
 export interface Rollout {
