@@ -60,7 +60,12 @@ export const visible: Readonly<Record<string, readonly Entry[]>> = {
     { name: 'sweep', summary: 'Scan backends for orphans now, or show past sweeps', load: () => import('./sweep.ts') },
     { name: 'plans', summary: 'List, show, approve or cancel deletion plans', load: () => import('./plans.ts') },
     { name: 'hold', summary: 'Protect resources from deletion', direct: true, load: () => import('./hold.ts') },
-    { name: 'discard', summary: 'Delete a resource that a keep label or flag protects', direct: true, load: () => import('./discard.ts') },
+    {
+      name: 'discard',
+      summary: 'Delete a resource despite a keep label, flag or lost tag',
+      direct: true,
+      load: () => import('./discard.ts'),
+    },
     { name: 'freeze', summary: 'Pause or resume all deletions', direct: true, load: () => import('./freeze.ts') },
     { name: 'cleanup', summary: 'Delete expired boxes in direct mode (no coordinator)', direct: true, load: () => import('./cleanup.ts') },
   ],

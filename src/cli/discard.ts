@@ -1,4 +1,4 @@
-/** `leasehold discard ID`: deletes a box, disk or address although a label or flag at the provider keeps it. */
+/** `leasehold discard ID`: deletes a box, disk or address although a label or flag at the provider keeps it, or it has lost a tag. */
 import type { Command } from 'commander'
 import { type Collector, collectorOf } from '../leasing/mode.ts'
 import { discardRefusal } from '../model/keeping/discard-refusal.ts'

@@ -1,9 +1,13 @@
 /** `leasehold machines`: every running machine, whatever keeps it running. */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { withOwnForecasts } from '../leasing/explanation.ts'
+import type { Session } from '../leasing/session.ts'
+import { counted } from '../lib/counted.ts'
 import { briefDuration } from '../lib/duration.ts'
 import { machineEnds, machineKinds } from '../model/cost.ts'
-import type { BackendView, Costs, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
+import { isDirectClaim } from '../model/direct/claim-file.ts'
+import type { BackendView, Costs, FindingView, MachineKind, MachineSort, MachineView } from '../model/wire/index.ts'
+import { keepClaims } from './leasing/claim-keeper.ts'
 import { hourlyCell, runningText } from './output/cost-text.ts'
 import type { Column } from './output/table.ts'
 import { act, type Cli } from './support/cli.ts'
@@ -49,6 +53,25 @@ const checkBackend = async (client: Client, name: string, project: string | unde
   if (!names.includes(name)) throw usageError(`--backend: no backend "${name}"; available: ${names.join(', ') || 'none'}`)
 }
 
+const mostFindings = 500
+
+/** What may be running although the list has no row for it. Each part names the command that lists it. */
+const leftOut = async (cli: Cli, session: Session, listed: readonly MachineView[], { project, backend }: Options): Promise<string[]> => {
+  const { claims } = keepClaims(cli, session).store.list()
+  const ofOtherMode = claims.filter((claim) => isDirectClaim(claim) !== (session.direct !== undefined)).length
+  if (session.direct) return ofOtherMode === 0 ? [] : [`${counted(ofOtherMode, 'lease')} of a coordinator ("leasehold machines --url URL")`]
+  const query = { state: 'open', code: 'contradiction,untracked', project, limit: mostFindings }
+  const { findings } = await session.client.get<{ findings: FindingView[] }>('/v1/findings', { query })
+  const isListed = (key: string): boolean => listed.some(({ location, cloudID }) => key.endsWith(`/${location}/${cloudID}`))
+  const targets = findings.filter((one) => one.backend === (backend ?? one.backend)).map(({ target }) => target)
+  const unowned = new Set(targets.filter(({ type, id }) => type === 'resource' && !isListed(id)).map(({ id }) => id)).size
+  const atLeast = findings.length === mostFindings ? 'at least ' : ''
+  return [
+    ...(unowned === 0 ? [] : [`${atLeast}${counted(unowned, 'resource')} of unverified ownership ("leasehold findings")`]),
+    ...(ofOtherMode === 0 ? [] : [`${counted(ofOtherMode, 'direct box', 'direct boxes')} ("leasehold machines --direct")`]),
+  ]
+}
+
 const columnsOf = (machines: readonly MachineView[], nowMs: number): Column<MachineView>[] => [
   { title: 'NAME', cell: (one) => one.name },
   ...(machines.some(({ name, title = name }) => title !== name)
@@ -83,9 +106,13 @@ export const define = (command: Command, cli: Cli): void => {
     const machines = await withOwnForecasts(session, listed, (text) => cli.warn(text))
     if (options.backend !== undefined && machines.length === 0) await checkBackend(client, options.backend, options.project)
     const isFiltered = [options.kind, options.owner, options.project, options.backend, options.search].some(Boolean)
-    cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : 'no machines are running')
-    if (flags.json || machines.length === 0) return
-    const { costs } = await client.get<{ costs: Costs }>('/v1/costs')
-    cli.say(`${isFiltered ? `${machines.length} of ` : ''}${runningText(costs.running)}`)
+    const missing = flags.json || options.kind || options.owner || options.search ? [] : await leftOut(cli, session, machines, options)
+    const none = missing.length > 0 ? 'this list has no running machines' : 'no machines are running'
+    cli.list(flags, machines, columnsOf(machines, cli.io.now()), isFiltered ? 'no running machine matches' : none)
+    if (!flags.json && machines.length > 0) {
+      const { costs } = await client.get<{ costs: Costs }>('/v1/costs')
+      cli.say(`${isFiltered ? `${machines.length} of ` : ''}${runningText(costs.running)}`)
+    }
+    if (missing.length > 0) cli.say(`not listed: ${missing.join(', ')}`)
   })
 }

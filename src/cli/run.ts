@@ -47,7 +47,7 @@ export const define = (command: Command, cli: Cli): void => {
     .option('--timeout <duration>', "terminate the command's process group after this time, download, and exit 124", positiveDuration)
     .option('--id <id|slug>', 'run in an existing lease, which is not released afterwards')
     .option('--reclaim', "take over the lease's claim from another repository")
-    .option('--keep', 'keep a new lease and its box after the command exits; "leasehold stop" deletes it')
+    .option('--keep', 'keep a new lease and its box after the command exits, until "leasehold stop"; with a coordinator it also expires')
     .option('--keep-on-failure', 'if the command fails, leave the lease to expire instead of releasing it')
     .option('--no-wait', 'do not wait for the deletion of the box')
     .option('-q, --quiet', 'print only warnings and errors')

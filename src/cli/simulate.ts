@@ -12,7 +12,7 @@ import { act, type Cli, type Flags } from './support/cli.ts'
 import { CliError, exitCodes, messageOf, usageError } from './support/errors.ts'
 import { examples, keyValue, positiveDuration, wholeNumber, withConnection, withJson } from './support/options.ts'
 import { changeResource, type Changes } from './support/simulated-change.ts'
-import { relative, type Style } from './output/text.ts'
+import { labelled, relative, type Style } from './output/text.ts'
 
 /** What is printed of a resource with --json. */
 interface ResourceView extends Omit<Resource, 'createdAt' | 'version'> {
@@ -132,12 +132,8 @@ const stateStyle = ({ state }: ResourceView): Style | null => {
   return state === 'terminated' || state === 'deleted' ? 'dim' : 'yellow'
 }
 
-const tagText = (tags: ResourceView['tags']): string =>
-  tags === null
-    ? '(unreadable)'
-    : Object.entries(tags)
-        .map(([key, value]) => `${key}=${value}`)
-        .join(' ')
+const tagLines = (tags: ResourceView['tags']): string[] =>
+  tags === null ? ['(unreadable)'] : Object.entries(tags).map(([key, value]) => `${key}=${value}`)
 
 const shown = (cli: Cli, one: ResourceView): string =>
   cli.fields([
@@ -146,7 +142,7 @@ const shown = (cli: Cli, one: ResourceView): string =>
     ['location', one.location],
     ['name', one.name],
     ['state', one.state],
-    ['tags', tagText(one.tags)],
+    ...labelled('tags', tagLines(one.tags)),
     ['client token', one.clientToken],
     ['created', one.createdAt],
     ['attached to', one.attachedTo.join(' ')],
@@ -244,7 +240,13 @@ const defineCopy = (command: Command, cli: Cli): void => {
   examples(command, 'admin simulate copy i-00000001')
   act(command, async (flags, id = '') => {
     const made = (await withCloud(cli, flags, 'look', (cloud) => cloud.copy(id))) ?? (await noAccount(cli, flags))
-    cli.show(flags, resourceView(made), (one) => shown(cli, one))
+    cli.show(flags, resourceView(made), (one) =>
+      cli.fields([
+        ['id', one.id],
+        ['copy of', `${id}, with its tags`],
+        ['location', one.location],
+      ]),
+    )
   })
 }
 

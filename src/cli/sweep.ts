@@ -30,6 +30,7 @@ export const define = (command: Command, cli: Cli): void => {
     .addOption(new Option('--approve <hash>').hideHelp())
     .option('--override <backend>', 'sweep this backend and override its last failed inventory check once')
     .option('--reason <text>', 'reason for --override, recorded in the audit log')
+    .option('-v, --verbose', 'also show the coverage, the counts and every verdict')
   alsoKnownAs(command, '--let-pass <backend>', String)
   withJson(withConnection(command))
   defineList(command.command('list').summary('List past sweeps').description('List past sweeps, newest first.'), cli)
@@ -114,10 +115,12 @@ export const define = (command: Command, cli: Cli): void => {
     const flagged = sweeps.some((one) => reviewCount(one) > 0)
     const dismissed = await dismissedIn(client, flags['json'] === true ? [] : sweeps)
     const needsReview = standing.length > 0 || flagged
+    const detail = flags['verbose'] === true ? 'full' : 'summary'
     cli.show(
       flags,
       sweeps,
-      () => `${sweeps.map((one) => describeSweep(cli, one, needsReview, dismissed.get(one))).join('\n')}${personText(cli, standing)}`,
+      () =>
+        `${sweeps.map((one) => describeSweep(cli, one, { detail, findings: standing, needsReview, dismissed: dismissed.get(one) })).join('\n')}${personText(cli, standing)}`,
     )
     if (!all && project === undefined && body.backend === undefined && flags['json'] !== true) {
       const others = (await projectsWithBackends(client)).filter((name) => sweeps.every((one) => one.project !== name))

@@ -19,7 +19,7 @@ const show = async (cli: Cli, { project: _, ...flags }: Flags, id: string): Prom
   const { client } = await cli.session(flags)
   const { sweep } = await client.get<{ sweep: SweepView }>(`/v1/sweeps/${segment(id)}`)
   const dismissed = await dismissedIn(client, flags['json'] === true ? [] : [sweep])
-  cli.show(flags, sweep, () => describeSweep(cli, sweep, false, dismissed.get(sweep)))
+  cli.show(flags, sweep, () => describeSweep(cli, sweep, { detail: 'full', dismissed: dismissed.get(sweep) }))
 }
 
 export const defineShow = (command: Command, cli: Cli): void => {
@@ -69,7 +69,7 @@ export const defineList = (command: Command, cli: Cli): void => {
             ].join('; '),
         },
       ],
-      'no sweeps',
+      'no sweeps yet; "leasehold sweep" sweeps now, and "leasehold explain PROJECT/BACKEND" shows when the first is due',
     )
   })
 }

@@ -68,6 +68,7 @@ export const createClaimedLease = async (options: CreateOptions): Promise<Create
   try {
     const { lease, leaseToken = null, reused } = await creation.run()
     if (reused) await keeper.drop(claim)
+    else if (lease.warning !== undefined) reporter.warn(lease.warning)
     // Other callers of a reuse name may have updated the claim meanwhile.
     await (request.reuse === undefined ? keeper.ready(claim, lease) : keeper.use(lease, options.intent ?? 'use'))
     return { lease, leaseToken, reused }

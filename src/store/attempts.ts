@@ -2,6 +2,7 @@
 import type { Placement } from '../model/provision/machine.ts'
 import { sql } from 'kysely'
 import { hex, uuidv7Hex } from '../lib/ids.ts'
+import { noBackstopFact } from '../model/keeping/backstop.ts'
 import type { Discard, KeepingRecord, RecordedCompanion, Requested } from '../model/keeping/record.ts'
 import { identityKey } from '../model/removal/identity.ts'
 import { forUpdate, rowsIn } from './bulk.ts'
@@ -142,6 +143,10 @@ export const recordedMembers = ({ members }: Pick<AttemptRow, 'members'>): Recor
 
 export const companionsOf = (attempt: Pick<AttemptRow, 'members'>): Identity[] => recordedMembers(attempt).map((one) => one.resource)
 
+export const lacksBackstop = (attempt: AttemptRow): boolean => identityOf(attempt)?.facts[noBackstopFact] !== undefined
+
+export const discardOf = ({ discard }: Pick<AttemptRow, 'discard'>): Discard | null => JSON.parse(discard ?? 'null') as Discard | null
+
 /** @param fallback for an attempt that an older version made, which did not record its request */
 export const keepingRecordOf = <Fallback>(
   attempt: Pick<AttemptRow, 'members' | 'requested' | 'power' | 'discard'> & { access?: string | null },
@@ -151,7 +156,7 @@ export const keepingRecordOf = <Fallback>(
   companions: recordedMembers(attempt),
   power: attempt.power,
   hasBooted: attempt.access != null,
-  discard: JSON.parse(attempt.discard ?? 'null') as Discard | null,
+  discard: discardOf(attempt),
 })
 
 /** Adds companions to an attempt, or replaces their records. It needs no fence: the ids are true whoever holds the instance's lock. */

@@ -31,6 +31,11 @@ describe('a direct lease', slow, () => {
     skipPauses(33_000)
     const running = world.run(['run', '--ttl', '1h', '--idle', '99s', '--', 'sh', '-c', `touch ${started}; sleep 600`], inBox)
     await until(() => existsSync(started), 'the command')
+    const { createdAt } = (await world.json('list'))[0]
+    const { summary, ends } = (await world.json(`explain ${world.claims.ids()[0]}`)).forecast
+    const ttlEndsAt = new Date(Date.parse(createdAt) + 3_600_000).toISOString()
+    expect(ends[0]).toMatchObject({ condition: 'still-attached', action: 'stop', earliest: ttlEndsAt, latest: ttlEndsAt })
+    expect(summary[0]).toContain('its TTL ends the attached command')
     // Both clocks move: if the guard ends the box before the expiry is stored, `run` explains it by the wall clock.
     const realNow = Date.now
     const later = vi.spyOn(Date, 'now').mockImplementation(() => realNow() + 3_600_000)

@@ -30,3 +30,17 @@ it.each([
   const { out } = await directWorld().run(`warmup --provider simulated ${flag}`.trim())
   expect(/expires:?\s+never/.test(out)).toBe(isKept)
 })
+
+it('deletes a box that has lost a tag only after a discard', async () => {
+  const world = directWorld()
+  const { id, cloudID } = await world.warmup()
+  await world.run(`admin simulate set ${cloudID} --untag leasehold_mac`)
+  const stopped = await world.run(`stop ${id}`)
+  expect(stopped).toMatchObject({ status: 7, err: expect.stringContaining('its leasehold_mac tag is missing') })
+  expect((await world.run(`explain ${id}`)).out).toContain(`leasehold discard ${id}`)
+  await world.cleanup()
+  expect(world.machines()).toEqual([cloudID])
+  expect((await world.run(`discard ${id} --reason untagged --yes`)).status).toBe(0)
+  await world.cleanup()
+  expect(world.machines()).toEqual([])
+})

@@ -144,7 +144,7 @@ eachStore('the short answer', (open) => {
     const text = explanationText(cli, view, false)
     expect([...text.matchAll(/^(?:Result|Then): +(.*)/gm)].map(([, line]) => line).join(' ')).toMatch(result)
     expect(text).toMatch(/^Next:.*\nEvidence:/m)
-    const steps = /^Next:(.*)^Changes with:/ms.exec(explanationText(cli, view, true))?.[1] ?? ''
+    const steps = /^Next:(.*?)\n\n/ms.exec(explanationText(cli, view, true))?.[1] ?? ''
     expect(steps).toMatch(next)
     expect(steps).not.toContain('#')
     expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(10)

@@ -30,7 +30,7 @@ const serve = (machines) => {
   const backends = [{ name: 'ec2' }, { name: 'lab' }]
   coordinator.override = ({ query: { offset, limit } }) => ({
     status: 200,
-    body: { backends, costs: { running }, machines: machines.slice(Number(offset), Number(offset) + Number(limit)) },
+    body: { backends, findings: [], costs: { running }, machines: machines.slice(Number(offset), Number(offset) + Number(limit)) },
   })
 }
 
@@ -87,4 +87,14 @@ it('rounds and counts as the dashboard does', () => {
   expect(texts('total')).toEqual(['42.84 USD', '0.22 USD', '<0.01 USD', '0.00 USD'])
   expect(texts('hourly')).toEqual(['42.8400 USD', '0.2206 USD', '0.0010 USD', '0.0000 USD'])
   expect(reviewSummary({ findings: 2, resources: 3, oldestAgeSeconds: 60 })).toBe('2 findings about 3 resources, the oldest for 1m')
+})
+
+it('counts the resources that the list leaves out, but not a listed machine', async () => {
+  const findings = ['sim/a/clone', 'sim/a/own'].map((id) => ({ backend: 'ec2', target: { type: 'resource', id } }))
+  const said = async (machines) => {
+    coordinator.override = () => ({ status: 200, body: { findings, machines, costs: { running: { count: 1, unknown: 0, perHour: [] } } } })
+    return (await box.run(['machines'])).err
+  }
+  expect(await said([])).toMatch(/this list has no running machines\n.*not listed: 2 resources of unverified ownership/is)
+  expect(await said([machine('own', { location: 'a', cloudID: 'own' })])).toMatch(/not listed: 1 resource of/i)
 })

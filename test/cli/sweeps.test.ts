@@ -46,7 +46,7 @@ describe('sweep, orphans, sweeps and explain', () => {
   const json = async <T>(...argv: string[]): Promise<T> => JSON.parse((await box.run([...argv, '--json'])).out) as T
 
   it('sweep --dry-run shows coverage, verdicts with reasons and what blocks each orphan, and stores nothing', async () => {
-    const { status, out, err } = await box.run(['sweep', '--dry-run', '--project', 'default'])
+    const { status, out, err } = await box.run(['sweep', '--dry-run', '--verbose', '--project', 'default'])
     expect([status, err]).toEqual([0, ''])
     expect(out).toContain('backend default/local (process): unsettled, 1 orphan\n')
     expect(out).toContain('dry run')
@@ -285,6 +285,7 @@ describe('sweep, orphans, sweeps and explain', () => {
     expect(out).toMatch(/^contradiction +process\/here\/copy .* fd_\w+ /m)
     expect(out).toMatch(/^backend .*1 group needs review$/m)
     expect(out).toContain('1 finding needs manual review')
+    expect([out.match(/may be a clone/g).length, out.includes('COVERAGE')]).toEqual([1, false])
     await store.write((tx) =>
       reportFinding(tx, {
         code: 'unexplained-absence',

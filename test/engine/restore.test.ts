@@ -230,7 +230,7 @@ eachStore('a copied or restored database', (_open, database) => {
         verdict: 'foreign',
         reason: 'foreign.former-installation',
         heldBack: [{ what: expect.stringContaining(`belongs to installation ${installation}`) as string }],
-        change: expect.stringMatching(/^nothing here/) as string,
+        change: expect.stringMatching(/^Manage the resource through/) as string,
       })
     for (const one of [lease, leaving, kept])
       await expect(releaseLease(anew.context, ann, one.id, { delete: true })).rejects.toMatchObject({

@@ -1,8 +1,8 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { releaseLease } from '../../src/engine/leases/index.ts'
 import { readEvents } from '../../src/store/events.ts'
 import { enrol } from '../../src/store/cleanups.ts'
-import { enrolMissing } from '../../src/engine/sweep/enrol.ts'
+import { createEnrolment, enrolMissing } from '../../src/engine/sweep/enrol.ts'
 import { createLease } from '../../src/engine/leases/index.ts'
 import { drain } from '../support/drain.ts'
 import { ann, leaseOn, leaseWhen } from '../support/engine.ts'
@@ -173,6 +173,19 @@ eachStore('sweeps across owners, projects and backends', (open) => {
       w.store.write((tx) => enrol(tx, 'default', 'local', tx.now)),
     ])
     expect(await w.store.read(({ db }) => db.selectFrom('cleanups').select('id').execute())).toEqual([{ id: 'default/local' }])
+  })
+
+  it('a backend is enrolled within the sweep interval, if that is under a minute', async () => {
+    const { context } = (await world('report')).engine
+    const sweepSettings = (name) => ({ ...context.sweepSettings(name), intervalMs: { value: 1000, origin: 'test' } })
+    const enrolment = createEnrolment({ ...context, sweepSettings })
+    onTestFinished(() => enrolment.stop())
+    await enrolment.start()
+    await createLease(context, ann, { leaseID: 'lh_000000000001' })
+    await until(
+      async () => (await context.store.read(({ db }) => db.selectFrom('cleanups').select('id').execute())).length > 0,
+      'it is enrolled',
+    )
   })
 
   it('a deleted backend drains: its row is deleted when no managed resource is left', async () => {

@@ -127,3 +127,19 @@ it('lists each machine with the forecast that explain gives', async () => {
   expect(machines).toHaveLength(3)
   for (const one of machines) expect(one.forecast).toEqual(await forecast(e, one.subject.id))
 })
+
+it('says that no sweep deletes an orphan once it gets a keep label during its quarantine', async () => {
+  const e = await simulated()
+  const box = await e.box({ ttlSeconds: 14_400 })
+  await forgetCreate(e, box)
+  await e.sweep(1)
+  const key = `simulated/sim-a/${box.machine}`
+  expect((await forecast(e, key)).summary[0]).toMatch(/^Will be deleted by a sweep/)
+  box.labelMachine('keep', 'true')
+  const { summary, ends } = await forecast(e, key)
+  // This label stops sweeps, but does not postpone the backstop.
+  expect(ends).toMatchObject([{ by: 'backstop' }, { by: 'sweep', earliest: null, blockedBy: [{ kind: 'sign' }] }])
+  expect(summary[1]).toContain('will not be deleted until the cause below is removed')
+  await e.sweep(3)
+  expect(e.exists(box.machine)).toBe(true)
+})

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { directOutlook } from '../../src/model/explain/direct-outlook.ts'
 import { fleetCauses } from '../../src/model/explain/fleet-outlook.ts'
-import { forecastOf } from '../../src/model/explain/forecast.ts'
+import { enders, forecastOf } from '../../src/model/explain/forecast.ts'
 import { forecastText } from '../../src/model/explain/forecast-text.ts'
+import { decideFleet } from '../../src/model/fleet/index.ts'
 import { approvalOutlook, undecided, verdictOutlook } from '../../src/model/explain/sweep-outlook.ts'
 
 const [now, minute, hour] = [Date.UTC(2026, 5, 1, 12), 60_000, 3_600_000]
@@ -121,9 +122,14 @@ describe('without a coordinator', () => {
     )
   }
 
+  const attached = { labels: { state: 'running' }, liveRun: true }
+
   it.each([
     ['an idle box', {}, ['box-expired 10', 'cleanup-run 10', 'next-box 120']],
     ['a running command', { labels: { state: 'running' } }, ['box-expired 730', 'cleanup-run 730', 'next-box 730']],
+    ['an attached command', { ...attached, keepsFiles: true }, ['still-attached 60', 'cleanup-run 60', 'next-box 120']],
+    ['an attached command on a cloud', attached, ['still-attached 60']],
+    ['an attached command under a hold', { ...attached, isBlocked: true }, ['box-expired 730', 'cleanup-run 730', 'next-box 730']],
     ['an unarmed guard', { guard: { kind: 'unarmed', why: 'paused' } }, ['cleanup-run 10']],
     ['no automatic cleanup', { autoCleanupAt: null }, ['box-expired 10', 'cleanup-run 10']],
     ['unsaved results', { unsavedUntil: now + 168 * hour }, ['box-expired 10', 'cleanup-run 10080', 'next-box 10080']],
@@ -141,4 +147,31 @@ it('does not threaten a missing machine with its backstop, which stays in the JS
   const backstop = { at: 9000, onlyStops: false, moves: true, isPostponed: false }
   const forecast = forecastOf({ causes: [{ condition: 'machine-missing', dueAt: 0 }], backstop, next: [] })
   expect([forecast.ends.length, forecastText(forecast, 0)]).toEqual([2, [expect.stringContaining('probably gone')]])
+})
+
+it.each(Object.keys(enders))('names the event that %s depends on, wherever it says "may"', (condition) => {
+  for (const dueAt of [now - minute, now + minute])
+    for (const more of [{}, { latest: dueAt + minute }, { dependsOn: 'another box returns' }]) {
+      const [line = ''] = forecastText(forecastOf({ causes: [{ condition, dueAt, ...more }], next: [] }), now)
+      if (/\bmay\b/i.test(line)) expect(line).toMatch(/\b(?:if|once) \w/)
+    }
+})
+
+describe('a pool with one box too many', () => {
+  const fleet = { size: 1, ttlSeconds: 600, changedAt: now - hour, paused: false, heldAt: null, retriedAt: null, deleted: false }
+  const idle = { state: 'idle', taken: false, wiping: false, aside: false, served: 1, checkedAt: now, deadAt: now + hour }
+  const older = { ...idle, id: 'older', createdAt: now - hour, changedAt: now }
+  const longerIdle = { ...idle, id: 'longer idle', createdAt: now - 2 * minute, changedAt: now - 5000 }
+
+  it('names the one box that is deleted, however late the pool decides', () => {
+    const boxes = [older, longerIdle]
+    expect([...fleetCauses(fleet, boxes, true, now)]).toMatchObject([['longer idle', { latest: expect.any(Number), dependsOn: undefined }]])
+    for (const lateMs of [-5000, 0, minute])
+      expect(decideFleet(fleet, boxes, now + 10 * minute + lateMs).remove).toMatchObject([{ id: 'longer idle' }])
+  })
+
+  it('says that the surplus depends on a leased box, if it does', () => {
+    const cause = fleetCauses(fleet, [{ ...older, state: 'busy', taken: true }, longerIdle], true, now).get('longer idle')
+    expect(forecastText(forecastOf({ causes: [cause], next: [] }), now)[0]).toMatch(/^May be deleted .* if another box joins or returns/)
+  })
 })

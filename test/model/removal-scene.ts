@@ -210,7 +210,7 @@ const decide = (s) => {
   const answered = new Set(s.called.map(identityKey))
   const readOf = ({ nativeId }) => s.answers[nativeId] ?? { kind: 'present', found: s[nativeId] ?? s.others[0], contradictions: [] }
   const stateOf = (member) => {
-    const state = classifyRead(removal, member, readOf(member))
+    const state = classifyRead(removal, member, readOf(member), now)
     const checks = { windowEnd, accountError: s.accountError ?? null, answered, machine: readOf(m) }
     return { member, state: state.kind === 'absent' ? confirmAbsence(removal, member, state, checks) : state }
   }

@@ -33,7 +33,7 @@ const wrongCoordinator = async () => {
 const withEveryStep = async (cli, line) => {
   const result = await cli(line)
   if (!/^explain \S+$/.test(line)) return result
-  const [, steps = ''] = /^(Next:.*)^Changes with:/ms.exec((await cli(`${line} --verbose`)).out) ?? []
+  const [, steps = ''] = /^(Next:.*?\n)\n/ms.exec((await cli(`${line} --verbose`)).out) ?? []
   return { ...result, out: result.out.replace(/^Next:.*\n/m, steps) }
 }
 

@@ -42,7 +42,14 @@ export const keepingRoutes = (app: Api, { context, closing }: Wiring): void => {
   )
   app.post(
     '/v1/keeping/:key/discard',
-    { schema: { ...common, operationId: 'discard', summary: 'Approve the deletion of a group despite its keep labels and flags', body } },
+    {
+      schema: {
+        ...common,
+        operationId: 'discard',
+        summary: 'Approve the deletion of a group despite its keep labels, flags and lost tags',
+        body,
+      },
+    },
     async (request, reply) => ({
       keeping: await discardKept(context, request.actor, request.params.key, request.body, untilGone(reply, closing)),
     }),

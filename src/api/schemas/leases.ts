@@ -127,6 +127,7 @@ export const Lease = component(
     failureError: textOrNull(),
     provisioningResourceMayExist: flag(),
     accessWarning: textOrNull(),
+    warning: may(text({ description: 'Of an active lease whose provider reported no deadline for its machine.' })),
     price: described(price(), 'Null: unknown.'),
     fleet: textOrNull({ description: 'The fleet that the lease was requested from.' }),
     machine: may(described(Machine, 'Present if the lease or its fleet chose a machine.')),

@@ -191,7 +191,7 @@ export const Explanation = component(
     files: may(text({ description: "What becomes of the box's files and its services' data, in words." })),
     tree: Node,
     heldBack: Type.Array(ref(HeldBack)),
-    change: text({ description: 'What would change this verdict.' }),
+    change: text({ description: 'The next steps as one text, for display only.' }),
   },
   'The explanation of a verdict or state.',
 )

@@ -23,7 +23,7 @@ const legacyStep = (line: string): Step => {
 export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: ExplanationView, verbose: boolean): string => {
   const { key, subject, verdict, reason, forecast, tree, heldBack, change, at } = view
   const factsFrom = (source: string): string[] => tree.children.filter((node) => node.source === source).map((node) => node.fact)
-  // An older coordinator sends its answer only in the tree.
+  // Without a forecast, the answer is only in the tree.
   const sentences = forecast?.summary ?? [...factsFrom('result'), ...factsFrom('then')]
   const next = forecast?.next ?? factsFrom('next').map(legacyStep)
   const blockers = heldBack.map(({ what, until }) => (until === null ? what : `${what} until ${until}`))
@@ -35,8 +35,7 @@ export const explanationText = (cli: Pick<Cli, 'fields' | 'table'>, view: Explan
     ...labelled('Files:', view.files === undefined ? [] : [view.files]),
     ...labelled(sentences.length > 0 ? 'Reason:' : 'Status:', [why]),
     ...labelled('Blocked by:', more > 0 ? [...blockers, `and ${more} more`] : blockers),
-    ...labelled('Next:', (verbose ? next : next.slice(0, 1)).map(stepLine)),
-    ...labelled('Changes with:', verbose || next.length === 0 ? [change] : []),
+    ...labelled('Next:', next.length === 0 ? [change] : (verbose ? next : next.slice(0, 1)).map(stepLine)),
     ...labelled('Evidence:', verbose ? [] : [`leasehold explain ${key} --verbose`]),
   ]
   const answer = `${printable(subject)}\n${cli.fields(fields.map(([label, text]) => [label, readableTimes(text, Date.parse(at))]))}`

@@ -17,7 +17,9 @@ export { hasEnded }
 const cleanupText = (lease: LeaseView): string => {
   const { foundAgain } = lease.cleanup
   const text = ownCleanupText(lease)
-  return foundAgain.length === 0 ? text : `${text === '' ? '' : `${text}; `}found again with its ref: ${foundAgain.join(', ')}`
+  if (foundAgain.length === 0) return text
+  const own = lease.cleanup.state === 'gone' ? 'deleted' : text
+  return `${own === '' ? '' : `${own}; `}a copy or leftover with its tags needs review: ${foundAgain.join(', ')}`
 }
 
 const ownCleanupText = (lease: LeaseView): string => {
@@ -174,6 +176,7 @@ export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails 
     ['may exist', lease.provisioningResourceMayExist ? 'yes: the result of the create call is unknown' : null],
     ['progress', lease.progress ?? null],
     ['access warning', lease.accessWarning],
+    ['warning', lease.warning],
     ['waiting', lease.waitsUntil === undefined ? null : waitText(Date.parse(lease.waitsUntil))],
     ['cleanup', cleanup.state === 'none' && cleanup.foundAgain.length === 0 ? null : cleanupText(lease)],
     ['cleanup attempts', cleanup.attempts > 0 ? cleanup.attempts : null],

@@ -56,6 +56,15 @@ export const outcomeText = (sweep: SweepView, needsReview = false, dismissed = 0
 const reasonText = (code: string): string =>
   Object.hasOwn(verdictReasons, code) ? verdictReasons[code as keyof typeof verdictReasons].text : ''
 
+const coverageNotes = (cells: readonly SweepCellView[]): string =>
+  cells
+    .filter((cell) => cell.why !== null)
+    .map(({ location, kind, state, why }) => {
+      const problem = state === 'denied' ? `permission ${why} is missing` : `${state}: ${why}`
+      return `${printable(`${location}, ${kind}: ${problem}`)}\n`
+    })
+    .join('')
+
 const matrix = (cli: Cli, cells: readonly SweepCellView[]): string => {
   const locations = [...new Set(cells.map((cell) => cell.location))]
   const kinds = [...new Set(cells.map((cell) => cell.kind))]
@@ -70,32 +79,29 @@ const matrix = (cli: Cli, cells: readonly SweepCellView[]): string => {
     ],
     locations,
   )
-  const notes = cells
-    .filter((cell) => cell.why !== null)
-    .map(
-      (cell) =>
-        `${printable(cell.location)}, ${printable(cell.kind)}: ${cell.state === 'denied' ? `permission ${printable(cell.why ?? '')} is missing` : `${cell.state}: ${printable(cell.why ?? '')}`}\n`,
-    )
-  return `${table}${notes.join('')}`
+  return `${table}${coverageNotes(cells)}`
 }
 
+const verdictTable = (cli: Cli, rows: [reason: string, count: number][]): string =>
+  rows.length === 0
+    ? ''
+    : cli.table(
+        [
+          { title: 'GROUPS', cell: ([, count]) => count, align: 'right' as const },
+          { title: 'VERDICT', cell: ([reason]) => reason },
+          { title: 'REASON', cell: ([reason]) => reasonText(reason) },
+        ],
+        rows.toSorted(([a], [b]) => (a < b ? -1 : 1)),
+      )
+
 const verdicts = (cli: Cli, sweep: SweepView): string => {
-  const rows = Object.entries(sweep.verdicts).toSorted(([a], [b]) => (a < b ? -1 : 1))
   const { listed, seen, expected, groups } = sweep.counts
   const head = cli.fields([
     ['resources listed', listed],
     ['active boxes found', `${seen} of ${expected} expected`],
     ['groups classified', `${groups} (a group is a resource with its attachments; boxes in active use are skipped)`],
   ])
-  if (rows.length === 0) return head
-  return `${head}\n${cli.table(
-    [
-      { title: 'GROUPS', cell: ([, count]: [string, number]) => count, align: 'right' as const },
-      { title: 'VERDICT', cell: ([reason]: [string, number]) => reason },
-      { title: 'REASON', cell: ([reason]: [string, number]) => reasonText(reason) },
-    ],
-    rows,
-  )}`
+  return [head, verdictTable(cli, Object.entries(sweep.verdicts))].filter(Boolean).join('\n')
 }
 
 /** What the plan does, did, or would do. */
@@ -154,12 +160,7 @@ const untrackedText = (cli: Cli, { untracked }: SweepView): string => {
   return `${table}Untracked resources have Leasehold's labels, but this database cannot claim them, so they are never deleted.${more}\n${gap}`
 }
 
-/** @param needsReview whether the same output lists anything that needs review */
-export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false, dismissed = 0): string => {
-  const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
-  if (sweep.state === 'pending') return `${printable(place)}: still running; check later with "leasehold sweep list"\n`
-  const shown = outcomeText(sweep, needsReview, dismissed)
-  const outcome = paint(cli.io.colours, outcomeStyle(shown), shown)
+const details = (cli: Cli, sweep: SweepView): string => {
   const took =
     sweep.startedAt !== null && sweep.endedAt !== null ? formatDuration(Date.parse(sweep.endedAt) - Date.parse(sweep.startedAt)) : null
   const head = cli.fields([
@@ -173,9 +174,41 @@ export const describeSweep = (cli: Cli, sweep: SweepView, needsReview = false, d
     ['error', sweep.error],
     ['inventory check', sweep.guard === 'none' ? null : sweep.guard],
   ])
-  const coverage = sweep.cells.length === 0 ? '' : `\n${matrix(cli, sweep.cells)}\n${verdicts(cli, sweep)}`
+  return sweep.cells.length === 0 ? head : `${head}\n${matrix(cli, sweep.cells)}\n${verdicts(cli, sweep)}`
+}
+
+/** What went wrong, and the verdicts that no finding below explains. */
+const summary = (cli: Cli, sweep: SweepView, findings: readonly FindingView[]): string => {
+  const explained = new Set(
+    findings.filter(({ project, backend }) => project === sweep.project && backend === sweep.backend).map(({ reason }) => reason),
+  )
+  const head = cli.fields([
+    ['sweep', `${sweep.id ?? 'dry run (nothing changed)'}; ${counted(sweep.counts.listed, 'resource')} listed; details with --verbose`],
+    ['issues', sweep.why.join('; ')],
+    ['error', sweep.error],
+    ['inventory check', sweep.guard === 'none' || sweep.guard === 'passed' ? null : sweep.guard],
+  ])
+  const rows = Object.entries(sweep.verdicts).filter(([reason]) => !explained.has(reason))
+  return `${head}${coverageNotes(sweep.cells)}${verdictTable(cli, rows)}`
+}
+
+export interface SweepTextOptions {
+  detail: 'summary' | 'full'
+  /** The findings for manual review that the same output lists. */
+  findings?: readonly FindingView[]
+  /** Whether the same output has anything that needs review. */
+  needsReview?: boolean
+  dismissed?: number | undefined
+}
+
+export const describeSweep = (cli: Cli, sweep: SweepView, { detail, findings = [], needsReview, dismissed }: SweepTextOptions): string => {
+  const place = `backend ${sweep.project}/${sweep.backend}${sweep.provider === null ? '' : ` (${sweep.provider})`}`
+  if (sweep.state === 'pending') return `${printable(place)}: still running; check later with "leasehold sweep list"\n`
+  const shown = outcomeText(sweep, needsReview, dismissed)
+  const outcome = paint(cli.io.colours, outcomeStyle(shown), shown)
   const rest = [planText(sweep), orphans(cli, sweep.orphans ?? [], sweep.plan?.id ?? null), untrackedText(cli, sweep)]
     .filter((part) => part !== '')
     .join('\n')
-  return `${printable(place)}: ${outcome}\n${head}${coverage}${rest === '' ? '' : `\n${rest}`}`
+  const body = detail === 'full' ? details(cli, sweep) : summary(cli, sweep, findings)
+  return `${printable(place)}: ${outcome}\n${body}${rest === '' ? '' : `\n${rest}`}`
 }

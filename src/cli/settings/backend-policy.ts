@@ -37,7 +37,11 @@ export const definePolicy = (command: Command, cli: Cli, settingsOf: (flags: Fla
     .option('--set <key=value>', 'with --provider: a setting of that backend; repeatable', keyValue)
     .option('--project <project>', 'project name')
   withJson(withConnection(command))
-  examples(command, 'backend policy ec2', 'backend policy --provider aws --set region=eu-west-1 --mode full > policy.json')
+  examples(
+    command,
+    'backend policy ec2',
+    'backend policy --provider aws --set region="$(aws configure get region)" --mode full > policy.json',
+  )
   const ofBackend = async (flags: Flags, name: string): Promise<AccessPolicy[]> => {
     if (flags['set']) throw usageError('--set requires --provider')
     const { client, settings } = await cli.session(flags)

@@ -10,13 +10,15 @@ import { movingLabels, type MovingFacts } from '../../model/direct/labels.ts'
 import { decideDirect } from '../../model/direct/table.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { classifyLookUp } from '../../model/provision/index.ts'
-import { preflight } from '../../model/removal/ownership.ts'
+import { whyOtherIdentity } from '../../model/removal/ownership.ts'
+import { tagProblemOf } from '../../model/removal/tags.ts'
 import type { CallContext, FoundResource, Provider, RelabelOutcome, ResourceIdentity } from '../../providers/contract.ts'
-import { adoptedFrom, identityOf } from '../../store/attempts.ts'
+import { identityOf } from '../../store/attempts.ts'
 import { scopeOf } from '../backends/account.ts'
 import { providerOf } from '../context.ts'
 import type { DirectRuntime } from './runtime.ts'
 import type { LeaseRecord } from './record.ts'
+import { creatorOf, withSignature } from '../keeping/ownership.ts'
 import { consistencyWindowEnd } from '../backends/consistency-window.ts'
 
 /** One call, within the provider's deadline. */
@@ -29,12 +31,10 @@ const present = async (
   resource: ResourceIdentity,
   found: FoundResource,
 ): Promise<BoxRead> => {
-  const maker = adoptedFrom(attempt)
-  const bound = { resource, ref: attempt.ref, installation: maker ?? context.installation.installation_id, attemptToken: attempt.token }
-  const verdict = preflight(bound, found, found.existence === 'exists')
-  if (verdict.kind === 'contradiction') return { kind: 'not_ours', why: verdict.why }
-  const forged = maker === null ? await context.keyring.signatureProblem(found, attempt.mac_key) : null
-  return forged === null ? { kind: 'present', labels: found.labels ?? null, guard: found.guard ?? null } : { kind: 'not_ours', why: forged }
+  const signed = await withSignature({ context, attempt }, found)
+  const why =
+    whyOtherIdentity(resource, found.resource) ?? tagProblemOf(creatorOf(context, attempt), signed, await context.store.now())?.why
+  return why === undefined ? { kind: 'present', labels: found.labels ?? null, guard: found.guard ?? null } : { kind: 'not_ours', why }
 }
 
 const lookUp = async (runtime: DirectRuntime, record: LeaseRecord, provider: Provider): Promise<BoxRead> => {

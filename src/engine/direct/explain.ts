@@ -5,11 +5,12 @@ import { isKeptOnRecord } from '../../model/direct/expiry.ts'
 import { movingLabels } from '../../model/direct/labels.ts'
 import { canWake } from '../../model/direct/wake.ts'
 import { directOutlook } from '../../model/explain/direct-outlook.ts'
-import { withNotes, type Outlook } from '../../model/explain/forecast.ts'
+import { endOfBlocks, withNotes, type Outlook } from '../../model/explain/forecast.ts'
 import { step } from '../../model/explain/next-step.ts'
 import { hardEnd } from '../../model/lease/clocks.ts'
 import { keepsFiles } from '../../model/lease/stopped.ts'
 import type { ExplanationView } from '../../model/wire/index.ts'
+import { ClaimLockTimeout } from '../../store/claim-lock.ts'
 import { providerOf } from '../context.ts'
 import { explainSubject, explanationView } from '../explain/index.ts'
 import { conclusionNode } from '../explain/types.ts'
@@ -26,6 +27,17 @@ const unclaimed: Outlook = {
   notes: ['It has no valid claim on this machine, so cleanup leaves it. Its guard may still end it.'],
   next: [step('cleanup --dry-run', 'see how to recover it')],
 }
+
+const lockWaitMs = 2000
+
+/** A claim that stays locked has a live client, which is sending a heartbeat. */
+const hasLiveRun = ({ claims }: DirectRuntime, leaseID: string): Promise<boolean> =>
+  claims
+    .locked(leaseID, (file) => file.hasLiveRun(), lockWaitMs)
+    .catch((error: unknown) => {
+      if (error instanceof ClaimLockTimeout) return true
+      throw error
+    })
 
 /** @param recorded gives the holds and signs, which are the same in both modes */
 const outlookOf = async (
@@ -59,13 +71,15 @@ const outlookOf = async (
     canStart: (await readStopped(runtime.context, record))?.why === null,
     unsavedUntil: runtime.claims.unsavedUntil(claim),
     ttlEndsAt: hardEnd(facts),
+    liveRun: notesOf(claim).boxState === 'running' && (await hasLiveRun(runtime, lease.id)),
+    isBlocked: endOfBlocks(blocks.filter(({ kind }) => kind === 'hold' || kind === 'freeze')) > hardEnd(facts),
     wakes: canWake(lease, { hasName: lease.reuse_key !== null, isBlocked: blocks.length > 0 }),
     autoCleanupAt: dueAtOf(runtime, { ...record, claim }),
     graceMs,
   })
   const unread = read.kind === 'unreadable' ? [`The box could not be read, so this is based on the records: ${read.why}.`] : []
-  // Only the records say how to end a removal that a sign has blocked.
-  const { next } = record.removals.length > 0 && blocks.some(({ kind }) => kind === 'sign') ? recorded : outlook
+  // Only the records say how to end a removal that a sign or a review has blocked.
+  const { next } = record.removals.length > 0 && blocks.some(({ kind }) => kind === 'sign' || kind === 'review') ? recorded : outlook
   return withNotes({ ...outlook, blocks, stays, next }, ...unread)
 }
 

@@ -32,20 +32,20 @@ export const deleted = (key: string, at: number | null): Outlook => ({
   next: [step(`receipt ${key}`, 'show the audit trail; no action is needed')],
 })
 
-export const final = 'nothing: this state is final. If a resource with this ref appears later, a sweep will evaluate it'
-
 /** The call is waiting for its account's rate limit. */
 export const waiting = (until: number): Blocker => ({ what: waitText(until), until })
 
-type Answer = Pick<Conclusion, 'text' | 'heldBack' | 'change'> & Partial<Pick<Conclusion, 'verdict' | 'reason'>> & { outlook: Outlook }
+type Answer = Pick<Conclusion, 'text' | 'heldBack'> & Partial<Pick<Conclusion, 'verdict' | 'reason'>> & { outlook: Outlook }
 
 const inspect = (row: RemovalRow): Step => step(`admin removals show ${row.id}`, 'show the remaining resources and the next step')
 const retryNow = ({ owner: { lease, instance } }: Scene, row: RemovalRow, { kind }: Removal): Step[] =>
   lease && kind !== 'orphan' && (row.lease_id !== null || instance?.state === 'terminating')
     ? [stopStep(lease.id, 'then retry at once')]
     : []
-const orClose = ({ id, cause, state, started_at: startedAt, held_by: heldBy }: RemovalRow): string =>
-  canWithdraw({ cause, state, startedAt, heldBy }) ? `; or leasehold admin removals close ${id} --reason TEXT` : ''
+const orClose = ({ id, cause, state, started_at: startedAt, held_by: heldBy }: RemovalRow): Step[] =>
+  canWithdraw({ cause, state, startedAt, heldBy })
+    ? [{ ...step(`admin removals close ${id} --reason TEXT`, 'or abandon the deletion'), abandons: true }]
+    : []
 const errorOf = (row: RemovalRow): string => row.error ?? 'no reason recorded'
 const lastFailure = (row: RemovalRow): Blocker[] => {
   const what = `failed deletion (consecutive failures: ${row.failures}): ${errorOf(row)}`
@@ -72,10 +72,6 @@ const exhausted = (scene: Scene, row: RemovalRow, removal: Removal, blocks: read
         ? 'The removal was dropped because the resource changed after the sweep.'
         : 'Deletion retries are exhausted.',
     heldBack: [...blocks, ...modeBlocks(mode), { what: `last deletion error: ${errorOf(row)}`, until: null }],
-    change:
-      mode === 'delete'
-        ? 'deletion by a sweep, or manual deletion, which is detected automatically'
-        : `manual deletion, which is detected automatically${row.lease_id === null ? '' : `; or a retry with leasehold stop ${row.lease_id}`}`,
     outlook: { causes: [afterQuarantine(scene, 'quarantine-ends')], blocks, next: mode === 'delete' ? next : [...next, enableDeleteMode] },
   }
 }
@@ -96,9 +92,6 @@ const inReview = (scene: Scene, row: RemovalRow, removal: Removal, why: string):
   return {
     text: 'The removal needs manual review.',
     heldBack: [{ what: why, until: null }],
-    change: hasMissing
-      ? `acknowledging the missing resources: leasehold admin removals show ${row.id}`
-      : 'manual review: the removal-needs-person finding gives the cause',
     outlook: waitingFor(scene, { kind: 'review', what: why, until: null }, [...next, inspect(row)]),
   }
 }
@@ -106,7 +99,6 @@ const inReview = (scene: Scene, row: RemovalRow, removal: Removal, why: string):
 const unreachable = (scene: Scene, why: string, next: string): Answer => ({
   text: 'The account of the resource cannot be reached.',
   heldBack: [{ what: `account problem: ${why}`, until: null }],
-  change: 'a coordinator that reaches the account',
   outlook: waitingFor(scene, { kind: 'account', what: why, until: null }, [advice(next), checkAccount]),
 })
 
@@ -123,7 +115,6 @@ const failing = (scene: Scene, row: RemovalRow, removal: Removal, at: number): A
   return {
     text: 'Deletion failed and will be retried.',
     heldBack: [...lastFailure(row), ...(refusal === 'blocked' ? [] : scene.problems)],
-    change: `the retry at ${iso(at)}`,
     outlook: { causes: [{ condition: refusal === 'blocked' ? 'refusal-ends' : 'retry-succeeds', dueAt: at }], notes, next },
   }
 }
@@ -140,20 +131,18 @@ const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => 
   const { now } = scene
   const at = row.lock_owner === null ? Math.max(now, row.due_at ?? now) : now
   const due: Cause = { condition: 'ordered', dueAt: now, latest: at }
-  const answer = (text: string, cause: Cause, change: string, heldBack: readonly Blocker[] = [], notes: string[] = []): Answer => ({
+  const answer = (text: string, cause: Cause, heldBack: readonly Blocker[] = [], notes: string[] = []): Answer => ({
     text,
     heldBack,
-    change,
     outlook: { causes: [cause], notes, next: [inspect(row)] },
   })
   if (removal.refusal === 'protected') {
     const sign: Blocker = { kind: 'sign', what: row.held_by ?? '', until: null }
-    const next = [advice(keptRemedy(scene, row)), inspect(row)]
+    const next = [advice(keptRemedy(scene, row)), inspect(row), ...orClose(row)]
     return {
       verdict: 'held',
       text: blockedText(row, removal),
       heldBack: [sign],
-      change: `removing the cause, which is checked again at ${iso(at)}${orClose(row)}`,
       outlook: removal.awaitsProvider
         ? { causes: [{ condition: 'refusal-ends', dueAt: at }], next }
         : { ...waitingFor(scene, sign, next), readAt: Math.min(now, at - blockedRecheckMs) },
@@ -162,15 +151,13 @@ const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => 
   const waits = waitsUntil(row)
   if (waits !== null) {
     const cause: Cause = { condition: 'ordered', dueAt: waits }
-    const change = `the rate limit allowing the call at ${iso(waits)}`
-    return answer("Deletion is waiting for the provider's rate limit.", cause, change, [waiting(waits), ...lastFailure(row)])
+    return answer("Deletion is waiting for the provider's rate limit.", cause, [waiting(waits), ...lastFailure(row)])
   }
   const disksUntil = removal.baseline?.vanished?.disksUntil ?? 0
   if (disksUntil > now && row.failures === 0)
     return {
       text: 'The machine vanished for an unknown cause, so its disks are kept for a while.',
       heldBack: [{ what: 'the waiting time of the disks', until: disksUntil }],
-      change: 'the end of that time, or a hold',
       outlook: {
         causes: [{ condition: 'disks-wait-ends', dueAt: disksUntil, latest: disksUntil }],
         remaining: remainingTexts(row, null),
@@ -183,17 +170,11 @@ const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => 
     const otherwise = `If the provider has not begun by ${iso(deadline)}, the call counts as failed and is repeated at about ${retry}.`
     const notes = [`The provider accepted the call at ${accepted}.`, now > deadline ? 'It has an hour to finish.' : otherwise]
     const heldBack = [{ what: 'verification of the deletion', until: null }, ...lastFailure(row)]
-    return answer(
-      'The provider accepted the deletion, which is not verified yet.',
-      { condition: 'under-way', dueAt: now },
-      `verification of the deletion; next check at ${iso(at)}`,
-      heldBack,
-      notes,
-    )
+    return answer('The provider accepted the deletion, which is not verified yet.', { condition: 'under-way', dueAt: now }, heldBack, notes)
   }
   if (row.failures > 0) return failing(scene, row, removal, at)
   if (row.held_by !== null) {
-    const lifted = answer(`Deletion was blocked by ${row.held_by}, which has ended.`, due, 'a new hold')
+    const lifted = answer(`Deletion was blocked by ${row.held_by}, which has ended.`, due)
     return {
       ...lifted,
       outlook: {
@@ -204,13 +185,9 @@ const continuing = (scene: Scene, row: RemovalRow, removal: Removal): Answer => 
   }
   if (row.error !== null) {
     const cause: Cause = row.retry_at === null ? { condition: 'wait-ends', dueAt: now } : { condition: 'ordered', dueAt: at }
-    return answer('Deletion is waiting, and resumes automatically.', cause, 'the end of the wait', [{ what: row.error, until: null }])
+    return answer('Deletion is waiting, and resumes automatically.', cause, [{ what: row.error, until: null }])
   }
-  return answer(
-    'Deletion is in progress.',
-    { condition: 'under-way', dueAt: now },
-    'verification of the deletion, or failure of this attempt',
-  )
+  return answer('Deletion is in progress.', { condition: 'under-way', dueAt: now })
 }
 
 /** A block cannot undo a call that was made before it. */
@@ -232,8 +209,7 @@ const blocked = (scene: Scene, row: RemovalRow, { removal, block }: Facts, block
     verdict: 'held',
     text: blockedText(row, removal),
     heldBack: [...all, ...(removal.refusal === 'protected' ? then.heldBack : lastFailure(row))],
-    change: `lifting the block, which resumes deletion immediately${orClose(row)}`,
-    outlook: withBlocks({ ...then.outlook, causes: [...sent, ...causes], next }, all),
+    outlook: withBlocks({ ...then.outlook, causes: [...sent, ...causes], next: [...next, ...orClose(row)] }, all),
   }
 }
 
@@ -266,7 +242,6 @@ const closed = (scene: Scene, { removal: row, config }: RemovalWork, { removal }
     reason: null,
     text: `${row.closed_by ?? 'An unknown user'} closed the removal without verifying deletion: ${row.closed_reason ?? 'no reason recorded'}.`,
     heldBack: [],
-    change: 'manual deletion, or a sweep that finds the remaining resources as a complete group',
     outlook: {
       causes: [afterQuarantine(scene, 'found-orphaned')],
       notes: ['Deletion will not be retried. Sweeps delete only a complete group; delete any other remaining resources manually.'],
@@ -288,7 +263,7 @@ const withRemaining = (outlook: Outlook, row: RemovalRow, { removal, provider }:
 export const concludeRemoval = (scene: Scene, row: RemovalRow): Conclusion => {
   if (row.state === 'gone') {
     const text = 'The resource was deleted, and the deletion was verified.'
-    return { verdict: 'gone', reason: null, text, heldBack: [], change: final, outlook: deleted(row.id, row.gone_at) }
+    return { verdict: 'gone', reason: null, text, heldBack: [], outlook: deleted(row.id, row.gone_at) }
   }
   const work = scene.works.get(row.id)
   if (!work) throw new Error(`removal ${row.id} has no create attempt`)

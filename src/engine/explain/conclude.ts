@@ -2,18 +2,17 @@
 import { iso } from '../../lib/iso-time.ts'
 import { stuckAt } from '../../model/sweep/evidence.ts'
 import { withBlocks, withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
-import { advice, holdStep, step, stopStep } from '../../model/explain/next-step.ts'
+import { advice, holdStep, noAction, step, stopStep } from '../../model/explain/next-step.ts'
 import { outlooks, undecided } from '../../model/explain/sweep-outlook.ts'
 import { capSeconds } from '../../model/lease/clocks.ts'
 import { isLive } from '../../model/lease/index.ts'
-import { abandonedByForkText } from '../../model/installation/stop.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import type { AttemptRow } from '../../store/attempts.ts'
 import { waitsUntil } from '../../store/due.ts'
 import type { CompactedRow } from '../../store/compacted.ts'
 import type { LeaseRow } from '../../store/leases.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
-import { concludeRemoval, deleted, final, waiting } from './conclude-removal.ts'
+import { concludeRemoval, deleted, waiting } from './conclude-removal.ts'
 import type { Owner } from './owner.ts'
 import { absentText, endOfLife } from './owner-tree.ts'
 import { blocksOfAttempt, boundAttemptOf, withBackstopOf, type Scene } from './scene.ts'
@@ -25,7 +24,6 @@ export const concludeForked = (leftTo: string): Conclusion => ({
   reason: 'foreign.former-installation',
   text: verdictReasons['foreign.former-installation'].text,
   heldBack: [{ what: `database fork: the resource belongs to installation ${leftTo} and may be in use there`, until: null }],
-  change: `nothing here: the coordinator of installation ${leftTo} manages the resource; check there before deleting it manually`,
   outlook: { ...outlooks.foreign, next: [advice(`Manage the resource through the coordinator of installation ${leftTo}.`)] },
 })
 
@@ -34,7 +32,6 @@ export const concludeAbandoned = (leftTo: string): Conclusion => ({
   ...concludeForked(leftTo),
   text: `The box is tagged for installation ${leftTo}, but was created by this copy of its database.`,
   heldBack: [{ what: 'database fork: neither installation manages the box', until: null }],
-  change: `nothing here: ${abandonedByForkText}`,
   outlook: { ...outlooks.foreign, next: [advice(`Unless installation ${leftTo} lists the box, delete it at the provider.`)] },
 })
 
@@ -61,25 +58,16 @@ export const liveOutlook = (lease: LeaseRow, provider: Scene['provider']): Outlo
   }
 }
 
-const concludeLive = (lease: LeaseRow, provider: Scene['provider']): Pick<Conclusion, 'heldBack' | 'change' | 'outlook'> => {
-  const end = endOfLife(lease)
-  const heldBack = [{ what: `active lease ${lease.id} of ${lease.owner_name ?? lease.owner}`, until: lease.expires_at }]
-  const renewable = lease.expires_at < end
-  const outlook = liveOutlook(lease, provider)
-  if (!renewable) return { heldBack, outlook, change: `releasing the lease, or its TTL at ${iso(end)}, which heartbeats cannot extend` }
-  return {
-    heldBack,
-    outlook,
-    change: `releasing the lease, a heartbeat before ${iso(lease.expires_at)}, or expiry at that time; the TTL ends at ${iso(end)}`,
-  }
-}
+const concludeLive = (lease: LeaseRow, provider: Scene['provider']): Pick<Conclusion, 'heldBack' | 'outlook'> => ({
+  heldBack: [{ what: `active lease ${lease.id} of ${lease.owner_name ?? lease.owner}`, until: lease.expires_at }],
+  outlook: liveOutlook(lease, provider),
+})
 
 const retained = (lease: LeaseRow): Conclusion => ({
   verdict: 'held',
   reason: 'held.retained',
   text: `The lease was released, and its box was retained${lease.keep === 1 ? ' because of --keep or --retain' : ''}.`,
   heldBack: [{ what: `retention by lease ${lease.id}, which has no time limit`, until: null }],
-  change: `deleting the box: leasehold stop ${lease.id}`,
   outlook: {
     standing: 'retained',
     notes: lease.retain_until === null ? [] : [`A reminder is due at ${iso(lease.retain_until)}, which deletes nothing.`],
@@ -96,7 +84,6 @@ const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion
       ...tracked,
       text: `The box is being wiped for fleet ${instance.fleet}.`,
       heldBack: [],
-      change: 'verification of the wipe, or deletion of the box',
       outlook: {
         causes: [{ condition: 'wipe-fails', dueAt: now }],
         next: [step(`explain ${instance.project}/${instance.fleet}`, 'check the fleet')],
@@ -107,7 +94,6 @@ const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion
       ...tracked,
       text: `The box is ready in the warm pool of fleet ${instance.fleet}.`,
       heldBack: [],
-      change: `a lease on the box, or a change to its fleet: leasehold explain ${instance.project}/${instance.fleet}`,
       outlook: {
         ...(fleetCause ? { causes: [fleetCause] } : { standing: 'in-pool' }),
         next: [step(`explain ${instance.project}/${instance.fleet}`, 'check the fleet')],
@@ -118,7 +104,6 @@ const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion
       ...tracked,
       text: 'This is a dedicated host.',
       heldBack: [],
-      change: 'its release',
       outlook: {
         causes: [{ condition: 'host-idle', dueAt: now }],
         next: [step('admin hosts list', 'see when it will be released')],
@@ -128,7 +113,6 @@ const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion
     return {
       ...tracked,
       heldBack: [],
-      change: 'the end of its use',
       outlook: { standing: 'in-use', next: [] },
     }
   const kept = lease.keep === 1 ? ' Its lease was created with --keep.' : ''
@@ -137,7 +121,6 @@ const concludeActive = ({ owner, provider, fleetCause, now }: Scene): Conclusion
     ...tracked,
     text: 'The lease has ended.',
     heldBack: [],
-    change: `the deletion that follows the end of lease ${lease.id}`,
     outlook: {
       causes: [{ condition: 'under-way', dueAt: now }],
       next: [step(`status ${lease.id} --wait`, 'wait for the deletion')],
@@ -203,7 +186,6 @@ const concludePending = (scene: Scene): Conclusion => {
   const until = open ? stuckAtOf(open) : null
   const stuck = until !== null && now >= until
   const waits = owner.instance === null ? null : waitsUntil(owner.instance)
-  const ends = owner.lease && isLive(owner.lease.state) ? `, or expiry of lease ${owner.lease.id} at ${iso(owner.lease.expires_at)}` : ''
   return {
     verdict: 'inFlight',
     reason: stuck ? 'inFlight.stuck' : 'inFlight.pending',
@@ -213,7 +195,6 @@ const concludePending = (scene: Scene): Conclusion => {
       ...(open ? [{ what: `create attempt ${open.number} in progress`, until: stuck ? null : until }] : []),
       ...(owner.lease?.progress ? [{ what: owner.lease.progress, until: null }] : []),
     ],
-    change: `${open ? `the end of attempt ${open.number}` : 'its first attempt'}${ends}`,
     outlook: {
       causes: whileCreating(scene),
       next:
@@ -235,7 +216,6 @@ const concludeCompacted = (row: CompactedRow & { ownerName?: string }): Conclusi
     reason: null,
     text: `The ${what} ended at ${iso(row.ended_at)}, and its deletion was verified. Its records were compacted at ${iso(row.compacted_at)}; the ref, removals and audit records are kept.`,
     heldBack: [],
-    change: final,
     outlook: deleted(row.ref, null),
   }
 }
@@ -255,7 +235,6 @@ export const concludeOwner = (scene: Scene): Conclusion => {
       reason: null,
       text: 'The box record is missing, and no sweep has evaluated any remaining resources.',
       heldBack: [],
-      change: 'a sweep: leasehold sweep, or leasehold sweep --dry-run',
       outlook: undecided(scene),
     }
   switch (instance.state) {
@@ -277,7 +256,6 @@ export const concludeOwner = (scene: Scene): Conclusion => {
         heldBack: owner.attempts
           .filter((one) => one.outcome !== 'absent')
           .map((one) => ({ what: `attempt ${one.number} is ${one.outcome} and may have created a resource`, until: instance.due_at })),
-        change: 'verification that no resource exists, or deletion of any that is found',
         outlook: {
           causes: [{ condition: 'if-found', dueAt: now }],
           next: [step(`events --follow --target ${instance.id}`, 'follow progress; no action is needed')],
@@ -298,7 +276,6 @@ export const concludeOwner = (scene: Scene): Conclusion => {
         reason: null,
         text: 'The provider confirmed that the box and its resources are gone.',
         heldBack: [],
-        change: final,
         outlook: deleted(lease?.id ?? owner.ref, instance.terminated_at),
       }
   }
@@ -319,7 +296,6 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         reason: now >= until ? 'inFlight.stuck' : 'inFlight.attempt-open',
         text: 'The create attempt is in progress.',
         heldBack: [{ what: 'a create attempt that may still produce a resource', until: now >= until ? null : until }],
-        change: 'the outcome of the attempt: bound, absent or abandoned',
         outlook: { causes: whileCreating(scene), next: [] },
       }
       return whileUnbound(scene, creating, attempt)
@@ -330,8 +306,7 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         reason: null,
         text: `The attempt has ended: ${absentText(attempt)}.`,
         heldBack: [],
-        change: 'nothing: if a resource appears later, a sweep will evaluate it',
-        outlook: { standing: 'never-created', next: [advice('No action is needed.')] },
+        outlook: { standing: 'never-created', next: [noAction] },
       }
     case 'abandoned':
       return {
@@ -339,7 +314,6 @@ export const concludeAttempt = (scene: Scene, attempt: AttemptRow): Conclusion |
         reason: null,
         text: 'The attempt was abandoned and may have created a resource.',
         heldBack: [],
-        change: 'a sweep that finds the resource',
         outlook: { causes: [{ condition: 'if-found', dueAt: now }], next: [step('sweep', 'look for it now')] },
       }
   }

@@ -1,7 +1,7 @@
 /** Explains a finding by its sweep verdict, or else by its own message, together with the records of its owner. */
 import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
 import { withNotes, type Cause, type Outlook } from '../../model/explain/forecast.ts'
-import { step } from '../../model/explain/next-step.ts'
+import { advice, step, type Step } from '../../model/explain/next-step.ts'
 import { approvalOutlook, outlooks } from '../../model/explain/sweep-outlook.ts'
 import { isOpenRemoval, isOverRemoval } from '../../model/removal/state.ts'
 import { counted } from '../../lib/counted.ts'
@@ -13,7 +13,7 @@ import type { EngineContext } from '../context.ts'
 import { concludeOwner } from './conclude.ts'
 import { concludeRemoval, deleted } from './conclude-removal.ts'
 import { comingSweeps } from './coming-sweeps.ts'
-import { blocksOfAttempt, loadScene, withBackstopOf, type Scene } from './scene.ts'
+import { blocksOfAttempt, checkAccount, loadScene, withBackstopOf, type Scene } from './scene.ts'
 import { explainStatus, providerOfTarget, statusesOf, subjectsOf } from './verdicts.ts'
 import { withMembers } from './member.ts'
 import { loadOwner } from './owner.ts'
@@ -26,61 +26,58 @@ import { conclusionNode, node, type Conclusion, type Explained } from './types.t
 const membersOf = (row: FindingRow): MemberSnapshot[] =>
   ((JSON.parse(row.evidence) as { members?: MemberSnapshot[] }).members ?? []).filter((one) => one.kind !== undefined)
 
-/** For findings without a sweep verdict: the verdict of each code, and what resolves it. */
-const meanings: Record<FindingCode, Pick<Conclusion, 'verdict' | 'change'>> = {
-  contradiction: { verdict: 'contradiction', change: 'a manual review of ownership; nothing is deleted before that' },
-  'retained-overdue': { verdict: 'held', change: 'deleting the box: leasehold stop LEASE' },
-  kept: { verdict: 'held', change: 'lifting the sign that keeps it, or leasehold discard' },
-  'kept-overdue': { verdict: 'held', change: 'lifting the hold, freeze or sign that keeps it' },
-  'backstop-due': { verdict: 'held', change: 'a successful postponement, or the end of the machine' },
-  orphan: { verdict: 'orphan', change: 'a hold or a keep label on the resource' },
-  undeclared: { verdict: 'orphan', change: 'declaring the release again, or a hold; see leasehold swarm explain RELEASE' },
-  'prune-unfinished': { verdict: 'orphan', change: 'clearing the blocker; see leasehold swarm explain RELEASE' },
-  'bad-signature': { verdict: 'contradiction', change: 'restoring the record, or removing it with docker config rm' },
-  'malformed-ref': { verdict: 'foreign', change: 'nothing: unmanaged resources are never deleted' },
-  untracked: { verdict: 'foreign', change: 'nothing here: ask its owner whether another installation still holds or retains it' },
-  stuck: { verdict: 'inFlight', change: 'the create finishing or failing' },
-  protected: { verdict: 'protected', change: 'removal of the protection' },
-  'left-behind': { verdict: 'protected', change: 'manual deletion; leasehold explain RESOURCE lists the remaining resources' },
-  'not-seen': {
-    verdict: 'missing',
-    change: 'a listing that shows the resource again, or a second complete sweep and a direct read that both miss it',
+const stuckRemovals = step('admin removals list --stuck', 'review the resource and the error')
+const chooseDatabase = step('admin installation', 'choose the primary database, with adopt or fork')
+const checkSwarm = (text: string): Step => step('swarm explain RELEASE', text)
+
+/** For findings without a sweep verdict: the verdict of each code, and the steps that resolve it. */
+const meanings: Record<FindingCode, { verdict: string; next: readonly Step[] }> = {
+  contradiction: { verdict: 'contradiction', next: outlooks.contradiction.next },
+  'retained-overdue': { verdict: 'held', next: [step('stop LEASE', 'delete the box')] },
+  kept: {
+    verdict: 'held',
+    next: [advice('Lift the sign that keeps the box.'), step('discard LEASE --reason TEXT', 'or delete it anyway')],
   },
-  missing: { verdict: 'missing', change: 'nothing: the lease failed with resource_missing' },
-  'scope-stranded': { verdict: 'unseen', change: 'credentials that can access the account again' },
-  'swarm-stranded': { verdict: 'unseen', change: 'an entry in "swarms" that reaches this Swarm, or a restart with --abandon' },
-  'denied-kind': { verdict: 'unseen', change: 'granting the missing permission' },
+  'kept-overdue': { verdict: 'held', next: [advice('Lift the hold, freeze or sign that keeps the box.')] },
+  'backstop-due': { verdict: 'held', next: [advice('Copy any data that you need, unless the backstop is postponed in time.')] },
+  orphan: { verdict: 'orphan', next: [advice('To keep the resource, add a hold or a keep label.')] },
+  undeclared: {
+    verdict: 'orphan',
+    next: [advice('To keep the release, declare it again or add a hold.'), checkSwarm('see when it is pruned')],
+  },
+  'prune-unfinished': { verdict: 'orphan', next: [checkSwarm('see what blocks the prune')] },
+  'bad-signature': { verdict: 'contradiction', next: [advice('Restore the record, or remove it with "docker config rm".')] },
+  'malformed-ref': { verdict: 'foreign', next: outlooks.foreign.next },
+  untracked: { verdict: 'foreign', next: [advice("Ask the resource's owner whether another installation still uses or retains it.")] },
+  stuck: { verdict: 'inFlight', next: [advice('Wait until the create finishes or fails.')] },
+  protected: { verdict: 'protected', next: [advice('To allow deletion, remove the protection.')] },
+  'left-behind': { verdict: 'protected', next: [step('explain RESOURCE', 'list the remaining resources, then delete them manually')] },
+  'not-seen': { verdict: 'missing', next: [step('sweep', 'check again now')] },
+  missing: { verdict: 'missing', next: [advice('No action is needed: the lease failed with resource_missing.')] },
+  'scope-stranded': { verdict: 'unseen', next: [advice('Restore credentials that can access the account.'), checkAccount] },
+  'swarm-stranded': { verdict: 'unseen', next: [advice('Add an entry to "swarms" that reaches this Swarm, or restart with --abandon.')] },
+  'denied-kind': { verdict: 'unseen', next: [advice('Grant the missing permission.'), checkAccount] },
   'counts-implausible': {
     verdict: 'unseen',
-    change:
-      'a listing that shows the expected resources, direct reads that verify their deletion, or leasehold sweep --override BACKEND --reason TEXT',
+    next: [step('sweep', 'list the account again'), step('sweep --override BACKEND --reason TEXT', 'or accept the counts once')],
   },
-  'fleet-kept': { verdict: 'held', change: 'lifting the signs on its boxes, or leasehold discard for each' },
+  'fleet-kept': {
+    verdict: 'held',
+    next: [advice("Lift the signs on the fleet's boxes."), step('discard BOX --reason TEXT', 'or delete each anyway')],
+  },
   'fleet-held': {
     verdict: 'held',
-    change: 'a trial box that works, or leasehold fleet scale NAME --resume',
+    next: [step('fleet scale NAME --resume', 'resume the fleet without waiting for a trial box that works')],
   },
-  'plan-waiting': {
-    verdict: 'held',
-    change: 'approval (leasehold plans approve), or a smaller plan after holds or manual deletions',
-  },
-  elsewhere: {
-    verdict: 'contradiction',
-    change: 'choosing the primary database: leasehold admin installation adopt, or fork',
-  },
-  rewound: { verdict: 'contradiction', change: 'choosing the primary database: leasehold admin installation adopt, or fork' },
+  'plan-waiting': { verdict: 'held', next: [step('plans', 'review the plan, and approve it')] },
+  elsewhere: { verdict: 'contradiction', next: [chooseDatabase] },
+  rewound: { verdict: 'contradiction', next: [chooseDatabase] },
   'unexplained-absence': {
     verdict: 'held',
-    change: 'reviewing the missing resources, then leasehold admin removals acknowledge',
+    next: [step('admin removals list --stuck', 'review the missing resources, then acknowledge them')],
   },
-  'removal-stuck': {
-    verdict: 'held',
-    change: 'a successful retry, or manual deletion, which is detected automatically; see leasehold admin removals show',
-  },
-  'removal-needs-person': {
-    verdict: 'held',
-    change: 'a manual review of the resource and the error: leasehold admin removals list --stuck',
-  },
+  'removal-stuck': { verdict: 'held', next: [stuckRemovals] },
+  'removal-needs-person': { verdict: 'held', next: [stuckRemovals] },
 }
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value))
@@ -131,7 +128,6 @@ const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion
         reason: null,
         text: 'The resource was deleted, and the deletion was verified.',
         heldBack: [],
-        change: 'nothing: this state is final',
         outlook: deleted(row.id, null),
       }
     : {
@@ -139,7 +135,6 @@ const concludeResolved = (row: FindingRow, scene: Scene | undefined): Conclusion
         reason: null,
         text: `Resolved: ${row.message}`,
         heldBack: [],
-        change: 'a sweep that finds the same condition again',
         outlook: { standing: 'no-effect', next: [] },
       }
 }
@@ -163,7 +158,7 @@ const withReview = (row: FindingRow, outlook: Outlook | undefined): Outlook | un
 
 const explanationOf = (
   row: FindingRow,
-  rest: Pick<Explained, 'tree' | 'heldBack' | 'change' | 'outlook' | 'verdict' | 'reason'>,
+  rest: Pick<Explained, 'tree' | 'heldBack' | 'next' | 'outlook' | 'verdict' | 'reason'>,
 ): Explained => ({
   ...rest,
   outlook: withReview(row, rest.outlook),
@@ -172,26 +167,23 @@ const explanationOf = (
   subject: subjectText(row),
 })
 
-/** With no next steps, the CLI shows what would change the verdict instead. */
-const outlookOf = (row: FindingRow, now: number): Outlook | undefined => {
+const outlookOf = (row: FindingRow, next: readonly Step[], now: number): Outlook | undefined => {
   const { plan } = JSON.parse(row.evidence) as { plan?: unknown }
   if (row.code === 'plan-waiting' && typeof plan === 'string') return approvalOutlook(plan, now)
   if (row.code === 'contradiction') return outlooks.contradiction
-  if (row.code === 'not-seen') return { causes: [{ condition: 'machine-missing', dueAt: now }], next: [step('sweep', 'check again now')] }
-  return needsManualReview.has(row.code as FindingCode)
-    ? { standing: 'no-effect', notes: ['It needs manual review.'], next: [] }
-    : undefined
+  if (row.code === 'not-seen') return { causes: [{ condition: 'machine-missing', dueAt: now }], next }
+  return needsManualReview.has(row.code as FindingCode) ? { standing: 'no-effect', notes: ['It needs manual review.'], next } : undefined
 }
 
 /** No sweep deletes an orphan whose ownership tags were changed. */
 const retaggedOutlook = ({ message }: FindingRow): Outlook => withNotes(outlooks.contradiction, `Cause: ${message}.`)
 
 const fromRow = (row: FindingRow, rest: readonly ExplanationNode[], stops: readonly Blocker[], now: number): Explained => {
-  const { verdict, change } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', change: 'resolving the finding' }
+  const { verdict, next } = meanings[row.code as FindingCode] ?? { verdict: 'unknown', next: [step('findings', 'review the finding')] }
   const text = `${row.message} (${findingCodes[row.code as FindingCode] ?? row.code})`
   const tree = conclusionNode({ verdict, reason: null, text }, row.last_seen_at, [...evidenceNodes(row), absenceNode(row), ...rest])
   const limits = row.code === 'plan-waiting' ? [{ what: 'the per-sweep and daily deletion limits', until: null }] : []
-  return explanationOf(row, { tree, heldBack: [...stops, ...limits], change, outlook: outlookOf(row, now), verdict, reason: null })
+  return explanationOf(row, { tree, heldBack: [...stops, ...limits], next, outlook: outlookOf(row, next, now), verdict, reason: null })
 }
 
 /** A conflict about a box that is in use can end by itself, such as when its tags become readable again. */

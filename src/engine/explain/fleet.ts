@@ -41,35 +41,26 @@ const memberNode = (
 
 const pausedText = 'The fleet is paused: no boxes are created or replaced.'
 
-const summaryOf = (
-  row: FleetRow,
-  missing: number,
-  surplus: number,
-  outdated: number,
-): { verdict: string; text: string; change: string } => {
+const summaryOf = (row: FleetRow, missing: number, surplus: number, outdated: number): { verdict: string; text: string } => {
   if (row.deleted_at !== null)
     return {
       verdict: 'ended',
       text: 'The fleet is deleted and draining: no boxes are created, and idle ones are deleted.',
-      change: 'deletion of its remaining boxes',
     }
   if (row.held_at !== null)
     return {
       verdict: 'held',
       text: `The fleet has stopped creating boxes: ${row.held_why ?? 'no reason recorded'}.`,
-      change: `${row.paused_at === null ? 'a trial box that works, or ' : ''}leasehold fleet scale ${row.name} --resume`,
     }
   if (row.paused_at !== null)
     return {
       verdict: 'held',
       text: pausedText,
-      change: `leasehold fleet scale ${row.name} --resume`,
     }
   if (outdated > 0)
     return {
       verdict: 'tracked',
       text: `The fleet replaces ${outdated} of its idle boxes, one at a time.`,
-      change: `leasehold fleet scale ${row.name} --pause`,
     }
   return {
     verdict: 'tracked',
@@ -77,7 +68,6 @@ const summaryOf = (
       missing > 0
         ? `The fleet is ${missing} below its target size and will create the missing boxes.`
         : `The fleet is ${surplus > 0 ? `${surplus} above` : 'at'} its target size, counting pending boxes.`,
-    change: `leasehold fleet scale ${row.name} SIZE, or leases that take its boxes`,
   }
 }
 
@@ -122,7 +112,9 @@ export const explainFleet = async (session: Session, context: EngineContext, row
   const failures = createError === null ? [] : [`a failed box: ${createError}`]
   const isPaused = facts.paused && !facts.deleted
   const resume = step(`fleet scale ${row.name} --resume --project ${row.project}`, 'resume the fleet')
-  const outlook = isPaused ? { notes: [pausedText, ...notes], next: [resume] } : { notes, next: [] }
+  const resize = step(`fleet scale ${row.name} SIZE --project ${row.project}`, 'no action is needed; to change its size')
+  const next = facts.deleted ? [] : [isPaused || row.held_at !== null ? resume : resize]
+  const outlook = { notes: isPaused ? [pausedText, ...notes] : notes, next }
   const earlyFailures = earlyEnds(facts, all, now)
   return {
     type: 'fleet',
@@ -131,7 +123,7 @@ export const explainFleet = async (session: Session, context: EngineContext, row
     verdict: summary.verdict,
     reason: null,
     heldBack: [...failures, ...new Set(blocked.values())].map((what) => ({ what, until: null })),
-    change: summary.change,
+    next,
     outlook: outlook.notes.length > 0 ? outlook : undefined,
     tree: conclusionNode({ ...summary, reason: null }, now, [
       node(
@@ -163,7 +155,6 @@ export const explainReturned = (lease: LeaseRow): Explained => {
     verdict: 'gone',
     reason: null,
     heldBack: [],
-    change: 'nothing: this state is final',
     outlook: {
       standing: 'returned',
       next: [step(`explain ${lease.project}/${lease.fleet ?? ''}`, 'check the fleet')],

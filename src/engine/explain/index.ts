@@ -6,14 +6,14 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { forecastOf } from '../../model/explain/forecast.ts'
 import { type Contents, filesText, forecastView } from '../../model/explain/forecast-text.ts'
-import { stepText } from '../../model/explain/next-step.ts'
+import { changeText, stepText, type Step } from '../../model/explain/next-step.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
 import { isAbandonedByFork } from '../../model/installation/stop.ts'
 import { LeaseholdError } from '../../model/errors.ts'
 import { identitiesOf } from '../../model/removal/record.ts'
 import { isOpenRemoval } from '../../model/removal/state.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
-import type { ExplanationNodeView, ExplanationView, ForecastView } from '../../model/wire/index.ts'
+import type { ExplanationNodeView, ExplanationView } from '../../model/wire/index.ts'
 import { servicesOf } from '../../store/instances.ts'
 import type { Session } from '../../store/store.ts'
 import { isOperator, requireFull, seesProject, type Actor } from '../actor.ts'
@@ -43,7 +43,7 @@ const nodeView = (one: ExplanationNode): ExplanationNodeView => ({
 })
 
 /** For clients that know no `forecast`: its first sentence as `result`, the others as `then`, and each step as `next`. */
-const answerNodes = ({ summary, next }: ForecastView, now: number): ExplanationNode[] => [
+const answerNodes = (summary: readonly string[], next: readonly Step[], now: number): ExplanationNode[] => [
   ...summary.map((text, index) => node(index === 0 ? 'result' : 'then', now, text)),
   ...next.map((one) => node('next', now, stepText(one))),
 ]
@@ -52,6 +52,7 @@ export const explanationView = (key: string, explained: Explained, now: number):
   const { tree, outlook } = explained
   const future = outlook && forecastOf(outlook)
   const forecast = future && forecastView(future, now)
+  const next = forecast?.next ?? explained.next ?? []
   const files = future && filesText(future, explained.contents ?? 'files')
   return {
     key,
@@ -64,9 +65,9 @@ export const explanationView = (key: string, explained: Explained, now: number):
     at: iso(now),
     ...(forecast ? { forecast } : {}),
     ...(files ? { files } : {}),
-    tree: nodeView({ ...tree, children: [...tree.children, ...(forecast ? answerNodes(forecast, now) : [])] }),
+    tree: nodeView({ ...tree, children: [...tree.children, ...answerNodes(forecast?.summary ?? [], next, now)] }),
     heldBack: explained.heldBack.map(({ what, until }) => ({ what, until: isoOrNull(until) })),
-    change: explained.change,
+    change: changeText(next),
   }
 }
 

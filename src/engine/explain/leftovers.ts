@@ -43,7 +43,6 @@ export const withLeftovers = (gone: Conclusion, owner: Owner, finding: FindingRo
     ...gone,
     text: `The machine is gone.${proofText(owner)} A resource created with it remains: ${finding.target_id} (${leftover.verdict}).`,
     heldBack: leftover.heldBack.map((one) => ({ ...one, what: `leftover resource: ${one.what}` })),
-    change: `for the leftover (leasehold explain ${finding.target_id}): ${leftover.change}`,
     outlook: {
       ...leftover.outlook,
       remaining: names.length > 0 ? names : [finding.target_id],
@@ -62,7 +61,7 @@ export const withUnswept = (gone: Conclusion, scene: Scene, stops: readonly Bloc
   const remaining = (names: string[] = []): string[] => names.filter((name) => !deleted.has(name))
   const [tagged, untagged] = [remaining(evidence.left), remaining(evidence.untagged)]
   const resolve = step(`findings resolve ${finding.id} --reason TEXT`, 'after deleting the resources manually at the provider')
-  const base = { ...gone, text: `${finding.message}.`, change: 'deletion of the remaining resources' }
+  const base = { ...gone, text: `${finding.message}.` }
   if (evidence.left === undefined && owner.removals.length === 0)
     return {
       ...base,

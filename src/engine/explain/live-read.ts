@@ -106,12 +106,10 @@ const explainClassified = (
 const explainContradiction = (work: SweepWork, key: string, why: string, now: number): Explained => {
   const base = { verdict: 'contradiction', reason: null }
   const tree = conclusionNode({ ...base, text: why }, now, [placeNode(work, now)])
-  const change = 'a manual review of ownership; nothing is deleted before that'
   return {
     ...base,
     tree,
     heldBack: [],
-    change,
     outlook: outlooks.contradiction,
     type: 'resource',
     project: work.backend.project,
@@ -172,15 +170,10 @@ const explainUnlisted = (
       : failure === null
         ? 'an inconsistent listing'
         : `account problem: ${failure}`
-  const change =
-    tags.ref === null
-      ? 'nothing: unmanaged resources are never deleted, even with Leasehold tags'
-      : 'a complete listing that shows the resource'
   return {
     ...base,
     tree,
     heldBack: [{ what, until: null }],
-    change,
     outlook: tags.ref === null ? outlooks.foreign : unlistedOutlook(work, failure, now),
     type: 'resource',
     project: work.backend.project,
@@ -208,7 +201,8 @@ const readThrough = async (context: EngineContext, actor: Actor, given: SweepWor
   // A token for one project must not learn which other project owns the resource.
   if (classified?.verdict.reason === 'held.other-project' && actor.project !== null)
     return { kind: 'unknown', why: 'it belongs to another project of this installation' }
-  if (classified) {
+  // A member that ends with a machine in use gets that machine's forecast below.
+  if (classified && !(classified.verdict.reason === 'tracked.attached' && found[0]?.tags.ref)) {
     const { ref } = classified.group
     const attempts = ref === null ? [] : await context.store.read((session) => rowsIn(session, 'attempts', 'ref', [ref]))
     const at = await context.store.now()

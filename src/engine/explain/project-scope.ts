@@ -2,6 +2,7 @@
 import { counted } from '../../lib/counted.ts'
 import { isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode, Blocker } from '../../model/explain/index.ts'
+import type { Step } from '../../model/explain/next-step.ts'
 import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { ScopeId } from '../../model/ids.ts'
 import type { BackendRow } from '../../store/backends.ts'
@@ -86,8 +87,7 @@ const commonNodes = async (
   ...place.freezes.map(freezeNode),
 ]
 
-const stopsChange = (heldBack: readonly Blocker[], otherwise: string): string =>
-  heldBack.length === 0 ? otherwise : 'lifting the hold or freeze, which resumes deletions immediately'
+const lifts = (blocks: readonly Blocker[]): Step[] => blocks.flatMap(({ lift }) => lift ?? [])
 
 export const explainProject = async (session: Session, context: EngineContext, row: ProjectRow, now: number): Promise<Explained> => {
   const backends = await session.db.selectFrom('backends').selectAll().where('project', '=', row.name).orderBy('name').execute()
@@ -111,7 +111,7 @@ export const explainProject = async (session: Session, context: EngineContext, r
       ...(await commonNodes(session, context, 'project', row.name, { backends, holds, freezes }, null, now)),
     ]),
     heldBack,
-    change: stopsChange(heldBack, draining ? 'nothing: project names are never reused' : 'deleting the project, which drains it'),
+    next: lifts(heldBack),
   }
 }
 
@@ -168,9 +168,6 @@ export const explainScope = async (
       ),
     ]),
     heldBack: [...stops, ...open],
-    change: stopsChange(
-      stops,
-      backends.length === 0 ? 'adding a backend for the account' : 'a hold or a freeze: leasehold freeze --scope SCOPE --reason TEXT',
-    ),
+    next: lifts(stops),
   }
 }

@@ -3,7 +3,7 @@ import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import type { ExplanationNode } from '../../model/explain/index.ts'
-import { step } from '../../model/explain/next-step.ts'
+import { advice, step, type Step } from '../../model/explain/next-step.ts'
 import { verdictReasons } from '../../model/sweep/verdict-reasons.ts'
 import { findBackend, type BackendRow } from '../../store/backends.ts'
 import { circuitOpenUntil, circuitText, triggersText } from '../../model/sweep/index.ts'
@@ -15,6 +15,7 @@ import type { Session } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import type { SweepReport } from '../sweep/report.ts'
 import { findingNode, freezeNode, holdNode } from './owner-tree.ts'
+import { checkAccount } from './scene.ts'
 import { conclusionNode, node, type Explained } from './types.ts'
 
 const outcomes: Record<string, string> = {
@@ -72,12 +73,12 @@ const cleanupOf = (session: Session, project: string, backend: string) =>
   session.db.selectFrom('cleanups').selectAll().where('id', '=', `${project}/${backend}`).executeTakeFirst()
 
 /** @param pausedUntil when the account's circuit breaker closes; a sweep that is due earlier waits until then */
-const nextSweep = async (session: Session, project: string, backend: string, pausedUntil: number | null): Promise<string> => {
+const nextSweep = async (session: Session, project: string, backend: string, pausedUntil: number | null): Promise<Step> => {
   const row = await cleanupOf(session, project, backend)
-  if (!row || row.due_at === null) return 'a new sweep: leasehold sweep'
+  if (!row || row.due_at === null) return step('sweep', 'sweep now')
   return row.lock_owner === null
-    ? `the next sweep, due at ${iso(Math.max(row.due_at, pausedUntil ?? 0))}, or leasehold sweep`
-    : 'the sweep in progress'
+    ? step('sweep', `wait for the next sweep, due at ${iso(Math.max(row.due_at, pausedUntil ?? 0))}, or sweep now`)
+    : advice('Wait for the sweep in progress.')
 }
 
 const pausedUntil = async (session: Session, project: string, name: string, now: number): Promise<number | null> => {
@@ -102,7 +103,7 @@ export const explainSweep = async (session: Session, row: SweepRow, now: number)
       report === null ? [] : reportNodes(report),
     ),
     heldBack: (report?.why ?? []).map((what) => ({ what, until: null })),
-    change: `nothing: sweep reports are immutable; a new report comes from ${await nextSweep(session, row.project, row.backend, await pausedUntil(session, row.project, row.backend, now))}`,
+    next: [await nextSweep(session, row.project, row.backend, await pausedUntil(session, row.project, row.backend, now))],
   }
 }
 
@@ -130,10 +131,6 @@ export const explainHold = (row: HoldRow, now: number): Explained => {
             next: [step(`hold remove ${row.id}`, 'allow deletion')],
           }
         : undefined,
-    change:
-      over === null
-        ? `${row.until_at === null ? '' : `expiry at ${iso(row.until_at)}, or `}leasehold hold remove ${row.id}`
-        : 'nothing: an ended hold cannot be reactivated',
   }
 }
 
@@ -162,8 +159,17 @@ export const explainEvent = (event: EventFacts): Explained => ({
     ),
   ]),
   heldBack: [],
-  change: 'nothing; for the current state, run "leasehold explain" on a target of the event',
+  next: event.targets.slice(0, 1).map(({ id }) => step(`explain ${id}`, 'show the current state of its target')),
 })
+
+/** One line for each location and cause that the latest sweep could not list, or the error that kept it from listing at all. */
+const listingProblems = (cells: Awaited<ReturnType<typeof cellsOf>>, newest: SweepRow | undefined): string[] => {
+  const report = JSON.parse(newest?.certificate ?? 'null') as SweepReport | null
+  if (report?.error && report.cells.length === 0) return [`the latest sweep failed: ${report.error}`]
+  const failed = cells.filter(({ state }) => state !== 'complete')
+  const causeOf = ({ state, why }: (typeof cells)[number]): string => (state === 'denied' ? `permission ${why} is missing` : (why ?? state))
+  return [...new Set(failed.map((cell) => `${cell.location} could not be listed: ${causeOf(cell)}`))]
+}
 
 /** Why a backend is, or is not, swept. */
 export const explainBackend = async (session: Session, context: EngineContext, row: BackendRow, now: number): Promise<Explained> => {
@@ -189,9 +195,19 @@ export const explainBackend = async (session: Session, context: EngineContext, r
   const openUntil = circuitOpenUntil(circuit && { openUntil: circuit.open_until }, now)
   const draining = row.deleted_at !== null
   const verdict = draining ? 'ended' : 'tracked'
-  const text = draining
+  const problems = listingProblems(cells, newest)
+  const about = draining
     ? 'The backend is deleted and draining: it is swept until no managed resources remain.'
     : `A backend of ${row.provider}, account ${row.scope ?? 'not read yet'}.`
+  const unswept =
+    settings.mode.value === 'off'
+      ? 'Sweeps are off.'
+      : 'Not enrolled for sweeps yet. A cloud backend is enrolled within a minute, and any other once its project has had a box.'
+  const text = [
+    ...(problems.length > 0 ? ['The latest listing was incomplete, so orphans may be unnoticed.'] : []),
+    ...(cleanup && settings.mode.value !== 'off' ? [] : [unswept]),
+    about,
+  ].join(' ')
   return {
     type: 'backend',
     project: row.project,
@@ -224,8 +240,12 @@ export const explainBackend = async (session: Session, context: EngineContext, r
       ...findings.map(findingNode),
       ...freezes.map(freezeNode),
     ]),
-    heldBack:
-      openUntil === null ? [] : [{ what: `open circuit breaker for account ${row.scope}: scheduled sweeps are paused`, until: openUntil }],
-    change: await nextSweep(session, row.project, row.name, openUntil),
+    heldBack: [
+      ...problems.map((what) => ({ what, until: null })),
+      ...(openUntil === null
+        ? []
+        : [{ what: `open circuit breaker for account ${row.scope}: scheduled sweeps are paused`, until: openUntil }]),
+    ],
+    next: [...(problems.length > 0 ? [checkAccount] : []), await nextSweep(session, row.project, row.name, openUntil)],
   }
 }

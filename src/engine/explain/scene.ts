@@ -10,7 +10,7 @@ import { circuitOpenUntil, circuitText } from '../../model/sweep/index.ts'
 import type { SweepMode } from '../../model/settings/sweep.ts'
 import { stopText } from '../../model/installation/stop.ts'
 import type { Provider } from '../../providers/contract.ts'
-import { companionsOf, identityOf, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, lacksBackstop, type AttemptRow } from '../../store/attempts.ts'
 import { circuitOf } from '../../store/circuits.ts'
 import { findingsAbout } from '../../store/findings.ts'
 import { activeHolds, type FreezeRow, type HoldRow } from '../../store/holds.ts'
@@ -160,6 +160,8 @@ export const backstopOf = (
 ): Omit<Backstop, 'isPostponed'> | undefined => {
   const { attempt, instance } = records
   if (!provider || !attempt || attempt.backstop === 'off' || attempt.power === 'stopped') return undefined
+  // A postponement sets the deadline that the create did not.
+  if (attempt.backstop !== 'moved' && lacksBackstop(attempt)) return undefined
   const isPooled = instance?.fleet != null && provider.backstop !== 'none'
   const poolLifeMs = idleLifeMs + backstopSeconds(provider) * 1000
   const at = recordedDeadline(provider, records)

@@ -1,19 +1,51 @@
 /** Reads a box that is in use, kept or due for deletion from its provider, for its explanation. */
+import { redact } from '../../lib/redact.ts'
+import type { Blocker } from '../../model/explain/forecast.ts'
 import { needsFreshRead, withFreshRead, type FreshRead, type RecordedBox } from '../../model/explain/fresh-read.ts'
+import { advice, step, type Step } from '../../model/explain/next-step.ts'
+import type { WaiverPlan } from '../../model/removal/group-ownership.ts'
+import { named } from '../../model/removal/identity.ts'
 import type { EngineContext } from '../context.ts'
 import type { Watched } from '../groups/watched.ts'
-import { readKeeping, readPartly } from '../keeping/read.ts'
+import { checkOwnership, manualRemedy, mayWaive } from '../groups/ownership.ts'
+import { readKeeping, readPartly, type Keeping } from '../keeping/read.ts'
 import { findGroup } from '../groups/subject.ts'
 import type { Explained } from './types.ts'
 
 const readMs = 10_000
 
+const liftOf = (group: Watched, keeping: Keeping, { firm }: WaiverPlan): Step => {
+  const name = group.lease?.id ?? group.attempt.instance_id
+  if (firm.length > 0 || !mayWaive(group)) return advice(`Restore the tags, or ${manualRemedy(group, keeping)}`)
+  return step(
+    `discard ${name} --reason TEXT`,
+    `approve the deletion without those tags${group.removal ? '' : ', once the lease has ended'}`,
+  )
+}
+
+/** Unreadable tags are a failed read, which a removal retries. */
+const conflictsOf = async (context: EngineContext, group: Watched, keeping: Keeping): Promise<Blocker[]> => {
+  const ownership = await checkOwnership(context, group, keeping)
+  return ownership.problems
+    .filter(({ member }) => member.labels !== null)
+    .map(({ member, why }) => ({
+      kind: 'review',
+      what: redact(`${named(member.resource)}: ${why}`),
+      until: null,
+      lift: liftOf(group, keeping, ownership),
+    }))
+}
+
 const readGroup = async (context: EngineContext, group: Watched, signal: AbortSignal): Promise<FreshRead> => {
-  const subject = { ...group, readsProtection: true } as const
+  const removal = group.removal?.facts.removal
+  // A removal that no sweep ordered ignores the doubts about an orphan, even if a sweep has reported its machine.
+  const standing = removal?.kind === 'unleased' && removal.phase !== 'exhausted' ? 'own' : group.standing
+  const subject = { ...group, standing, readsProtection: true } as const
   const inTime = AbortSignal.any([signal, AbortSignal.timeout(readMs)])
   try {
     const read = await readKeeping(context, subject, inTime)
-    return 'error' in read ? { ...read, keeping: await readPartly(context, subject, inTime) } : { keeping: read }
+    if ('error' in read) return { ...read, keeping: await readPartly(context, subject, inTime) }
+    return { keeping: read, conflicts: await conflictsOf(context, group, read) }
   } catch {
     return { error: 'its rate limit is used up' }
   }
@@ -33,15 +65,17 @@ export const withSigns = async (context: EngineContext, explained: Explained, ke
   if (!group || !outlook) return explained
   const { attempt, provider, lease } = group
   const removal = group.removal?.facts.removal
+  const row = group.removal?.row
   const box: RecordedBox = {
     isInUse: reason === 'tracked.bound' || reason === 'held.retained',
     isKept: attempt.kept_since !== null,
     machine: group.machine,
     askedId: key.nativeId,
     removedLeaseId: group.removal && lease?.id,
-    installation: removal?.attempt.installation,
+    mayBeSent: row !== undefined && (row.lock_owner !== null || row.started_at !== null),
     snapshots:
       removal?.kind === 'orphan' && !['exhausted', 'verifying'].includes(removal.phase) ? removal.evidence?.found?.members : undefined,
+    plannedIds: removal?.kind === 'orphan' && removal.phase !== 'exhausted' ? removal.planned.map(({ nativeId }) => nativeId) : undefined,
     visibleAt: attempt.opened_at + provider.visibilitySeconds * 1000,
     canRearm: provider.rearm !== undefined,
     hasFixedLabels: provider.hasFixedLabels === true,

@@ -1,6 +1,7 @@
 /** The internal form of an explanation, and shared helpers. Times are in ms. */
 import type { Contents } from '../../model/explain/forecast-text.ts'
 import type { Outlook } from '../../model/explain/forecast.ts'
+import type { Step } from '../../model/explain/next-step.ts'
 import type { Explanation, ExplanationNode, Blocker } from '../../model/explain/index.ts'
 
 export interface Explained extends Explanation {
@@ -11,6 +12,8 @@ export interface Explained extends Explanation {
   verdict: string
   /** The reason code of the verdict, if it has one. */
   reason: string | null
+  /** The next steps of a subject without an outlook. */
+  next?: readonly Step[]
   /** Default: `files`. */
   contents?: Contents
 }
@@ -21,7 +24,6 @@ export interface Conclusion {
   reason: string | null
   text: string
   heldBack: readonly Blocker[]
-  change: string
   outlook?: Outlook | undefined
 }
 

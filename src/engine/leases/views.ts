@@ -2,12 +2,13 @@
 import { iso, isoOrNull } from '../../lib/iso-time.ts'
 import { storedPrice } from '../../model/cost.ts'
 import { failingOf, goneOf, isInOtherAccount, refusalOf, remainingTexts, stoppedOf } from '../../model/removal/record.ts'
+import { noBackstopText } from '../../model/keeping/backstop.ts'
 import { abandonedByForkText, isAbandonedByFork } from '../../model/installation/stop.ts'
 import { keepsFailing } from '../../model/removal/retry.ts'
 import { cleanupState, isOrphanCause, isOverRemoval } from '../../model/removal/state.ts'
 import { isLive } from '../../model/lease/index.ts'
 import type { AttemptView, CleanupView, InstanceView, LeaseView } from '../../model/wire/index.ts'
-import { recordedMachine, attemptsOf, fixedBackstopAt, type AttemptRow } from '../../store/attempts.ts'
+import { recordedMachine, attemptsOf, fixedBackstopAt, lacksBackstop, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { waitsUntil } from '../../store/due.ts'
 import { openUnderRefs } from '../../store/findings.ts'
@@ -193,6 +194,7 @@ export const leaseView = (
     ...(instance?.services ? { services: Object.keys(servicesOf(instance)) } : {}),
     cleanup: remaining.length === 0 ? cleanup : { ...cleanup, remaining },
     ...(destroyedAt === null ? {} : { destroyedAt: iso(destroyedAt) }),
+    ...(lease.state === 'active' && attempt && lacksBackstop(attempt) ? { warning: noBackstopText(attempt.native_id ?? lease.id) } : {}),
     ...flat(cleanup),
     ...(waits === null ? {} : { waitsUntil: iso(waits) }),
   }

@@ -3,11 +3,9 @@ import { withDeadline } from '../../lib/deadline.ts'
 import { errorText } from '../../lib/redact.ts'
 import { savedLabel } from '../../model/keeping/explicit-label.ts'
 import type { ReadResult } from '../../model/removal/member-state.ts'
-import type { Found } from '../../model/removal/ownership.ts'
 import type {
   CallContext,
   FindOutcome,
-  FoundResource,
   InspectOutcome,
   Precondition,
   Provider,
@@ -19,6 +17,7 @@ import { forRemoval } from '../budget/admit.ts'
 import { rethrowIfDeferred } from '../budget/deferral.ts'
 import { providerOf } from '../context.ts'
 import { withForeignDisks } from '../keeping/foreign-disks.ts'
+import { withSignature } from '../keeping/ownership.ts'
 import type { Pass } from './pass.ts'
 
 const call = async <T>(
@@ -40,12 +39,6 @@ const call = async <T>(
 
 const unknown = (error: string): { kind: 'unknown'; error: string } => ({ kind: 'unknown', error })
 const incomplete = (why: string): { kind: 'incomplete'; why: string } => ({ kind: 'incomplete', why })
-
-/** @throws if the signing keys cannot be loaded: a database error must not count as a provider failure and start the backoff */
-export const withSignature = async ({ context, attempt }: Pass, found: FoundResource): Promise<Found> => ({
-  ...found,
-  signatureError: await context.keyring.signatureProblem(found, attempt.mac_key),
-})
 
 export const readMember = async (pass: Pass, member: ResourceIdentity): Promise<ReadResult> => {
   const send = async (provider: Provider, context: CallContext): Promise<ReadOutcome> => {

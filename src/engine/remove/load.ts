@@ -6,7 +6,7 @@ import { resourceKey } from '../../model/removal/identity.ts'
 import { parseRemoval } from '../../model/removal/parse.ts'
 import { identitiesOf, plannedOf } from '../../model/removal/record.ts'
 import type { Facts } from '../../model/removal/steps.ts'
-import { adoptedFrom, companionsOf, identityOf, keepingRecordOf, type AttemptRow } from '../../store/attempts.ts'
+import { companionsOf, identityOf, keepingRecordOf, type AttemptRow } from '../../store/attempts.ts'
 import { rowsIn } from '../../store/bulk.ts'
 import { instancesByIds } from '../../store/instances.ts'
 import { leasesByIds } from '../../store/leases.ts'
@@ -15,6 +15,7 @@ import { removalsByIds, type RemovalRow } from '../../store/removals.ts'
 import type { Session, Store } from '../../store/store.ts'
 import type { EngineContext } from '../context.ts'
 import { hostPolicy } from '../backends/host-policy.ts'
+import { creatorOf } from '../keeping/ownership.ts'
 import { labelsOfOlderAttempts, requestedFrom } from '../keeping/requested.ts'
 
 export interface RemovalWork extends Obstacles {
@@ -97,16 +98,12 @@ export const settingsOf = (context: EngineContext, provider: string): Pick<Facts
 export const factsOf = (context: EngineContext, work: RemovalWork): Facts => {
   const { attempt, config } = work
   const provider = context.providers.get(work.removal.provider)
-  const creator = adoptedFrom(attempt)
   const removal = parseRemoval(work.removal, config, {
+    ...creatorOf(context, attempt),
     scope: attempt.scope,
-    ref: attempt.ref,
     attemptId: attempt.id,
     instanceId: attempt.instance_id,
-    token: attempt.token,
     deadlineAt: attempt.deadline_at,
-    installation: creator ?? context.installation.installation_id,
-    isAdopted: creator !== null,
     machine: identityOf(attempt),
     scratchLabel: scratchLabelOf(config),
     // A provider may reject the empty settings of a deleted backend.

@@ -15,7 +15,8 @@ import { providerOf } from '../context.ts'
 import { leaseFacts } from '../facts.ts'
 import type { Unreached } from '../backends/reachability.ts'
 import { backstopSeconds } from '../backends/rearm.ts'
-import { findByRef, inspectGroup, operationError, readMember, withSignature } from './calls.ts'
+import { withSignature } from '../keeping/ownership.ts'
+import { findByRef, inspectGroup, operationError, readMember } from './calls.ts'
 import { recordMachineState } from './charge.ts'
 import type { Pass } from './pass.ts'
 
@@ -35,7 +36,7 @@ const windowEndOf = ({ context, facts: { removal } }: Pass, provider: Provider):
 const readState = async (pass: Pass, provider: Provider, member: Member): Promise<MemberState> => {
   const { removal } = pass.facts
   const windowEnd = await windowEndOf(pass, provider)
-  const state = classifyRead(removal, member, await readMember(pass, member))
+  const state = classifyRead(removal, member, await readMember(pass, member), pass.facts.now)
   if (state.kind !== 'absent') return state
   const checks: AbsenceChecks = { windowEnd, accountError: (await readAccount(pass, provider, 'now'))?.why ?? null }
   for (;;) {

@@ -6,7 +6,8 @@ import { capSweepDelay, enrol } from '../../store/cleanups.ts'
 import { isRemote } from '../backends/remote-access.ts'
 import { periodic, type Periodic } from '../pipeline/periodic.ts'
 
-const everyMs = 60_000
+const longestPauseMs = 60_000
+const shortestPauseMs = 1000
 const batch = 100
 
 /**
@@ -70,8 +71,10 @@ export interface Enrolment extends Omit<Periodic, 'start'> {
 }
 
 export const createEnrolment = (context: EngineContext): Enrolment => {
+  // A new backend must not wait for its first sweep longer than for any other.
+  const intervals = [...context.providers.keys()].map((name) => context.sweepSettings(name).intervalMs.value)
   const task = periodic({
-    everyMs,
+    everyMs: Math.max(shortestPauseMs, Math.min(longestPauseMs, ...intervals)),
     async work() {
       if ((await enrolMissing(context)) > 0) context.signals.wake('sweep')
     },

@@ -3,6 +3,7 @@ import { iso } from '../../lib/iso-time.ts'
 import { storedWaitMs } from '../direct/auto-cleanup.ts'
 import { changesSomething, decideCleanup, type CleanupFacts } from '../direct/cleanup.ts'
 import { directDeadlineMs, directLifetimeSeconds } from '../direct/lifetime.ts'
+import { decideEndAtTtl } from '../direct/touch.ts'
 import { firesWithinMs } from '../keeping/backstop.ts'
 import type { Cause, Outlook } from './forecast.ts'
 import { step, stopStep, type Step } from './next-step.ts'
@@ -19,6 +20,10 @@ export interface DirectFacts extends Pick<CleanupFacts, 'claim' | 'removal' | 's
   /** It has stopped, and nothing but its expiry would prevent a restart. */
   canStart: boolean
   ttlEndsAt: number
+  /** A `run` on this machine is executing a command in the box. */
+  liveRun: boolean
+  /** A hold or a freeze blocks its deletion at the TTL. */
+  isBlocked: boolean
   unsavedUntil: number
   /** It is the current box of a work tree, whose next run starts it again after its expiry. */
   wakes: boolean
@@ -39,6 +44,16 @@ const guardCauses = ({ sight, backstop, hasFixedLifetime, obeysKeepLabel, ttlEnd
   }
   if (lifetime === null || !hasFixedLifetime) return []
   return [{ condition: 'still-running', dueAt: (Number(labels['created_at']) + lifetime) * 1000, onlyStops }]
+}
+
+/** An attached client sends a heartbeat at the TTL, which ends the box long before the guard's grace period does. */
+const attachedCause = ({ liveRun, removal, isKept, isBlocked, keepsFiles, sight, ttlEndsAt, nowMs }: DirectFacts): Cause | null => {
+  if (!liveRun || removal !== 'none' || isKept || sight.kind !== 'present') return null
+  const end = decideEndAtTtl({ keepsFiles, isBlocked, hasStopped: sight.guard?.kind === 'ended' })
+  // Only its guard can stop a box.
+  if (end === 'leave' || (end === 'stop' && sight.guard?.kind !== 'armed')) return null
+  const dueAt = Math.max(nowMs, ttlEndsAt)
+  return { condition: 'still-attached', dueAt, latest: dueAt, onlyStops: end === 'stop' }
 }
 
 const guardNotes = ({ sight, keepsFiles }: DirectFacts): string[] => {
@@ -70,7 +85,8 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   const box = sight.kind === 'present' ? sight : null
   // The table counts whole seconds, and says `delete` from the one after the deadline.
   const expiredAt = (directDeadlineMs(box?.labels ?? {}) ?? 0) + 1000
-  const dueAt = changesSomething(present) ? now : Math.max(now, expiredAt, unsavedUntil)
+  const attached = attachedCause(facts)
+  const dueAt = changesSomething(present) && !attached ? now : Math.max(now, attached?.dueAt ?? expiredAt, unsavedUntil)
   const hasStopped = box?.guard?.kind === 'ended'
   // Automatic cleanup deletes no box for its expiry while that box runs.
   const willStop = hasStopped || guard.length > 0 || box === null || eventual.reason === 'removal_unfinished'
@@ -78,17 +94,16 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   const wakes = facts.wakes && facts.removal === 'none' && box !== null && (facts.canStart || !hasStopped)
   const wake = wakes ? [step('warmup --reuse .', 'start it again, from its work tree and branch, with its options')] : []
   const next: Step[] = [
+    ...(attached ? [step(`extend ${id} --by 1h`, 'give the command more time')] : []),
     ...(now < Math.min(expiredAt, facts.ttlEndsAt) ? start : wake),
-    ...(guard[0]?.renewableUntil !== undefined && dueAt > now ? [step(`heartbeat ${id}`, 'renew the lease')] : []),
+    ...(guard[0]?.renewableUntil !== undefined && dueAt > now && !attached ? [step(`heartbeat ${id}`, 'renew the lease')] : []),
     ...(hasStopped && facts.keepsFiles ? [step(`cp ${id}:PATH .`, 'save its files')] : []),
     ...(guard.length > 0 && dueAt > now ? [step(`stop ${id} --retain`, 'keep the box indefinitely')] : []),
     stop,
   ]
-  if (guard.length > 0 && box?.labels?.['state'] === 'running')
-    notes.push(
-      'These times include a grace period, because a command is running or its client died. It ends when a command finishes.',
-      `A client that is still attached ${facts.keepsFiles ? 'stops' : 'deletes'} the box at its TTL, ${iso(facts.ttlEndsAt)}.`,
-    )
+  if (attached && guard[0]) notes.push(`If the command's client dies first, the guard ends the box at ${iso(guard[0].dueAt)}.`)
+  else if (guard.length > 0 && box?.labels?.['state'] === 'running')
+    notes.push('These times include a grace period, because a command is running or its client died. It ends when a command finishes.')
   if (wakes)
     notes.push(
       "Until it is deleted, its work tree's next run starts it again, with its files and its services' data, if the branch and options are the same.",
@@ -96,5 +111,6 @@ export const directOutlook = (facts: DirectFacts): Outlook => {
   if (automatic.length > 0 && (facts.graceMs ?? Infinity) > storedWaitMs(claim))
     notes.push('The box was leased with a shorter autoCleanup than is set here, and commands without your setting apply that one.')
   if (unsavedUntil > now) notes.push('A run did not finish saving its results, so its files stay for a week.')
-  return { causes: [...guard, { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
+  if (attached && !attached.onlyStops) return { causes: [attached], notes, next }
+  return { causes: [...(attached ? [attached] : guard), { condition: 'cleanup-run', dueAt }, ...automatic], notes, next }
 }

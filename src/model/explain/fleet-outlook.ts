@@ -64,7 +64,15 @@ export const fleetCauses = (fleet: FleetFacts, members: readonly MemberFacts[], 
     // A late decision can pick another box, but makes none due sooner.
     const possible = [...causesIn(timely), ...causesIn(late)]
     const latest = possible.length === timely.length + late.length ? Math.max(...possible.map(({ dueAt }) => dueAt + recheckMs)) : null
-    if (possible[0]) causes.set(id, { ...possible[0], latest })
+    const isChosenNow = timely[0]?.has(id) === true
+    const event =
+      isChosenNow || !timely[1]?.has(id) ? 'the pool is still above its size then' : 'another box joins or returns to the pool first'
+    if (possible[0])
+      causes.set(id, {
+        ...possible[0],
+        latest,
+        dependsOn: latest === null && possible[0].condition === 'fleet-surplus' ? event : undefined,
+      })
   }
   const replaced = replacedWithoutCreate(pool)
   // A replacement can be ready at any time, or never. A box that is set aside joins the queue when its hold ends.

@@ -26,11 +26,13 @@ const when = ({ dueAt, latest }: End, now: number): string => {
 /** Each continues "It ...". */
 const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
   'not-renewed': ({ dueAt }) => `will be deleted when the lease expires at ${iso(dueAt)}`,
+  'still-attached': ({ action, dueAt }) =>
+    `will be ${action === 'stop' ? 'stopped, keeping its files,' : 'deleted'} at ${iso(dueAt)}, when its TTL ends the attached command, unless that command finishes first`,
   'create-fails': () => 'is still being created, and will be deleted if that fails',
   'machine-missing': () => 'will be cleaned up after one more check, because its machine is probably gone already',
   ordered: (end, now) => `will be deleted ${when(end, now)}`,
   'under-way': () => 'is being deleted now',
-  'call-sent': () => 'may be deleted despite any block: its delete call was already sent',
+  'call-sent': () => 'may be deleted despite any block, if the provider carries out the delete call that was already sent',
   'retry-succeeds': ({ dueAt, latest }) => `will be deleted if the retry at ${iso(latest ?? dueAt)} succeeds`,
   'refusal-ends': ({ dueAt }) => `may be deleted by the retry at ${iso(dueAt)} or a later one, once the cause below no longer blocks that`,
   'change-unseen': (end, now) =>
@@ -47,7 +49,9 @@ const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
     `may be deleted by a sweep ${when(end, now)}, but will be deleted only with approval if that sweep exceeds the deletion limits, as it would now`,
   'its-turn': (end, now) => `will be deleted by a sweep ${when(end, now)}, once the cause below has cleared by itself`,
   'fleet-surplus': (end, now) =>
-    `${end.latest === null ? 'may' : 'will'} be deleted ${when(end, now)} as a surplus of its fleet, ${end.latest === null ? 'depending on its other boxes' : 'unless it is leased first'}`,
+    end.dependsOn === null
+      ? `will be deleted ${when(end, now)} as a surplus of its fleet, unless it is leased first`
+      : `may be deleted ${when(end, now)} as a surplus of its fleet, if ${end.dependsOn}`,
   'fleet-old': (end, now) => `will be deleted and replaced ${when(end, now)}, because it is then too old for a full lease`,
   'fleet-outdated': () => 'will be deleted once its fleet has a replacement ready, because its image or type is outdated',
   'fleet-replaced': () => 'will be deleted once its fleet has a replacement ready, as an operator asked',
@@ -55,12 +59,12 @@ const predicates: Record<Condition, (end: WordedEnd, now: number) => string> = {
   'wipe-fails': () => 'will return to its fleet if the wipe is verified, and be deleted otherwise',
   'host-idle': () => 'will be released on request, or once it is idle if automatic release is on',
   'still-undeclared': (end, now) => `will be pruned ${when(end, now)}, unless it is declared again`,
-  'prune-waits': (end, now) => `may be pruned ${when(end, now)}, once nothing else delays it`,
+  'prune-waits': (end, now) => `may be pruned ${when(end, now)}, once the cause below has cleared`,
   'prune-continues': (end, now) => `is being pruned, and will be deleted ${when(end, now)}, unless a hold or freeze blocks that`,
   'still-running': (end, now) =>
     end.dueAt > now
       ? `will be ${ended(end)} at ${iso(end.dueAt)} by ${timer}`
-      : `may already be ${ended(end)} by ${timer}, which was set for ${iso(end.dueAt)}`,
+      : `may already be ${ended(end)} by ${timer}, if that fired as set for ${iso(end.dueAt)}`,
   'block-ended': (end, now) => `may be ${ended(end)} ${when(end, now)} by ${timer}, which is no longer postponed once the hold expires`,
   'coordinator-down': (end, now) => {
     const isExact = end.latest !== null && end.dueAt > now
@@ -99,7 +103,7 @@ const blockText = ({ kind, id }: Blocker, end: End | undefined): string => {
         ? 'will be deleted only with approval, of a plan that a coming sweep saves'
         : `will be deleted only after plan ${shortPlanId(id)} is approved, by the sweep that follows the approval`
     case 'review':
-      return 'will not be deleted until it has had a manual review'
+      return `will not be deleted${end?.by === 'expiry' ? ', even when its lease ends,' : ''} until it has had a manual review`
     case 'pause':
       return 'will not be deleted while its fleet is paused'
     case 'account':
@@ -141,7 +145,8 @@ const leadIn = (end: End | null, first: End | null): string => {
   if (first?.condition === 'machine-missing') return 'If the machine still exists, it'
   if (end?.by === 'cleanup' && first?.by === 'auto-cleanup') return 'Before that, it'
   if (end?.by === 'backstop') return 'If it still runs, it'
-  if (first?.by === 'guard') return first.action === 'stop' ? 'The stopped box' : 'What remains of it'
+  if (first?.by === 'guard' || first?.condition === 'still-attached')
+    return first.action === 'stop' ? 'The stopped box' : 'What remains of it'
   if (first?.by !== 'backstop') return 'Otherwise it'
   // A block that does not expire applies before the backstop too, whether or not the machine runs.
   return first.action === 'stop' || end?.earliest == null ? 'Apart from its backstop, it' : 'If it still exists, it'
@@ -236,6 +241,7 @@ const briefText = ({ ends, standing, blockedBy }: Forecast, now: number): string
   const blocked = blocks.length === 0 ? '' : ` (blocked by: ${[...new Set(blocks)].join(', ')})`
   if (end === undefined) return `${(standing && standingBriefs[standing]) ?? 'manual deletion'}${blocked}`
   if (end.condition === 'refusal-ends') return `a retry of its refused deletion${blocked}`
+  if (end.dependsOn !== null) return `${enderNames[end.by]}, if ${end.dependsOn}${blocked}`
   const name = end.condition === 'create-fails' ? 'a failed create, or expiry' : enderNames[end.by]
   if (end.earliest === null || end.earliest <= now) return `${name}${blocked}`
   const isExact = end.latest === end.earliest || end.condition === 'still-running' || end.by === 'guard'

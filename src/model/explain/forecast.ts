@@ -24,6 +24,7 @@ export interface Blocker {
 /** What ends the resource, by the condition under which it does. */
 export const enders = {
   'not-renewed': 'expiry',
+  'still-attached': 'expiry',
   'create-fails': 'removal',
   'machine-missing': 'removal',
   ordered: 'removal',
@@ -71,6 +72,8 @@ export interface Cause {
   renewableUntil?: number | undefined
   /** The machine is only stopped, and its files stay. */
   onlyStops?: boolean
+  /** The event without which it does not happen, as a clause after "if". */
+  dependsOn?: string | undefined
   blockedBy?: readonly Blocker[]
 }
 
@@ -84,6 +87,7 @@ export interface End {
   earliest: number | null
   latest: number | null
   renewableUntil: number | null
+  dependsOn: string | null
   blockedBy: readonly Blocker[]
 }
 
@@ -170,7 +174,8 @@ export const endOfBlocks = (blocks: readonly Blocker[]): number => Math.max(...b
 const endOf = (cause: Cause, shared: readonly Blocker[]): End => {
   const { condition, dueAt, latest = null } = cause
   const by = enders[condition]
-  const isBlockable = by !== 'backstop' && by !== 'guard' && condition !== 'call-sent' && condition !== 'machine-missing'
+  const isBlockable =
+    by !== 'backstop' && by !== 'guard' && !cause.onlyStops && condition !== 'call-sent' && condition !== 'machine-missing'
   const blockedBy = [...(isBlockable ? shared : []), ...(cause.blockedBy ?? [])]
   const freeAt = endOfBlocks(blockedBy)
   // A blocked removal checks again every minute. A sweep or a fleet that meets a block starts over.
@@ -183,6 +188,7 @@ const endOf = (cause: Cause, shared: readonly Blocker[]): End => {
     earliest: freeAt === Infinity ? null : Math.max(dueAt, freeAt),
     latest: freeAt <= dueAt ? latest : freeAt === Infinity ? null : resumesAt,
     renewableUntil: cause.renewableUntil ?? null,
+    dependsOn: cause.dependsOn ?? null,
     blockedBy,
   }
 }
@@ -221,7 +227,7 @@ const nextOf = (outlook: Outlook, ends: readonly End[]): Step[] => {
   const unblocked = next.filter((one) => !one.deletes)
   const isDelayed = first === undefined || first.by === 'backstop' || first.earliest !== first.dueAt || (isHeld && first.by === 'sweep')
   // A box without a deletion time, such as a retained one, must also be stopped.
-  const afterLifts = outlook.causes?.length ? [] : next
+  const afterLifts = outlook.causes?.length ? next.filter((one) => one.abandons) : next
   const blocked = first?.by === 'guard' ? [...unblocked, ...lifts] : isDelayed && lifts.length > 0 ? [...lifts, ...afterLifts] : unblocked
   const own = blocks.length === 0 ? next : blocked
   const rescue =

@@ -23,10 +23,12 @@ export interface RecordedBox {
   askedId: string | null
   /** The lease, if its box has a removal. */
   removedLeaseId: string | undefined
-  /** The installation that its removal expects in the ownership tags. */
-  installation: string | undefined
+  /** A delete call of its removal may have been sent, or be about to be. */
+  mayBeSent: boolean
   /** What the sweep that ordered its open removal saw. */
   snapshots?: readonly SweepSnapshot[] | undefined
+  /** The native ids that a sweep ordered its open removal to delete. */
+  plannedIds?: readonly string[] | undefined
   /** From this time on, the provider must show the machine. */
   visibleAt: number
   canRearm: boolean
@@ -41,7 +43,6 @@ interface ReadGroup extends KeepingFacts {
     unchecked?: string
     name?: string
     providerState?: string
-    tags: { installation: string | null }
   })[]
   isPartial?: boolean
 }
@@ -50,6 +51,8 @@ interface ReadGroup extends KeepingFacts {
 export interface FreshRead {
   keeping?: ReadGroup
   error?: string
+  /** Why a removal's ownership check refuses the group as it was read. */
+  conflicts?: readonly Blocker[]
 }
 
 type Facts = RecordedBox & FreshRead & { now: number }
@@ -59,14 +62,24 @@ const hasSign = ({ blocks = [] }: Outlook): boolean => blocks.some(isSign)
 const isCompanion = ({ askedId, machine }: RecordedBox): boolean => askedId !== null && askedId !== machine?.nativeId
 const isPromise = ({ condition }: Cause): boolean =>
   ['ordered', 'under-way', 'retry-succeeds', 'disks-wait-ends', 'wait-ends', 'unchanged', 'quarantine-ends', 'its-turn'].includes(condition)
+const isBySweep = ({ condition }: Cause): boolean => enders[condition] === 'sweep'
+const isRefused = ({ condition }: Cause): boolean => condition === 'refusal-ends' || condition === 'conflict-ends'
 const isWhole = (keeping: ReadGroup): boolean => keeping.isPartial !== true && keeping.members.length > 0
 const sentence = (text: string): string => `${text[0]?.toUpperCase()}${text.slice(1)}.`
 
 export const needsFreshRead = (outlook: Outlook, box: RecordedBox): boolean =>
-  box.isInUse || box.isKept || hasSign(outlook) || isCompanion(box) || outlook.causes?.some(isPromise) === true
+  box.isInUse ||
+  box.isKept ||
+  hasSign(outlook) ||
+  isCompanion(box) ||
+  outlook.causes?.some((one) => isPromise(one) || isBySweep(one) || isRefused(one)) === true
 
 /** What only a read shows about the backstop: a restart moves one that the cloud enforces, and a machine may obey its keep label itself. */
-const withReadBackstop = (outlook: Outlook, { machine, canRearm, keeping }: Facts, signs: readonly Sign[]): Outlook => {
+const withReadBackstop = (
+  outlook: Outlook,
+  { machine, canRearm, keeping, isInUse, conflicts = [] }: Facts,
+  signs: readonly Sign[],
+): Outlook => {
   const { backstop } = outlook
   if (!backstop || !keeping || machine === null) return outlook
   if (keeping.requested.obeysLabel && signs.some((sign) => sign.code === 'keep-label' && idOfSign(sign) === machine.nativeId))
@@ -76,7 +89,9 @@ const withReadBackstop = (outlook: Outlook, { machine, canRearm, keeping }: Fact
     )
   const read = keeping.members.find(({ resource }) => resource.immutableId === machine.immutableId)?.backstopAt
   // A read decides about signs, and the records about the other causes, such as a retention.
-  const isPostponed = keepsMachine(signs) || (backstop.isPostponed && !(isWhole(keeping) && hasSign(outlook)))
+  // A removal that meets a conflict postpones the backstop too.
+  const isPostponed =
+    keepsMachine(signs) || (isInUse && conflicts.length > 0) || (backstop.isPostponed && !(isWhole(keeping) && hasSign(outlook)))
   const postponedTo = read === undefined ? backstop.postponedTo : restartedDeadline(backstop.at, read)
   return canRearm
     ? { ...outlook, backstop: { ...backstop, isPostponed, postponedTo } }
@@ -118,7 +133,7 @@ const blockOf = (sign: Sign): Blocker => ({
 
 /** @param signs without holds and retention, which are explained from the records */
 const withSignsInUse = ({ tree, heldBack, outlook }: Answer, facts: Facts, signs: readonly Sign[]): Answer => {
-  const { keeping, error, hasFixedLabels, now } = facts
+  const { keeping, error, hasFixedLabels, conflicts = [], now } = facts
   const isUnchecked = signs.length === 0 && error !== undefined && !hasFixedLabels
   const unchecked = isUnchecked ? ['The provider could not be read, so a keep label may be unnoticed.'] : []
   // A saved disk stays without blocking the rest.
@@ -133,10 +148,10 @@ const withSignsInUse = ({ tree, heldBack, outlook }: Answer, facts: Facts, signs
   const stopped = power === 'stopped' ? { why: `${tree.why ?? tree.fact} The box is not running.` } : {}
   return {
     tree: { ...tree, ...stopped, children: [...tree.children, ...evidence] },
-    heldBack: [...blockers, ...heldBack],
+    heldBack: [...conflicts, ...blockers, ...heldBack],
     outlook: {
       ...withNotes(withMissingMachine(outlook, facts), ...notesOf(facts), ...unchecked),
-      blocks: [...(outlook.blocks ?? []), ...signsWith(signs, 'group').map(blockOf)],
+      blocks: [...(outlook.blocks ?? []), ...conflicts, ...signsWith(signs, 'group').map(blockOf)],
     },
   }
 }
@@ -148,28 +163,43 @@ const changesSinceSweep = ({ keeping, snapshots = [] }: Facts): Blocker[] =>
     return change === null ? [] : [{ what: `a change to ${then.kind} ${then.nativeId} after the sweep: ${change}`, until: null }]
   })
 
-/** Withdraws the promise of a deletion that will meet a sign or a change. Its earliest time stays, because a call may be on its way. */
+/** The sign ends by itself or with the next approval, or is on a resource that the orphan's removal does not cover. */
+const mayPass = ({ code, until, member }: Sign, { plannedIds }: Facts): boolean => {
+  const isOutside = plannedIds !== undefined && !plannedIds.includes(member?.nativeId ?? '')
+  return isOutside || code === 'restarted' || code === 'labels-unreadable' || typeof until === 'number'
+}
+
+/** Applies what a removal or a sweep will meet: a sign, an ownership conflict, or a change to an orphan. */
 const withNewObstacles = (answer: Answer, facts: Facts, signs: readonly Sign[]): Answer => {
-  const { keeping, installation } = facts
-  const { causes = [] } = answer.outlook
-  const retagged = keeping?.members.filter(({ tags }) => installation && tags.installation && tags.installation !== installation) ?? []
-  const obstacles = [
-    ...[...signsWith(signs, 'group'), ...signs.filter(({ code }) => code === 'possible-keep-label')].map(blockOf),
-    ...retagged.map(({ resource }) => ({ what: `${resource.kind} ${resource.nativeId}: its tags name another installation`, until: null })),
-  ]
+  const { conflicts = [], mayBeSent, now } = facts
+  const { causes = [], blocks = [] } = answer.outlook
+  const stopping = signsWith(signs, 'group', 'approval', 'doubt')
+  const obstacles = [...conflicts, ...stopping.filter((sign) => !mayPass(sign, facts)).map(blockOf)]
+  const passing = stopping
+    .filter((sign) => mayPass(sign, facts))
+    .map((sign): Blocker => ({ what: redact(signText(sign)), until: sign.until ?? null }))
   // Any other change drops an orphan's removal, and sweeps evaluate the orphan again.
-  const changes = obstacles.length === 0 ? changesSinceSweep(facts) : []
-  if (obstacles.length + changes.length === 0 || !causes.some(isPromise)) return answer
-  const withdrawn = (cause: Cause): Cause => ({
-    ...cause,
-    condition: enders[cause.condition] === 'sweep' || changes.length > 0 ? 'found-orphaned' : 'change-unseen',
-    latest: null,
-  })
-  return {
-    ...answer,
-    heldBack: [...obstacles, ...changes, ...answer.heldBack],
-    outlook: { ...answer.outlook, causes: causes.map((cause) => (isPromise(cause) ? withdrawn(cause) : cause)) },
+  const changes = obstacles.length === 0 ? [...passing, ...changesSinceSweep(facts)] : []
+  const isAffected = (cause: Cause): boolean => isPromise(cause) || (obstacles.length > 0 && (isBySweep(cause) || isRefused(cause)))
+  if (obstacles.length + changes.length === 0 || !causes.some(isAffected)) return answer
+  const heldBack = [...obstacles, ...changes, ...answer.heldBack]
+  const withdrawn = (cause: Cause, condition: Cause['condition']): Cause =>
+    isPromise(cause) ? { ...cause, condition, latest: null } : cause
+  const outlookWith = (changed: Cause[]): Outlook => ({ ...answer.outlook, causes: changed })
+  if (obstacles.length === 0)
+    return { ...answer, heldBack, outlook: outlookWith(causes.map((cause) => withdrawn(cause, 'found-orphaned'))) }
+  const lifts = obstacles.flatMap(({ lift }) => lift ?? [])
+  // No obstacle stops a call that is on its way, so its earliest time stays.
+  if (mayBeSent && causes.some(isPromise)) {
+    const outlook = outlookWith(causes.map((cause) => withdrawn(cause, isBySweep(cause) ? 'found-orphaned' : 'change-unseen')))
+    return { ...answer, heldBack, outlook: { ...outlook, next: [...lifts, ...outlook.next] } }
   }
+  // A sweep that meets an obstacle ends the quarantine.
+  const blocked = causes.map((cause): Cause => {
+    if (isRefused(cause)) return { condition: 'ordered', dueAt: now }
+    return isBySweep(cause) ? withdrawn(cause, 'quarantine-ends') : cause
+  })
+  return { ...answer, heldBack, outlook: { ...outlookWith(blocked), blocks: [...blocks, ...obstacles] } }
 }
 
 export const withFreshRead = (recorded: Answer, facts: Facts): Answer => {
@@ -192,5 +222,7 @@ export const withFreshRead = (recorded: Answer, facts: Facts): Answer => {
   if (isInUse) return withSignsInUse(answer, facts, signs)
   if (!hadSign) return withNewObstacles(answer, facts, signs)
   if (error !== undefined || !keeping || !isWhole(keeping)) return answer
-  return signs.length === 0 ? withoutSign(answer, facts.now) : { ...answer, outlook: { ...outlook, readAt: undefined } }
+  return signs.length === 0
+    ? withNewObstacles(withoutSign(answer, facts.now), facts, signs)
+    : { ...answer, outlook: { ...outlook, readAt: undefined } }
 }

@@ -1,4 +1,4 @@
-/** Explains a sweep's verdict: the outlook, the evidence as a tree, what blocks deletion, and what would change the verdict. */
+/** Explains a sweep's verdict: the outlook, the evidence as a tree, and what blocks deletion. */
 import { counted } from '../../lib/counted.ts'
 import { briefDuration } from '../../lib/duration.ts'
 import type { Blocker, Outlook } from './forecast.ts'
@@ -26,7 +26,6 @@ export interface Explanation {
   subject: string
   tree: ExplanationNode
   heldBack: readonly Blocker[]
-  change: string
   /** Missing for subjects that are never deleted, such as an event or a sweep. */
   outlook?: Outlook | undefined
 }
@@ -103,13 +102,10 @@ export const explain = (input: ExplainInput): Explanation => {
   const isSign = verdict.reason === 'protected.keep' || verdict.reason === 'protected.provider'
   const causes = blockersOf(input, blocks).map((one): Blocker => (isSign ? { ...one, kind: 'sign' } : one))
   const heldBack = isSign ? [...blocks, ...causes] : causes
-  const free = verdict.kind === 'orphan' && heldBack.length === 0
-  const change = free ? `${reason.change}; otherwise the next sweep deletes the resource` : reason.change
   return {
     subject: input.subject,
     tree: { ...node('verdict', input.judgedAt, `${verdict.kind} (${verdict.reason}): ${text}`, children), why: text },
     heldBack,
-    change,
     outlook: verdictOutlook(input, blocks, causes),
   }
 }

@@ -7,6 +7,8 @@ export interface Step {
   deletes?: true
   /** The command adds a hold, so it is no use under one. */
   holds?: true
+  /** The command abandons the deletion, which is an alternative to lifting its blocks. */
+  abandons?: true
 }
 
 export const step = (words: string, text: string): Step => ({ command: `leasehold ${words}`, text })
@@ -26,3 +28,11 @@ export const stepText = ({ command, text }: Step): string => (command === null ?
 /** For a terminal: the command runs to the end of the line, because an interactive zsh takes a comment for arguments. */
 export const stepLine = ({ command, text }: Step): string =>
   command === null ? text : `${text[0]?.toUpperCase()}${text.slice(1)}:  ${command}`
+
+export const noAction = advice('No action is needed.')
+
+/** The steps as one text, for clients that know no `forecast`. */
+export const changeText = (steps: readonly Step[]): string =>
+  (steps.length > 0 ? steps : [noAction])
+    .map(({ command, text }) => (command === null ? text.replace(/\.$/, '') : `${text}: ${command}`))
+    .join('; ')

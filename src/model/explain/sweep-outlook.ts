@@ -6,9 +6,8 @@ import { fullSweepMs, nextDue } from '../sweep/index.ts'
 import { shortPlanId, type PlanDecision } from '../sweep/limits.ts'
 import { advance, eligibleAt, isEligible, type Quarantine } from '../sweep/quarantine.ts'
 import type { Verdict } from '../sweep/verdict-case.ts'
-import { reasonOf } from '../sweep/verdict-reasons.ts'
 import { endOfBlocks, withBlocks, withNotes, type Blocker, type Cause, type Outlook } from './forecast.ts'
-import { advice, enableDeleteMode, holdStep, step, type Step } from './next-step.ts'
+import { advice, enableDeleteMode, holdStep, noAction, step, type Step } from './next-step.ts'
 
 export interface SweepFacts {
   mode: SweepMode
@@ -214,8 +213,7 @@ const unblockedOutlook = (input: ExplainInput, blocks: readonly Blocker[], cause
     const isCreating = reason === 'inFlight.pending' || reason === 'inFlight.stuck' || reason === 'inFlight.attempt-open'
     return { causes: [{ condition: isCreating ? 'create-fails' : 'if-found', dueAt: input.now }], next: [] }
   }
-  if (kind === 'held' || kind === 'tracked')
-    return { standing: 'in-use', notes: [`What would change this: ${reasonOf(reason).change}.`], next: [] }
+  if (kind === 'held' || kind === 'tracked') return { standing: 'in-use', next: [noAction] }
   return unclassified(input)
 }
 

@@ -150,7 +150,9 @@ export const decideFleet = (fleet: FleetFacts, members: readonly MemberFacts[], 
   // A scale-down by a user takes effect at once. Any other surplus is kept for a while first.
   const isScaledDown = (one: MemberFacts): boolean =>
     one.changedAt < fleet.changedAt || (one.served === 0 && one.createdAt < fleet.changedAt)
-  const rested = fresh.filter((one) => isScaledDown(one) || now - one.changedAt >= surplusRestMs)
+  const restedAt = (one: MemberFacts): number => (isScaledDown(one) ? 0 : one.changedAt + surplusRestMs)
+  // The box that has been idle longest is deleted first, so the choice does not depend on how late this decision is made.
+  const rested = fresh.filter((one) => restedAt(one) <= now).toSorted((a, b) => restedAt(a) - restedAt(b))
   // A wipe may fail, so a box being wiped does not make another one surplus.
   const surplus = rested.slice(0, Math.max(0, fresh.length + underWay.length - fleet.size))
   const remove: FleetDecision['remove'] = [

@@ -71,3 +71,9 @@ export const backstopText = (machine: string, at: string): string =>
 
 export const stopsText = (machine: string, at: string): string =>
   `the backstop of ${machine} cannot be postponed, and stops it at ${at}; its disk stays, and you can start it again at the provider`
+
+/** The fact that a create records if the provider reported no deadline for the machine, although it was asked for one. */
+export const noBackstopFact = 'noBackstop'
+
+export const noBackstopText = (cloudId: string): string =>
+  `the provider reported no deadline for ${cloudId}, so it may have no backstop: while the coordinator is down, it keeps running and is billed`

@@ -60,8 +60,7 @@ export const planDiscard = (facts: KeepingFacts, nativeId: string | null): Disca
 }
 
 /** Discards of single resources add up, and expire with the first. */
-export const withDiscarded = (earlier: Discard | null, signs: readonly Sign[], now: number): Discard => {
-  const keys = signs.map(signKey)
+export const withDiscarded = (earlier: Discard | null, keys: readonly string[], now: number): Discard => {
   const others = earlier?.signs.filter((key) => !keys.includes(key)) ?? []
   if (earlier === null || earlier.until <= now || others.length === 0) return { signs: keys, until: now + approvalMs }
   return { signs: [...others, ...keys], until: earlier.until }

@@ -59,7 +59,7 @@ export const nextPowerHistory = (before: PowerHistory, seen: Power | undefined):
 
 /** An operator's decision to delete a group despite these signs. */
 export interface Discard {
-  /** The `signKey` of each. */
+  /** The `signKey` of each, and the `lostTagKey` of each waived ownership tag. */
   signs: readonly string[]
   /** In ms. Like a plan's approval it expires, so that it cannot apply to a sign that someone sets again much later. */
   until: number

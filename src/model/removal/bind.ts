@@ -1,5 +1,5 @@
 /** Binding: a whole group is read afresh, verified, and its members are recorded before the first deletion. */
-import { isLaunchedWith, withoutCopies } from '../keeping/launch.ts'
+import { withoutCopies } from '../keeping/launch.ts'
 import { possibleSurvivors } from '../keeping/record.ts'
 import type { Sign } from '../keeping/signs.ts'
 import { labelsHash } from './fresh-protection.ts'
@@ -7,11 +7,14 @@ import { dropStep, presentAmong, signOn, signsOf, stopIfKept } from './kept.ts'
 import type { Baseline } from './record.ts'
 import { identityKey, memberNames, named, uniqueMembers, type Member } from './identity.ts'
 import { cascadeCause, unknownCause } from './missing-member.ts'
-import { isUntagged, preflight, whyNotInternal, type Found } from './ownership.ts'
+import { findOwnershipProblems } from './group-ownership.ts'
+import { refusalText } from './member-state.ts'
+import { isUntagged, type Found } from './ownership.ts'
 import { goesWithMachine, isMachine, type Removal } from './parse.ts'
 import { absentAmong, causeOf, fail, read, readCauses, waitIfInvisible, waitIfProtected, withCause } from './steps.ts'
 import type { Facts, MemberStates, Proof, ProviderFacts, Step } from './steps.ts'
 import { isLapsed, missingText, type MissingMember } from './stopped.ts'
+import { lostTagKey } from './tags.ts'
 import { inOrder, oneMember, requiredKinds, shapeOf, type Shape, type ShapeMember } from './topology.ts'
 
 /** Whether the removal may have more than one member, as far as is known before any read. */
@@ -21,36 +24,24 @@ export const needsBinding = ({ planned, attempt }: Removal, provider: ProviderFa
 const companionsOf = ({ attempt }: Removal): Member[] => attempt.companions.map((one) => one.resource)
 const keysOf = (group: readonly Found[]): Set<string> => new Set(group.map(({ resource }) => identityKey(resource)))
 
-/** A tagged member needs matching tags, and an immutable link: a recorded identity, or the token that created it (I6). */
-const whyUnverified = ({ scope, ref, attempt }: Removal, found: Found, isRecorded: boolean): string | null => {
-  // Another account may have the same ids.
-  if (found.resource.scope !== scope) return `it is in account ${found.resource.scope}, but the removal is for ${scope}`
-  const bound = { resource: found.resource, ref, installation: attempt.installation, attemptToken: attempt.token }
-  const verdict = preflight(bound, found, found.existence === 'exists')
-  if (verdict.kind === 'contradiction') return verdict.why
-  if (found.signatureError !== null && !attempt.isAdopted) return found.signatureError
-  return isRecorded || found.fixedAttemptToken === attempt.token ? null : 'no immutable attribute links it to the create attempt'
-}
-
-const checkOwnership = (facts: Facts, provider: ProviderFacts, known: readonly Member[], group: readonly Found[]): Step | null => {
-  const { removal } = facts
-  const recorded = new Set([...known, ...companionsOf(removal)].map(identityKey))
-  const { companions } = removal.attempt
-  // Machines first, because other members may be verified only through one.
-  const machines: Found[] = []
-  const rank = (one: Found): number => (isUntagged(one) ? 2 : Number(one.resource.kind !== provider.ownerKind))
-  for (const found of group.toSorted((a, b) => rank(a) - rank(b))) {
-    const { resource } = found
-    // A tagged member without a token of its own belongs to the verified machine that it was launched with.
-    const isLaunched = found.fixedAttemptToken === null && machines.some((one) => isLaunchedWith(one, found, companions, 'later'))
-    const isInternal = provider.topology?.internal?.includes(resource.kind) === true && isUntagged(found)
-    const why = isInternal
-      ? whyNotInternal(found, machines[0], removal.attempt.token)
-      : whyUnverified(removal, found, isLaunched || recorded.has(identityKey(resource)))
-    if (why !== null) return fail(facts, `group member ${named(resource)}: ${why}`, resource)
-    if (!isInternal && resource.kind === provider.ownerKind) machines.push(found)
-  }
-  return null
+const checkOwnership = (
+  facts: Facts,
+  { ownerKind, topology }: ProviderFacts,
+  known: readonly Member[],
+  group: readonly Found[],
+): Step | null => {
+  const { removal, now } = facts
+  const [problem] = findOwnershipProblems({
+    attempt: removal.attempt,
+    known,
+    group,
+    ownerKind,
+    internalKinds: topology?.internal ?? [],
+    now,
+  })
+  if (problem === undefined) return null
+  const { resource } = problem.member
+  return fail(facts, `group member ${named(resource)}: ${refusalText(removal, problem)}`, resource)
 }
 
 /** How the group differs from the one that the sweep planned to delete; null if it does not. */
@@ -195,7 +186,9 @@ const binding = (
   const members = sorted.map(({ found }) => found.resource)
   const gone = uniqueMembers([...earlier, ...(continues ? absent.map(({ identity }) => identity) : [])])
   const nameOf = memberNames([...gone, ...members])
-  const untagged = sorted.filter(({ found }) => isUntagged(found)).map(({ found }) => nameOf(found.resource))
+  // A member whose tags a discard has waived still needs that discard at every read.
+  const isWaived = (found: Found): boolean => removal.attempt.discard?.signs.includes(lostTagKey(found, 'ref')) === true
+  const untagged = sorted.filter(({ found }) => isUntagged(found) && !isWaived(found)).map(({ found }) => nameOf(found.resource))
   const baseline: Baseline = {
     boundAt: 0,
     ...(earlier.length === 0 ? {} : { before: earlier.map(nameOf) }),

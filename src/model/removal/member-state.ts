@@ -3,9 +3,10 @@ import { absenceCountsFrom } from '../provision/absence.ts'
 import { decideExpiry } from '../direct/expiry.ts'
 import { changedSince } from './fresh-protection.ts'
 import { identityKey, memberNames, type Member } from './identity.ts'
-import { isUntagged, lacksOwnershipTags, preflight, type Found } from './ownership.ts'
+import { isUntagged, lacksOwnershipTags, whyOtherIdentity, type Found } from './ownership.ts'
 import { comparesLabels, goesWithMachine, isAdoptedRemains, isMachine, type Removal } from './parse.ts'
 import { withBaseline } from './record.ts'
+import { tagProblemOf, type TagProblem } from './tags.ts'
 
 /** Another resource that the read showed, and that disagrees with the records. */
 export interface Contradiction {
@@ -62,31 +63,33 @@ const changeOf = ({ kind, evidence }: Removal, member: Member, found: Found): st
   return then ? changedSince(then, found) : null
 }
 
-const replaced = (why: string): MemberState => ({
-  kind: 'failed',
-  error: `a different resource now has this name: ${why}`,
-  contradiction: true,
-  replaced: true,
-})
+const contradicted = (error: string): MemberState & { kind: 'failed' } => ({ kind: 'failed', error, contradiction: true })
+
+/** Nobody can restore a lost signature, so the text of a lost tag names the command that knows the way out. */
+export const refusalText = ({ instanceId }: Removal, { why, lost }: TagProblem): string =>
+  lost.length === 0 ? why : `${why}, so it is not deleted automatically; "leasehold explain ${instanceId}" shows how to delete it`
+
+const wasBoundUntagged = ({ baseline, members }: Removal, member: Member): boolean =>
+  baseline?.untagged?.includes(memberNames(members)(member)) === true
+
+/** A member that was bound without tags may stay so. Ownership tags that it has gained are checked, and other labels by `judgeGroup`. */
+export const isStillUntagged = (removal: Removal, found: Found): boolean =>
+  wasBoundUntagged(removal, found.resource) &&
+  (found.existence !== 'exists' || (comparesLabels(removal) ? isUntagged : lacksOwnershipTags)(found))
 
 /** Checks identity, ownership tags and signature (I6). An absence still needs `confirmAbsence`. */
-export const classifyRead = (removal: Removal, member: Member, read: ReadResult): MemberState => {
+export const classifyRead = (removal: Removal, member: Member, read: ReadResult, now: number): MemberState => {
   if (read.kind === 'absent') return read
   if (read.kind === 'unknown') return { kind: 'failed', error: `the fresh read failed: ${read.error}`, contradiction: false }
-  if (read.kind === 'replaced') return replaced(read.why)
+  if (read.kind === 'replaced') return { ...contradicted(`a different resource now has this name: ${read.why}`), replaced: true }
   const { found } = read
-  const { attempt, ref } = removal
-  // A member that was bound without tags may stay so. Ownership tags that it has gained are checked here, and other labels by `judgeGroup`.
-  const wasUntagged = removal.baseline?.untagged?.includes(memberNames(removal.members)(member)) === true
-  const isStillUntagged =
-    wasUntagged && (found.existence !== 'exists' || (comparesLabels(removal) ? isUntagged : lacksOwnershipTags)(found))
-  const gained = wasUntagged && !isStillUntagged ? 'it had no tags when the removal began, and has some now: ' : ''
-  if (found.signatureError !== null && !isStillUntagged && !attempt.isAdopted) return replaced(gained + found.signatureError)
+  const otherIdentity = whyOtherIdentity(member, found.resource)
+  if (otherIdentity !== null) return { ...contradicted(otherIdentity), replaced: true }
   if (removal.machineVanished && isMachine(removal, member))
-    return { kind: 'failed', error: 'the machine was reported gone and has reappeared, so nothing is deleted', contradiction: true }
-  const bound = { resource: member, ref, installation: attempt.installation, attemptToken: attempt.token }
-  const verdict = preflight(bound, found, found.existence === 'exists' && !isStillUntagged)
-  if (verdict.kind === 'contradiction') return { kind: 'failed', error: gained + verdict.why, contradiction: true }
+    return contradicted('the machine was reported gone and has reappeared, so nothing is deleted')
+  const problem = isStillUntagged(removal, found) ? null : tagProblemOf(removal.attempt, found, now)
+  const gained = wasBoundUntagged(removal, member) ? 'it had no tags when the removal began, and has some now: ' : ''
+  if (problem !== null) return contradicted(gained + refusalText(removal, problem))
   return { ...read, protectedBy: protectionOf(removal, found), changed: changeOf(removal, member, found) }
 }
 

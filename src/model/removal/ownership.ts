@@ -26,16 +26,18 @@ export interface Bound {
 
 export type Preflight = { kind: 'go' } | { kind: 'contradiction'; why: string }
 
+export const whyOtherIdentity = (recorded: Identity, read: Identity): string | null =>
+  sameResource(recorded, read)
+    ? null
+    : `the resource now has a different identity (${read.immutableId}) than the one created (${recorded.immutableId})`
+
 /**
  * Compares a fresh read with the recorded identity and ownership tags.
  * @param tagsReadable false if the provider has nothing left to read tags from, as for a box whose first process has ended
  */
 export const preflight = (bound: Bound, fresh: Pick<Found, 'resource' | 'tags'>, tagsReadable: boolean): Preflight => {
-  if (!sameResource(bound.resource, fresh.resource))
-    return {
-      kind: 'contradiction',
-      why: `the resource now has a different identity (${fresh.resource.immutableId}) than the one created (${bound.resource.immutableId})`,
-    }
+  const why = whyOtherIdentity(bound.resource, fresh.resource)
+  if (why !== null) return { kind: 'contradiction', why }
   const expected = { ref: bound.ref, installation: bound.installation, attempt: bound.attemptToken }
   const wrong = tagsReadable ? (['ref', 'installation', 'attempt'] as const).filter((tag) => fresh.tags[tag] !== expected[tag]) : []
   return wrong.length > 0

@@ -22,14 +22,11 @@ import {
 import { budgetSince, removalKind, type RemovalKind } from './retry.ts'
 import { isOverRemoval } from './state.ts'
 import type { Acknowledged, MissingMember } from './stopped.ts'
+import type { Creator } from './tags.ts'
 
 /** The create attempt whose resources are deleted. */
-export interface Attempt extends RemovalKey, KeepingRecord {
-  token: string
+export interface Attempt extends RemovalKey, KeepingRecord, Creator {
   deadlineAt: number
-  /** The installation that the tags must name. For an adopted box it is the one that created it, whose signature cannot be checked. */
-  installation: string
-  isAdopted: boolean
   /** Null if the create's result was never recorded. */
   machine: Member | null
   companions: readonly RecordedCompanion<Member>[]

@@ -85,6 +85,8 @@ export interface LeaseView {
   failureError: string | null
   provisioningResourceMayExist: boolean
   accessWarning: string | null
+  /** Of an active lease whose provider reported no deadline for its machine. */
+  warning?: string
   /** Null: unknown. */
   price: Price | null
   /** The fleet that the lease was requested from. */

@@ -194,6 +194,6 @@ export interface ExplanationView {
   /** A fact with its source, its time and its supporting evidence as nested nodes. */
   tree: ExplanationNodeView
   heldBack: HeldBackView[]
-  /** What would change this verdict. */
+  /** The next steps as one text, for display only. */
   change: string
 }

@@ -13,7 +13,7 @@ import type { CreateContext, CreateOutcome, CreateRequest } from '../contract.ts
 import type { Account, Ec2 } from './client.ts'
 import { inRegion, keyIn, zonesIn, type AwsConfig } from './config.ts'
 import { guestOf } from './guest.ts'
-import { disksOf, resolveImage } from './image.ts'
+import { disksOf, forgetImage, isImageGone, resolveImage } from './image.ts'
 import { allocateHost, macImage } from './hosts.ts'
 import { byId, byTag, byToken, eventually } from './lookup.ts'
 import { macUserData } from './mac-user-data.ts'
@@ -161,7 +161,17 @@ export const createInstance = async (
     stage = 'creating'
     const address = ec2.config.elasticIp ? await ensureAddress(ec2, request, tags, context) : undefined
     const KeyName = await ensureKeyPair(ec2, request, tags, context)
-    const instance = await runInstance(ec2, { ...input, KeyName }, request.attemptToken, context)
+    const run = (launch: RunInstancesRequest): Promise<Instance> => runInstance(ec2, { ...launch, KeyName }, request.attemptToken, context)
+    const instance = await run(input).catch(async (error: unknown) => {
+      if (!isImageGone(error)) throw error
+      // The refusal created nothing, and the image's name may mean another one by now.
+      forgetImage(ec2, input.ImageId)
+      stage = 'reading'
+      const { input: fresh } = await prepare(ec2, request, context)
+      if (fresh.ImageId === input.ImageId) throw error
+      stage = 'creating'
+      return run(fresh)
+    })
     stage = 'launched'
     resource = describeInstance(ec2, instance).found.resource
     const id = resource.immutableId

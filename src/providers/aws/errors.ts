@@ -51,7 +51,8 @@ const denial = (code: string, text: string, request: string, region: string): Cl
     return new CloudError('denied', code, message, action)
   }
   const next = "Attaching a policy will not help: meet that policy's conditions with the backend's tags, regions or types, or ask its owner"
-  return new CloudError('denied', 'PolicyDenied', `AWS denied ${said}. ${next}`, `${action} (${blocker})`)
+  const move = `The backend stores the region ${region}; if the account allows only another, run "leasehold backend update NAME --set regions=REGION"`
+  return new CloudError('denied', 'PolicyDenied', `AWS denied ${said}. ${next}. ${move}`, `${action} (${blocker})`)
 }
 
 export const awsError = (error: unknown, action: string, region: string): CloudError => {

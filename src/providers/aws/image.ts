@@ -1,6 +1,6 @@
 /** Resolves a type and an image name to an AMI and its disks. */
 import type { BlockDeviceMapping, DescribeImagesRequest, Image, InstanceTypeInfo } from '@aws-sdk/client-ec2'
-import { CloudError, hasCode } from '../cloud/errors.ts'
+import { CloudError, hasCode, wasRefused } from '../cloud/errors.ts'
 import { allPages, pagesOf } from '../cloud/pages.ts'
 import type { CallContext } from '../contract.ts'
 import type { Ec2 } from './client.ts'
@@ -70,6 +70,15 @@ export const resolveImage = async (ec2: Ec2, type: string, name: string, context
   images.set(key, { image, until: Date.now() + cacheMs })
   return image
 }
+
+/** Drops an image that EC2 has rejected from the cache, under every type and name. */
+export const forgetImage = (ec2: Ec2, id: string | undefined): void => {
+  const images = cache.get(ec2)
+  for (const [key, { image }] of images ?? []) if (image.ImageId === id) images?.delete(key)
+}
+
+/** EC2 refused a launch because its image was deregistered, disabled or unshared. */
+export const isImageGone = (error: unknown): boolean => wasRefused(error) && hasCode(error, /^InvalidAMIID\.(?:NotFound|Unavailable)$/)
 
 /** Every disk of the image is encrypted and deleted on termination, whatever the image says. The root disk is never smaller than the image. */
 export const disksOf = (image: Image, diskGB: number, KmsKeyId?: string): BlockDeviceMapping[] =>

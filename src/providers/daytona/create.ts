@@ -1,6 +1,7 @@
 /** Creates a sandbox. The attempt token determines its unique name, so the call can be repeated. */
 import type { CreateSandbox } from '@daytona/api-client'
 import { errorText } from '../../lib/redact.ts'
+import { noBackstopFact } from '../../model/keeping/backstop.ts'
 import type { MachineChoices, MachineSpec, Placement } from '../../model/provision/machine.ts'
 import { setupVariable } from '../../model/provision/setup.ts'
 import { withBackendTags } from '../cloud/backend-tags.ts'
@@ -82,14 +83,11 @@ export const createSandbox = async (open: () => Promise<Daytona>, request: Creat
     context.signal.throwIfAborted()
     sent = true
     const answer = await send(daytona, body, nameOf(request.attemptToken))
-    return answer instanceof CloudError
-      ? rejection(answer)
-      : {
-          kind: 'created',
-          resource: describe(daytona, answer).resource,
-          ready: false,
-          ...(request.setup ? { operation: setupOperation } : {}),
-        }
+    if (answer instanceof CloudError) return rejection(answer)
+    const { resource } = describe(daytona, answer)
+    // Direct mode warns of its unarmed guard instead.
+    if (!request.direct && !answer.autoDestroyAt) resource.facts[noBackstopFact] = 'true'
+    return { kind: 'created', resource, ready: false, ...(request.setup ? { operation: setupOperation } : {}) }
   } catch (error) {
     return sent ? { kind: 'uncertain', message: errorText(error), resource: null } : rejection(error)
   }

@@ -12,8 +12,8 @@ import { describe, pathOf, type Action, type Item, type Kind } from './resources
 export const manualRemoval = ({ kind, nativeId }: ResourceIdentity): string => `hcloud ${kind} delete ${nativeId.slice(kind.length + 1)}`
 
 const matches = (project: Project, kind: Kind, item: Item, { location, facts: { attempt } }: ResourceIdentity): boolean => {
-  const { resource, tags } = describe(project, kind, item, location)
-  return tags.attempt === attempt && resource.location === location
+  const { resource } = describe(project, kind, item, location)
+  return resource.facts['attempt'] === attempt && resource.location === location
 }
 
 const accepted = ({ id }: Action): RemoveOutcome => ({ kind: 'accepted', requestId: `${id}`, operation: `${id}` })

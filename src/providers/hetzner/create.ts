@@ -28,7 +28,8 @@ export const createServer = async (open: OpenProject, request: CreateRequest, gi
     const { config } = api
     requireRegion(location, config.regions)
     const userData = cloudInit(request, { user: config.user })
-    const firewalls = [markerOf(project), await sshFirewall(api, context)].map((firewall) => ({ firewall }))
+    const cachedMarker = markerOf(project)
+    const ssh = await sshFirewall(api, context)
     const labels = withBackendTags(config, { ...attemptTags(request), [nameLabel]: labelValue(request.name), [locationLabel]: location })
     const common = { name: nameOf(request.attemptToken), labels }
     const companion = async (kind: Kind, body: object): Promise<number> => {
@@ -49,17 +50,21 @@ export const createServer = async (open: OpenProject, request: CreateRequest, gi
       server_type: request.choice['type'] ?? machine.type ?? config.types[0],
       image: machine.image ?? config.image,
       ssh_keys: [common.name],
-      firewalls,
       public_net: { enable_ipv4: true, enable_ipv6: false, ipv4 },
       user_data: userData,
     }
-    const { item, answer } = await ensure<Item, { action: Action; next_actions: Action[] }>(api, 'servers', body, context).catch(
-      async (error: unknown) => {
-        // The marker may have been deleted since it was last read.
-        if (hasCode(error, /^not_found$/)) markerOf(await open(context, 'fresh').catch(() => project))
-        throw error
-      },
-    )
+    const launch = (marker: number) => {
+      const firewalls = [marker, ssh].map((firewall) => ({ firewall }))
+      return ensure<Item, { action: Action; next_actions: Action[] }>(api, 'servers', { ...body, firewalls }, context)
+    }
+    const { item, answer } = await launch(cachedMarker).catch(async (error: unknown) => {
+      if (!hasCode(error, /^not_found$/)) throw error
+      // The marker may have been deleted or replaced since it was last read. One with another scope is another project's.
+      const fresh = await open(context, 'fresh').catch(() => project)
+      const marker = markerOf(fresh)
+      if (marker === cachedMarker || fresh.scope !== project.scope) throw error
+      return launch(marker)
+    })
     const operation = answer ? { operation: [answer.action, ...answer.next_actions].map(({ id }) => id).join() } : {}
     return { kind: 'created', resource: describe(project, 'server', item).resource, ready: false, ...operation }
   } catch (error) {

@@ -74,8 +74,9 @@ export const describe = (
   const [id, tags] = [idOf(kind, item.id), ownershipOf(labels)]
   const location = item.location?.name ?? labels[locationLabel] ?? fallback
   const fixedAttemptToken = /^leasehold-([0-9a-f]{32})$/.exec(name)?.[1] ?? null
+  const attempt = tags.attempt ?? fixedAttemptToken
   return {
-    resource: { scope, location, kind, nativeId: id, immutableId: id, facts: tags.attempt === null ? {} : { attempt: tags.attempt } },
+    resource: { scope, location, kind, nativeId: id, immutableId: id, facts: attempt === null ? {} : { attempt } },
     tags,
     labels: labelsOf(labels),
     name: (fixedAttemptToken !== null && labels[nameLabel]) || name,

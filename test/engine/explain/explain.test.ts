@@ -51,8 +51,8 @@ eachStore('explain', (open) => {
       const view = await ask(w, key)
       expect(view, key).toMatchObject({ verdict: 'tracked', reason: 'tracked.bound', project: 'default' })
       expect(view.heldBack, key).toEqual([{ what: expect.stringContaining(`${lease.id} of ann`), until: lease.expiresAt }])
-      expect(view.change).toContain(`a heartbeat before ${lease.expiresAt}`)
-      expect(view.change).toContain(new Date(t0 + 3_600_000).toISOString())
+      expect(view.change).toBe(`renew the lease: leasehold heartbeat ${lease.id}; delete the box now: leasehold stop ${lease.id}`)
+      expect(view.forecast.ends[0]).toMatchObject({ earliest: lease.expiresAt, renewableUntil: new Date(t0 + 3_600_000).toISOString() })
     }
     expect(facts(await ask(w, lease.id))).toContain('idle timeout is 10m')
   })
@@ -60,7 +60,7 @@ eachStore('explain', (open) => {
   it('a lease at its maximum lifetime says that no heartbeat can extend it', async () => {
     const w = await world()
     const lease = await leaseOn(w.engine, { ttlSeconds: 600, idleTimeoutSeconds: 600 })
-    expect((await ask(w, lease.id)).change).toContain('cannot extend')
+    expect((await ask(w, lease.id)).forecast.summary[0]).toContain('cannot extend')
   })
 
   it('a box being created is in flight until its attempt is stuck', async () => {
@@ -188,7 +188,11 @@ eachStore('explain', (open) => {
     const retryAt = new Date(t0 + 300_000).toISOString()
     for (const key of [lease.id, (await removalOf(w, lease.ref)).id]) {
       const view = await ask(w, key)
-      expect(view).toMatchObject({ verdict: 'inFlight', reason: 'inFlight.removal-open', change: expect.stringContaining(retryAt) })
+      expect(view).toMatchObject({
+        verdict: 'inFlight',
+        reason: 'inFlight.removal-open',
+        forecast: { ends: [{ earliest: retryAt }, { by: 'backstop' }] },
+      })
       expect(view.heldBack).toEqual([{ what: expect.stringContaining('boxes.delete'), until: retryAt }])
     }
   })
@@ -210,10 +214,29 @@ eachStore('explain', (open) => {
     expect(await ask(w, hold.id)).toMatchObject({
       type: 'hold',
       verdict: 'held',
-      change: expect.stringContaining(`at ${hold.until}`),
+      forecast: { summary: [expect.stringContaining(hold.until)] },
+      change: `allow deletion: leasehold hold remove ${hold.id}`,
     })
     await w.advance(4000)
     expect(await ask(w, hold.id)).toMatchObject({ verdict: 'ended' })
+  })
+
+  it('a backend leads with a location that cannot be listed, until it can', async () => {
+    const w = await world()
+    await leaseOn(w.engine, long)
+    const list = w.provider.list.bind(w.provider)
+    w.provider.list = async function* () {
+      yield { type: 'coverage', coverage: { location: 'here', kind: 'box', pages: 0, state: { kind: 'partial', why: 'HTTP 503' } } }
+    }
+    await w.sweep()
+    expect(await ask(w, 'default/local')).toMatchObject({
+      why: expect.stringMatching(/^The latest listing was incomplete/),
+      heldBack: [{ what: 'here could not be listed: HTTP 503' }],
+      change: expect.stringContaining('leasehold doctor'),
+    })
+    w.provider.list = list
+    await w.sweep()
+    expect(await ask(w, 'default/local')).toMatchObject({ why: expect.stringMatching(/^A backend of/), heldBack: [] })
   })
 
   it('sweeps, events and backends have explanations of their own', async () => {

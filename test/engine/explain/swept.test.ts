@@ -71,7 +71,7 @@ eachStore('explain a resource that a sweep classified', (open) => {
     await w.sweep()
     w.provider.onRemove = () => ({ kind: 'denied', permission: 'boxes.delete' })
     await w.sweep()
-    expect((await ask(w, key)).change.includes('retry at '), 'the removal failed').toBe(true)
+    expect((await ask(w, key)).forecast.ends[0].condition, 'the removal failed').toBe('retry-succeeds')
     expect(await ask(w, key)).toMatchObject({ verdict: 'inFlight', reason: 'inFlight.removal-open' })
     w.provider.onRemove = undefined
     await w.advance(300)
@@ -118,7 +118,7 @@ eachStore('explain a resource that a sweep classified', (open) => {
     const [notSeen] = await listFindings(w.engine.context, root, { limit: 10 })
     expect(await ask(w, notSeen?.id ?? '')).toMatchObject({
       verdict: 'missing',
-      change: expect.stringContaining('a second complete sweep'),
+      change: expect.stringContaining('leasehold sweep'),
     })
     expect(facts(await ask(w, lease.id))).toContain('(not-seen)')
     await w.sweep()

@@ -33,7 +33,7 @@ eachStore('explaining a resource without a database record', (open) => {
     expect(await ask(w, 'process/here/stranger')).toMatchObject({
       verdict: 'foreign',
       reason: 'foreign.unknown-ref',
-      change: expect.stringContaining('never deleted'),
+      forecast: { standing: 'unmanaged' },
     })
     expect(await ask(w, 'process/here/copy')).toMatchObject({ verdict: 'contradiction', reason: 'contradiction.tags-only' })
     expect(await everyRow(w.store)).toEqual(before)

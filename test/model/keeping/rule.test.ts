@@ -185,10 +185,10 @@ describe('a discard', () => {
 
   it('adds to an earlier one without prolonging or reviving it', () => {
     const [label, saved] = findSigns(factsOf(both))
-    const first = withDiscarded(null, [label], now)
+    const first = withDiscarded(null, [signKey(label)], now)
     expect(first).toEqual({ signs: [signKey(label)], until: now + 86_400_000 })
-    expect(withDiscarded(first, [saved], now + 5)).toEqual({ ...first, signs: [label, saved].map(signKey) })
-    expect(withDiscarded(first, [saved], first.until).signs).toEqual([signKey(saved)])
+    expect(withDiscarded(first, [signKey(saved)], now + 5)).toEqual({ ...first, signs: [label, saved].map(signKey) })
+    expect(withDiscarded(first, [signKey(saved)], first.until).signs).toEqual([signKey(saved)])
     const firmAt = (until) => short(planDiscard(factsOf([withForeign()], { discard: { ...discardOf([withForeign()]), until } }), null).firm)
     expect([firmAt(now + 1), firmAt(now)]).toEqual(['', 'foreign-cascade x'])
   })

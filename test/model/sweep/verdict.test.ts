@@ -304,7 +304,6 @@ describe('the registry of reasons', () => {
     for (const [code, entry] of Object.entries(verdictReasons)) {
       expect(code).toMatch(/^[a-zA-Z]+\.[a-z-]+$/)
       expect(entry.text).toMatch(/\.$/)
-      expect(entry.change).not.toBe('')
     }
   })
 

@@ -24,6 +24,13 @@ export const exemptions = {
     'Its retries are exhausted',
   ],
   'needs a race with an operator, or a crash of the cleanup process': ['but its deletion will not be retried', 'automatic cleanup failed'],
-  'is a fallback for records that disagree': ['wait for the deletion:', 'a sweep: leasehold sweep, or', 'look for it now:'],
-  "is about a resource of a sweep's finding": ['keep the machine and postpone its backstop'],
+  'is a fallback for records that disagree': ['wait for the deletion:', 'look for it now:'],
+  "is about a resource of a sweep's finding": [
+    'keep the machine and postpone its backstop',
+    'or abandon the deletion',
+    'of unverified ownership',
+  ],
+  'is run by test/cli/discard.test.ts': ['approve the deletion without those tags', 'shows how to delete it'],
+  'is printed in test/cli/direct-leases.test.ts': ['give the command more time'],
+  'needs leases of both modes on one computer': ['leasehold machines --url URL', 'leasehold machines --direct'],
 }

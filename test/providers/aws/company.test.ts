@@ -117,6 +117,7 @@ withAws('AWS in a company account', () => {
     })
     const { message } = await w.provider.create(w.request(), context())
     expect(message).toMatch(/explicit deny in a service control policy\. Attaching a policy will not help.*tags/)
+    expect(message).toMatch(/stores the region us-east-1.*backend update NAME --set regions=/)
     expect(message).not.toContain('blob')
     expect((await w.problems()).map((one) => one.message).join()).toMatch(/ec2:RunInstances on .* service control policy/)
     const tags = { 'acme:cost': '42' }

@@ -1,11 +1,13 @@
 /** The engine with the `aws` provider, on moto. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, expect, it } from 'vitest'
-import { addBackend, addHold, listFindings, removeHold } from '../../../src/engine/admin/index.ts'
+import { addBackend, addHold, createFleet, listFindings, listFleets, removeHold, scaleFleet } from '../../../src/engine/admin/index.ts'
 import { createLeaseChecks } from '../../../src/engine/leases/check.ts'
 import { createLease, getLease, releaseLease } from '../../../src/engine/leases/index.ts'
 import { hex } from '../../../src/lib/ids.ts'
 import { sshKeyPair } from '../../../src/lib/ssh-key.ts'
+import { context as callContext } from '../../../src/plugin/conformance/request.ts'
+import { discardNow } from '../../keeping/support.ts'
 import { withAws } from '../../support/aws/suite.ts'
 import { sqliteDatabase } from '../../support/databases.ts'
 import { drain, runSweep } from '../../support/drain.ts'
@@ -85,6 +87,60 @@ withAws('leases on aws', () => {
     expect([await w.leftovers(), await w.findings()]).toEqual([[], []])
     expect(w.deletes()).toEqual(['TerminateInstances', 'ReleaseAddress', 'DeleteKeyPair'])
     expect((await w.ec2.describeSecurityGroups()).SecurityGroups.map(({ GroupName }) => GroupName).join()).toContain('leasehold-ssh-')
+  })
+
+  it('deletes a machine that lost a tag after a discard, and refuses its clone', async () => {
+    const w = await open()
+    const { id, cloudID } = await w.lease()
+    await w.ec2.deleteTags({ Resources: [cloudID], Tags: [{ Key: 'leasehold_mac' }] })
+    const clone = await w.copy(cloudID)
+    await w.sweep()
+    await releaseLease(w.engine.context, root, id, {})
+    const { cleanup } = await w.when(id, (lease) => lease.cleanup.state === 'failed')
+    expect([cleanup.error, w.running().length]).toEqual([expect.stringContaining('its leasehold_mac tag is missing'), 2])
+    const finding = (await w.findings()).find(({ target }) => target.id.endsWith(clone))
+    for (const key of [`aws/us-east-1/${clone}`, finding.id]) await expect(discardNow(w, key)).rejects.toThrow('may be a clone')
+    await discardNow(w, id)
+    await w.when(id, (lease) => lease.cleanup.state === 'gone')
+    await w.sweep(3)
+    expect(w.running().map((one) => w.proxy.instances.get(clone) === one)).toEqual([true])
+  })
+
+  it('refills a pool after its image was replaced under the same name', async () => {
+    const w = await open({ image: 'self/ci-base*' })
+    // moto gives the images that it creates no usable architecture or root device type.
+    w.proxy.inject(({ action }, forward) => {
+      if (action !== 'DescribeImages') return undefined
+      const usable = '<architecture>x86_64</architecture><rootDeviceType>ebs</rootDeviceType><imageId>'
+      const corrected = (xml) => xml.replace(/<(architecture|rootDeviceType)>[^<]*<\/\1>/g, '').replaceAll('<imageId>', usable)
+      return forward().then((reply) => ({ ...reply, body: corrected(reply.body) }))
+    })
+    const source = await w.launch({ Name: 'builder' })
+    const bake = async () => (await w.ec2.createImage({ InstanceId: source, Name: 'ci-base' })).ImageId
+    const first = await bake()
+    const fillsTo = (size) =>
+      elapseUntil(w.engine, 5000, 'the pool fills', async () => (await listFleets(w.engine.context, root))[0].ready === size)
+    await createFleet(w.engine.context, root, { name: 'ci', size: 1, backend: 'ec2' })
+    await fillsTo(1)
+    await w.ec2.deregisterImage({ ImageId: first })
+    w.proxy.refuse(/^RunInstances$/, 'InvalidAMIID.NotFound', { when: ({ params }) => params.get('ImageId') === first })
+    const second = await bake()
+    const before = w.proxy.calls.length
+    await scaleFleet(w.engine.context, root, 'ci', { size: 2 })
+    await fillsTo(2)
+    const launches = w.proxy.calls.slice(before).filter(({ action }) => action === 'RunInstances')
+    expect(launches.map(({ params }) => params.get('ImageId'))).toEqual([first, second])
+    expect(new Set(launches.map(({ params }) => params.get('ClientToken'))).size).toBe(1)
+  })
+
+  it.each([
+    ['the name still means the rejected image', 400, 'rejected'],
+    ['the failure does not prove that nothing was created', 500, 'uncertain'],
+  ])('sends no second launch if %s', async (_, status, kind) => {
+    const w = await open()
+    w.proxy.refuse(/^RunInstances$/, 'InvalidAMIID.NotFound', { status })
+    expect(await w.provider.create(w.request(), callContext())).toMatchObject({ kind })
+    expect(w.proxy.calls.filter(({ action }) => action === 'RunInstances')).toHaveLength(1)
   })
 
   it('falls back over zones, types and regions with a new token each, and remembers where capacity was lacking', async () => {

@@ -1,5 +1,6 @@
 /** Proxies, required labels, ephemeral sandboxes and revoked tokens. */
 import { expect, it, onTestFinished } from 'vitest'
+import { explainKey } from '../../../src/engine/explain/index.ts'
 import { accessTo } from '../../../src/engine/leases/index.ts'
 import { context, createRequest } from '../../../src/plugin/conformance/request.ts'
 import { cloudEngine } from '../../support/cloud-engine.ts'
@@ -63,4 +64,14 @@ it('replaces a revoked token when the holder asks, and keeps it otherwise', asyn
   expect(await token(true)).toBe(first)
   expect([await token(false, true)]).toEqual([...daytona.tokens.values()])
   expect(daytona.requests.filter(({ answer }) => answer.status === 403)).toEqual([])
+})
+
+it.each([true, false])('warns of a sandbox without a deadline, and promises no backstop: %s', async (lacksDeadline) => {
+  const { daytona, provider, config } = await open()
+  if (lacksDeadline) daytona.onCreate = (sandbox) => daytona.change(sandbox, { autoDestroyAt: undefined })
+  const e = await cloudEngine(provider, 'dt', config)
+  const { id, warning } = await e.lease()
+  const { forecast } = await explainKey(e.engine.context, root, id, new AbortController().signal)
+  expect(warning).toEqual(lacksDeadline ? expect.stringContaining('no deadline') : undefined)
+  expect(forecast.ends.some(({ by }) => by === 'backstop')).toBe(!lacksDeadline)
 })

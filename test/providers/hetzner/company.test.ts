@@ -8,6 +8,8 @@ import { root } from '../../support/engine.ts'
 import { useForwardProxy } from '../../support/forward-proxy.ts'
 import { refusal } from '../../support/hetzner/fake.ts'
 import { sshPublicKey } from '../azure/support.ts'
+import { releaseLease } from '../../../src/engine/leases/index.ts'
+import { discardNow } from '../../keeping/support.ts'
 import { hetznerWorld } from './support.ts'
 
 const markerOf = ({ fake }) => [...fake.firewalls.values()].find(({ labels }) => labels.leasehold_project)
@@ -79,4 +81,27 @@ it('names a deleted marker in doctor and creates, and works again once it is reb
   expect(await errors()).toEqual([])
   await e.when(waiting.id, ({ state }) => state === 'active')
   await e.release(waiting.id)
+})
+
+it.each([
+  ['rebound to the same project', (id) => `${id}`, 'created'],
+  ['of another project', () => '999', 'rejected'],
+])('looks up a cached marker again that was replaced by one %s', async (_, labelOf, kind) => {
+  const w = await hetznerWorld()
+  const { id } = markerOf(w)
+  w.fake.firewalls.delete(id)
+  w.fake.answer({ method: 'POST', path: 'firewalls', body: { name: 'leasehold-project', labels: { leasehold_project: labelOf(id) } } })
+  expect([(await w.create()).kind, w.fake.servers.size]).toEqual([kind, kind === 'created' ? 1 : 0])
+})
+
+it('deletes a server that lost its attempt label after a discard', async () => {
+  const w = await hetznerWorld()
+  const e = await engineOf(w)
+  const { id } = await e.lease()
+  delete [...w.fake.servers.values()][0].labels.leasehold_attempt
+  await releaseLease(e.engine.context, root, id, {})
+  await e.when(id, ({ cleanup }) => cleanup.state === 'failed')
+  await discardNow(e, id)
+  await e.when(id, ({ cleanup }) => cleanup.state === 'gone')
+  expect(w.fake.servers.size).toBe(0)
 })

@@ -41,4 +41,6 @@ it(`every forecast comes true in ${worlds} worlds`, { timeout: (60_000 + worlds 
   // Checks that the promises are not vacuously kept.
   for (const what of ['expiry', 'removal', 'sweep', 'fleet', 'in-pool', 'backstop', 'retained', 'member', 'coordinator down'])
     expect(totals[`forecast: ${what}`] ?? 0, what).toBeGreaterThan(worlds / 100)
+  for (const what of ['attached', 'surplus', 'expiry blocked by review', 'sweep blocked by sign'])
+    expect(totals[`forecast: ${what}`] ?? 0, what).toBeGreaterThan(worlds / 100)
 })

@@ -9,6 +9,7 @@ import { root } from '../../support/engine.ts'
 import { providerName, type LyingCloud } from './cloud.ts'
 import type { Crew, Mutant } from './crew.ts'
 import type { WorldDatabase } from './database.ts'
+import { attachCommands, changeBeforeForecast } from './last-changes.ts'
 import { checkReplacement } from './pools.ts'
 import type { Chance } from './random.ts'
 import { ownerKind, type Thing } from './things.ts'
@@ -16,6 +17,8 @@ import type { Watch } from './watch.ts'
 
 interface Stage {
   chance: Chance
+  /** A stream of its own, for the last changes before the forecasts. */
+  lastChance: Chance
   cloud: LyingCloud
   crew: Crew
   database: WorldDatabase
@@ -23,6 +26,7 @@ interface Stage {
   mutant: Mutant
   now: () => number
   wait: (ms: number, asleep: boolean) => Promise<void>
+  drain: () => Promise<void>
   count: (what: string) => void
 }
 
@@ -44,9 +48,21 @@ const firstOf = (ends: ForecastEndView[], time: (end: ForecastEndView) => number
 const deadlineOf = ({ condition, earliest, latest }: ForecastEndView): number =>
   latest === null && certain.has(condition) ? timeOf(earliest) + eventuallyMs : timeOf(latest) + toleranceMs
 
-export const checkForecasts = async ({ chance, cloud, crew, database, watch, mutant, now, wait, count }: Stage): Promise<void> => {
+/** The heartbeats of an attached command postpone an expiry to the TTL. */
+const whileRenewed = (end: ForecastEndView): ForecastEndView => {
+  const later = (time: string | null): string | null => (timeOf(time) < timeOf(end.renewableUntil) ? end.renewableUntil : time)
+  return end.renewableUntil === null ? end : { ...end, earliest: later(end.earliest), latest: later(end.latest) }
+}
+
+export const checkForecasts = async (stage: Stage): Promise<void> => {
+  const { chance, cloud, crew, database, watch, mutant, now, wait, count } = stage
+  let commands = { refs: new Set<string>(), beat: () => {} }
   const attend = async (ms: number): Promise<void> => {
-    for (let left = ms; left > 0; left -= minute) await wait(Math.min(left, minute), false)
+    for (let left = ms; left > 0; left -= minute) {
+      commands.beat()
+      await stage.drain()
+      await wait(Math.min(left, minute), false)
+    }
   }
   const groupOf = ({ ref }: Thing): Thing[] => cloud.things.filter((one) => one.ref === ref)
   const wasRefused = ({ ref }: Thing): boolean => database.rows(refusalsOf, ref).length > 0
@@ -59,6 +75,8 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
   for (const life of crew.living()) life.resume()
   if (crew.living().length === 0) await crew.start()
   await attend(chance.of([1, 5, 40, 100, 200, 400]) * 1000)
+  await changeBeforeForecast(stage, attend)
+  commands = attachCommands(stage)
 
   const context = { ...crew.context()!, store: database.store, providers: new Map([[providerName, cloud.provider]]) }
   const promises = new Map<Thing, ForecastView & { reason: string; mayFail: boolean }>()
@@ -90,12 +108,15 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
   else for (let left = unattendedMs; left > 0; left -= 10 * minute) await wait(10 * minute, true)
 
   const needsApproval = database.rows(`select 1 from plans where state = 'waiting'`).length > 0
-  for (const [thing, { ends, standing, summary, reason, mayFail }] of promises) {
+  for (const [thing, { ends: foreseen, standing, summary, reason, mayFail }] of promises) {
+    const isAttached = isAttended && commands.refs.has(thing.ref)
+    const ends = isAttached ? foreseen.map(whileRenewed) : foreseen
     const { kind, nativeId } = thing.resource
     const broken = (how: string): void => {
       const said = `at ${new Date(askedAt).toISOString()} (${isAttended ? 'coordinator up' : 'coordinator down'}, ${reason}): ${summary.join(' ')}`
       watch.violations.push({ invariant: 'explain', what: `${kind} ${nativeId} ${how}, and explain said ${said}` })
     }
+    for (const line of summary) if (/^may\b|\bit may\b/i.test(line) && !/\b(?:if|once) \w/.test(line)) broken('depends on no named event')
     const timers = ends.filter(({ by, condition }) => by === 'backstop' && !(isAttended && condition === 'coordinator-down'))
     const deletions = ends.filter(({ by }) => by !== 'backstop')
     // A deletion that fails leaves the machine to a backstop that is not postponed.
@@ -117,6 +138,9 @@ export const checkForecasts = async ({ chance, cloud, crew, database, watch, mut
     if (deadline < now() && endedAt > deadline) broken(ending)
     count(deadline < now() ? 'promised to go' : thing.endsAt === null ? 'stayed' : 'ended in time')
     count(`forecast: ${ends[0]?.by ?? standing}`)
+    if (isAttached && ends[0]?.by === 'expiry') count('forecast: attached')
+    if (ends.some(({ condition, latest }) => condition === 'fleet-surplus' && latest !== null)) count('forecast: surplus')
+    for (const { by, blockedBy } of ends) for (const block of blockedBy) count(`forecast: ${by} blocked by ${block.kind}`)
     if (kind !== ownerKind) count('forecast: member')
     if (!isAttended) count('forecast: coordinator down')
   }

@@ -6,6 +6,7 @@ import type { Crew } from './crew.ts'
 import type { Chance } from './random.ts'
 
 const name = 'warm'
+export { name as poolName }
 
 /** @returns a function that does one thing to the pool */
 export const makePool = (chance: Chance, crew: Crew): (() => void) => {

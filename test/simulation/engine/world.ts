@@ -204,7 +204,19 @@ export const playWorld = async (
     }
     if (ending === 'forecast') {
       if (reviewed) await lookThrough()
-      await checkForecasts({ chance: third, cloud, crew, database, watch, mutant, now, wait, count })
+      await checkForecasts({
+        chance: third,
+        lastChance: chanceOf(seed ^ 0x1a57),
+        drain: () => universe.drain(),
+        cloud,
+        crew,
+        database,
+        watch,
+        mutant,
+        now,
+        wait,
+        count,
+      })
     } else if (watch.violations.length === 0) {
       // Long enough for holds to end and backstops to fire.
       if (nature.backstop) await wait(2_400_000, false)

@@ -154,7 +154,7 @@ eachStore('a removal of a group', (open) => {
       one.cloud.setTags(disk, { ...tags, leasehold_attempt: 'other' })
     })
     const failed = await removalWhen(one, 'it fails', (row) => row.failures === 1)
-    expect(failed.error).toContain('is not a valid signature')
+    expect(failed.error).toContain('attempt tag no longer matches')
     expect(await one.told()).toEqual([`contradiction ${ids.disk}`])
     expect(one.count('remove')).toBe(1)
     one.cloud.setTags(ids.disk, tags)

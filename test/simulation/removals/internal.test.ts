@@ -46,7 +46,7 @@ eachStore('an untagged disk of a released machine', (open) => {
   })
 
   it.each([
-    ['has a foreign tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /tag no longer matches/],
+    ['has a foreign tag', ({ one, ids }) => one.cloud.setTags(ids.disk, { team: 'theirs' }), /tags are missing/],
     [
       'is also attached to another machine',
       ({ one, ids, theirs }) => one.cloud.attach({ member: ids.disk, target: theirs, onEnd: 'keep' }),
@@ -57,7 +57,7 @@ eachStore('an untagged disk of a released machine', (open) => {
       ({ one }) => one.cloud.database.run("update resources set token = 'other' where kind = 'disk'"),
       /has no disk/,
     ],
-    ['has unreadable tags', ({ one, ids }) => one.cloud.setTags(ids.disk, null), /tag no longer matches/],
+    ['has unreadable tags', ({ one, ids }) => one.cloud.setTags(ids.disk, null), /tags cannot be read/],
   ] as [string, (world: Awaited<ReturnType<typeof untagged>>) => unknown, RegExp][])(
     'that %s is not accepted as a member, and no member is deleted',
     async (_, change, error) => {

@@ -52,7 +52,7 @@ const Details = ({ lease }: { lease: LeaseView }): JSX.Element => {
   const backstop =
     lease.destroyedAt &&
     `The backstop is not being postponed: the box and its disk will be destroyed at ${new Date(lease.destroyedAt).toLocaleString()}, if it keeps running`
-  const problems = [lease.failureError, cleanup.error, backstop, lease.accessWarning].flatMap((text) => text ?? [])
+  const problems = [lease.failureError, cleanup.error, backstop, lease.warning, lease.accessWarning].flatMap((text) => text ?? [])
   return (
     <Page
       title={lease.slug}

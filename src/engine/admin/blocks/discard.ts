@@ -1,14 +1,14 @@
-/** An approver's decision to delete a group although labels or flags at the provider keep it. */
+/** An approver's decision to delete a group although labels or flags at the provider keep it, or it has lost ownership tags. */
 import { redact } from '../../../lib/redact.ts'
 import { sha256 } from '../../../lib/sha256.ts'
 import { LeaseholdError } from '../../../model/errors.ts'
 import { planDiscard, withDiscarded } from '../../../model/keeping/discard.ts'
-import type { Discard } from '../../../model/keeping/record.ts'
 import { remedies, signKey, signText, type Sign } from '../../../model/keeping/signs.ts'
+import { waiverKeys, type OwnershipProblem } from '../../../model/removal/group-ownership.ts'
 import { identityKey, named } from '../../../model/removal/identity.ts'
 import { discardRefusal } from '../../../model/keeping/discard-refusal.ts'
 import type { KeepingView, SignView } from '../../../model/wire/keeping.ts'
-import { updateAttempt } from '../../../store/attempts.ts'
+import { discardOf, updateAttempt } from '../../../store/attempts.ts'
 import { wakeRow } from '../../../store/due.ts'
 import { appendEvents } from '../../../store/events.ts'
 import { attemptsKeptBy, recordKeptIds } from '../../../store/watch.ts'
@@ -16,6 +16,7 @@ import { requireApprover, seesProject, type Actor } from '../../actor.ts'
 import type { EngineContext } from '../../context.ts'
 import { resolveKeyOrEnded, type Named } from '../../explain/resolve.ts'
 import { readKeeping } from '../../keeping/read.ts'
+import { checkOwnership, manualRemedy, mayWaive } from '../../groups/ownership.ts'
 import { findGroup } from '../../groups/subject.ts'
 import { isInUse, type Watched } from '../../groups/watched.ts'
 import { auditOperator } from '../../operator-audit.ts'
@@ -31,15 +32,19 @@ interface Subject {
   group: Watched
   /** The resource that the key names; null if it names the group. */
   nativeId: string | null
+  /** The resource of the ownership conflict that the key names. It may be a clone with the group's tags. */
+  disputedId: string | undefined
 }
 
 const resolveGroup = async (context: EngineContext, actor: Actor, key: string): Promise<Subject> => {
   const now = await context.store.now()
   const [, location, id = key] = /^[^/\s]+\/([^/\s]+)\/(\S+)$/.exec(key) ?? []
-  const { ref, attemptId, isResource } = await context.store.read(async (session) => {
+  const { ref, attemptId, isResource, disputedId } = await context.store.read(async (session) => {
     const found = await resolveKeyOrEnded(session, actor, key, now, 'discard')
     const namesGroup = found.kind === 'owner' ? found.type !== 'resource' : found.kind === 'finding' && found.row.id === key
-    if (found.kind !== 'nothing') return { ...refOf(found), isResource: !namesGroup }
+    const isDisputed = found.kind === 'finding' && found.row.code === 'contradiction' && found.row.target_type === 'resource'
+    const disputed = isDisputed ? found.row.target_id.split('/').slice(2).join('/') : undefined
+    if (found.kind !== 'nothing') return { ...refOf(found), isResource: !namesGroup, disputedId: disputed }
     // No record has a foreign disk or a claim, and a removal that is kept may not have bound its members.
     const kept = (await attemptsKeptBy(session, id)).filter(
       (row) => seesProject(actor, row.project) && row.location === (location ?? row.location),
@@ -49,10 +54,10 @@ const resolveGroup = async (context: EngineContext, actor: Actor, key: string): 
         'bad_request',
         `"${key}" keeps several boxes (${kept.map((row) => row.instance_id).join(', ')}); detach it at the provider`,
       )
-    return { ref: kept[0]?.ref, attemptId: kept[0]?.id ?? null, isResource: true }
+    return { ref: kept[0]?.ref, attemptId: kept[0]?.id ?? null, isResource: true, disputedId: undefined }
   })
   const group = ref === undefined ? undefined : await findGroup(context, ref, attemptId)
-  if (group && seesProject(actor, group.attempt.project)) return { group, nativeId: isResource ? id : null }
+  if (group && seesProject(actor, group.attempt.project)) return { group, nativeId: isResource ? id : null, disputedId }
   throw new LeaseholdError('not_found', `"${key}" names no box or resource that still exists; "leasehold findings" lists what is kept`)
 }
 
@@ -65,32 +70,57 @@ const signView = (sign: Sign, discardable: boolean): SignView => ({
   discardable,
 })
 
-/** @returns also the discard's signs */
+const problemView = ({ member, why, lost }: OwnershipProblem, remedy: string, discardable: boolean): SignView => ({
+  code: lost.length > 0 ? 'lost-tags' : 'ownership-conflict',
+  text: redact(`${named(member.resource)}: ${why}`),
+  remedy,
+  discardable,
+})
+
+/** @returns also the keys that the discard records */
 const readSigns = async (
   context: EngineContext,
-  { group, nativeId }: Subject,
+  { group, nativeId, disputedId }: Subject,
   signal: AbortSignal,
-): Promise<{ signs: Sign[]; view: KeepingView }> => {
+): Promise<{ keys: string[]; view: KeepingView }> => {
   const { attempt, lease, standing } = group
   const keeping = await readKeeping(context, { ...group, readsProtection: true, isDiscarding: true }, signal)
   if ('error' in keeping) throw new LeaseholdError('backend_unavailable', `could not read ${attempt.ref} at its provider: ${keeping.error}`)
+  const name = lease?.id ?? attempt.instance_id
+  const resources = keeping.members.map(({ resource }) => resource)
+  if (disputedId !== undefined && [...resources, ...(group.known ?? [])].every((one) => one.nativeId !== disputedId))
+    throw new LeaseholdError(
+      'bad_request',
+      `${disputedId} is not a resource that Leasehold created for ${name}, and may be a clone. If it is unwanted, delete it at the provider`,
+    )
   const { covered, firm, remaining, deletes } = planDiscard(keeping, nativeId)
+  const ownership = await checkOwnership(context, group, keeping)
+  const conflicts = mayWaive(group) ? ownership.firm : ownership.problems
+  const lost = mayWaive(group) ? ownership.waivable : []
+  const waived = lost.filter(({ member }) => nativeId === null || member.resource.nativeId === nativeId)
+  const waive = `delete it with "leasehold discard ${name} --reason TEXT"`
+  const keys = [...covered.map(signKey), ...waiverKeys(waived)]
   // The answer may name a resource for the next discard.
   await context.store.write((tx) => recordKeptIds(tx, attempt, [...covered, ...firm, ...remaining]))
-  const resources = keeping.members.map(({ resource }) => resource)
   const view = {
     instanceID: attempt.instance_id,
-    name: lease?.id ?? attempt.instance_id,
+    name,
     members: resources.map(named),
-    signs: [...firm.map((sign) => signView(sign, false)), ...covered.map((sign) => signView(sign, true))],
-    remaining: remaining.map((sign) => signView(sign, false)),
+    signs: [
+      ...firm.map((sign) => signView(sign, false)),
+      ...conflicts.map((one) => problemView(one, manualRemedy(group, keeping), false)),
+      ...covered.map((sign) => signView(sign, true)),
+      ...waived.map((one) => problemView(one, waive, true)),
+    ],
+    remaining: [
+      ...remaining.map((sign) => signView(sign, false)),
+      ...lost.filter((one) => !waived.includes(one)).map((one) => problemView(one, waive, false)),
+    ],
     deletes,
-    fingerprint: sha256(
-      JSON.stringify([attempt.id, resources.map(identityKey).toSorted(), covered.map(signKey).toSorted(), deletes.toSorted()]),
-    ),
+    fingerprint: sha256(JSON.stringify([attempt.id, resources.map(identityKey).toSorted(), keys.toSorted(), deletes.toSorted()])),
     isOrphan: standing === 'orphan' && (group.removal === undefined || group.removal.row.state === 'gave-up'),
   }
-  return { signs: covered, view }
+  return { keys, view }
 }
 
 /** @throws LeaseholdError forbidden, not_found, backend_unavailable */
@@ -100,7 +130,8 @@ export const getKeeping = async (context: EngineContext, actor: Actor, key: stri
 }
 
 /**
- * Overrides exactly the signs that the fingerprint names, for a day. The removal path still verifies ownership and obeys any other sign.
+ * Overrides exactly the signs and lost tags that the fingerprint names, for a day. The removal path still verifies the rest of the
+ * ownership, and obeys any other sign.
  * @throws LeaseholdError forbidden, not_found, bad_request, backend_unavailable, removal_changed
  */
 export const discardKept = async (
@@ -118,7 +149,7 @@ export const discardKept = async (
   const { attempt, lease, removal } = group
   if (lease && !removal && isInUse(group))
     throw new LeaseholdError('bad_request', `lease ${lease.id} still has this box; end it first with "leasehold stop ${lease.id}"`)
-  const { signs, view } = await readSigns(context, subject, signal)
+  const { keys, view } = await readSigns(context, subject, signal)
   const refusal = discardRefusal(view)
   if (refusal !== null) throw new LeaseholdError('bad_request', refusal)
   if (input.fingerprint !== view.fingerprint)
@@ -128,7 +159,7 @@ export const discardKept = async (
     )
   const texts = view.signs.map(({ text }) => text)
   await context.store.write(async (tx) => {
-    const discard = withDiscarded(JSON.parse(attempt.discard ?? 'null') as Discard | null, signs, tx.now)
+    const discard = withDiscarded(discardOf(attempt), keys, tx.now)
     await updateAttempt(tx, attempt.id, { discard: JSON.stringify(discard) })
     if (removal) await wakeRow(tx, 'removals', removal.row.id)
     const about = { project: attempt.project, scope: attempt.scope, ref: attempt.ref, ...(removal ? { removalId: removal.row.id } : {}) }
