@@ -11,13 +11,17 @@ interface Timed {
   endsByItself(): boolean
 }
 
-/** Warns while an extension can still let the command finish. @returns a function that ends the watch */
-export const warnBeforeTtl = (handle: Timed): (() => void) => {
+/**
+ * Warns while an extension can still let the command finish.
+ * @param renewsBelowSeconds the remaining time from which a watch renews the TTL. The warning comes only well after that
+ * @returns a function that ends the watch
+ */
+export const warnBeforeTtl = (handle: Timed, renewsBelowSeconds?: number): (() => void) => {
   let warnedOf: number | null = null
   const timer = setInterval(() => {
     const [endsAt, { id, ttlSeconds }] = [handle.endsAt(), handle.lease]
     const leftMs = Math.round((endsAt - Date.now()) / 1000) * 1000
-    if (!isNearTtl(leftMs, ttlSeconds) || warnedOf === endsAt || !handle.endsByItself()) return
+    if (!isNearTtl(leftMs, renewsBelowSeconds ?? ttlSeconds) || warnedOf === endsAt || !handle.endsByItself()) return
     warnedOf = endsAt
     handle.holder.reporter.warn(
       `lease ${id} reaches its TTL in ${formatDuration(leftMs)}, which ends this command; ` +

@@ -130,5 +130,5 @@ export const reportNewVariant = async (holder: Holder, { id, reuse = '' }: Lease
   const names = differences.map((aspect) => (aspect === 'branch' && isEitherShared ? 'branch or reuse setting' : aspect))
   holder.reporter.notice(`this work tree has a new box, because its ${names.join(' and ')} changed; ${lease.slug} ${end}`)
   if (installs && names.join() === 'branch' && (await currentBranch(holder)) !== '')
-    holder.reporter.info('to give all branches one box and one install, set "reuse: worktree" in .leasehold.yml')
+    holder.reporter.info('to give all branches one new box and one install, set "reuse: worktree" in .leasehold.yml')
 }

@@ -64,8 +64,8 @@ it("archives the box's version of a file that both sides changed, and names a ch
   const options = { install: { run: ':', files: ['lo*'] }, sync: { limitBytes: 1000 } }
   const { said } = await watch(async ({ says }) => {
     inBox('echo box > a')
-    home('echo home > a; echo 2 > lock; seq 999 > large')
-    await Promise.all([says('made in the box: a.'), says('lock changed'), says('skipped large')])
+    home('echo home > a; echo 2 | tee lock .leasehold.yml; seq 999 > large')
+    await Promise.all([says('made in the box: a.'), says('lock changed'), says('.leasehold.yml changed'), says('skipped large')])
     home('seq 998 > large; echo last > src/b')
     await has('src/b', 'last')
   }, options)

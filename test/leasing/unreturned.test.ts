@@ -21,6 +21,15 @@ it.each([
   expect([...first, after(50), after(10)]).toEqual(counts)
 })
 
+it('warns of a short TTL only after a watch could have renewed it', () => {
+  const [warn, lease] = [vi.fn<() => void>(), { id: 'lh_0123456789ab', ttlSeconds: 40 }]
+  warnBeforeTtl({ lease, holder: { reporter: { warn } }, endsAt: () => 40_000, endsByItself: () => true }, 20)
+  vi.advanceTimersByTime(29_000)
+  expect(warn).not.toHaveBeenCalled()
+  vi.advanceTimersByTime(1000)
+  expect(warn).toHaveBeenCalledOnce()
+})
+
 const killed = { boxState: 'running', createdAt: '1969-12-31T10:00:00Z', expiresAt: '1969-12-31T23:00:00Z' }
 
 it.each([

@@ -79,6 +79,7 @@ withDocker('developing in a box', () => {
     expect(await world.json('list')).toEqual([])
     configure(world, { jobs: { dev: { run: 'echo edit > code', watch: true, ports: [8080] } } })
     expect((await world.ok('run --job dev --detach')).err).toContain("--detach overrides the job's watch and ports")
+    expect((await world.ok('run --job dev --no-sync --trust')).err).toContain("--no-sync overrides the job's watch")
     expect((await world.ok('run --job dev --sync-back --trust')).err).toMatch(/overrides the job's watch\n.*port 8080 is at.*synced back/s)
   })
 

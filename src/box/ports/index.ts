@@ -35,7 +35,13 @@ export const forwardPorts = async (
   requests: readonly PortRequest[],
   signal: AbortSignal,
 ): Promise<Forwarding> => {
-  const tunnel = await openTunnel(connection, [], { reporter, signal })
+  // A server refuses connections during each of its restarts.
+  const warned = new Set<string>()
+  const warnOnce = (text: string): void => {
+    if (!warned.has(text)) reporter.warn(text)
+    warned.add(text)
+  }
+  const tunnel = await openTunnel(connection, [], { reporter: { ...reporter, warn: warnOnce }, signal })
   const forwarded = new Set<number>()
   /** @returns the local port, or why it cannot be used */
   const tryPort = async (localPort: number, port: number): Promise<number | string> => {

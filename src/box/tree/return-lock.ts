@@ -22,11 +22,12 @@ export const lockReturn = async (record: string, program: string): Promise<() =>
 }
 
 export const waitForReturn = async (
-  { record, info }: { record: string; info: (text: string) => void },
+  { record, info, partial }: Pick<Pairing, 'record' | 'info' | 'partial'>,
   signal: AbortSignal,
 ): Promise<void> => {
   const name = readFileSync(`${record}.returning`, 'utf8')
-  info(`waiting for the running --sync-back of this checkout (${name}); a run with --no-sync does not wait`)
+  const advice = partial ? '' : '; a run with --no-sync does not wait'
+  info(`waiting for the running --sync-back of this checkout (${name})${advice}`)
   while (await isReturning(record)) await sleep(pollMs, undefined, { signal })
 }
 

@@ -74,10 +74,12 @@ const openHints = (signal: AbortSignal): { add(path: string): void; take(waitMs:
   }
 }
 
-const warnOfInstall = ({ reporter }: BoxContext, install: Install | undefined, sent: readonly string[]): void => {
+const warnIfRestartIsNeeded = ({ reporter }: BoxContext, install: Install | undefined, sent: readonly string[]): void => {
   const patterns = install?.files.map((file) => posix.normalize(file)) ?? []
   const changed = sent.filter((path) => patterns.some((pattern) => path === pattern || posix.matchesGlob(path, pattern)))
-  if (changed.length > 0) reporter.warn(`${someOf(changed)} changed, so the dependencies are outdated. Restart this run to install them`)
+  if (changed.length > 0) reporter.warn(`${someOf(changed)} changed. Restart this run to update the dependencies`)
+  const settings = sent.find((path) => /^\.leasehold\.ya?ml$/.test(path))
+  if (settings !== undefined) reporter.warn(`${settings} changed. Restart this run to apply it`)
 }
 
 /** @returns why the watch cannot continue. @throws the reason of `signal` */
@@ -145,7 +147,7 @@ export const watchTree = async (
         if (pause?.isReported) reporter.notice('--watch is sending edits again')
         failures = 0
         pause = undefined
-        warnOfInstall(context, options.install, outcome.paths)
+        warnIfRestartIsNeeded(context, options.install, outcome.paths)
         if (outcome.paths.length > 0) options.onSent()
         continue
       }

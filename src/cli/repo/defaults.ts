@@ -97,15 +97,16 @@ const unusedKeys = (flags: Flags, command: 'run' | 'warmup', syncs: boolean): st
 }
 
 const exclusions = [
-  { flag: 'detach', typed: '--detach', keys: ['watch', 'ports'] },
-  { flag: 'syncBack', typed: '--sync-back', keys: ['watch'] },
-  { flag: 'watch', typed: '--watch', keys: ['syncBack'] },
+  { flag: 'detach', value: true, typed: '--detach', keys: ['watch', 'ports'] },
+  { flag: 'syncBack', value: true, typed: '--sync-back', keys: ['watch'] },
+  { flag: 'watch', value: true, typed: '--watch', keys: ['syncBack'] },
+  { flag: 'sync', value: false, typed: '--no-sync', keys: ['watch', 'syncBack'] },
 ] as const
 
 /** The job's keys that a typed flag excludes. Says so for each. */
 const overriddenKeys = (cli: Cli, flags: Flags, job: RepoOptions): string[] =>
-  exclusions.flatMap(({ flag, typed, keys }) => {
-    const found = flags[flag] ? keys.filter((key) => job[key]) : []
+  exclusions.flatMap(({ flag, value, typed, keys }) => {
+    const found = flags[flag] === value ? keys.filter((key) => job[key]) : []
     if (found.length > 0) cli.say(`${typed} overrides the job's ${found.join(' and ')}`)
     return found
   })

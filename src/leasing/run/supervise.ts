@@ -11,7 +11,7 @@ import type { LeaseHandle } from '../handle.ts'
 import { isOverdue } from '../mode.ts'
 import { warnBeforeTtl } from '../ttl-warning.ts'
 import type { BoxUse } from '../use.ts'
-import type { RunOptions } from './options.ts'
+import type { RunOptions, Watch } from './options.ts'
 import type { Started } from './start.ts'
 
 /** Reports at most once that the lease has ended. */
@@ -58,9 +58,11 @@ export const awaitCommand = async (
   handle: LeaseHandle,
   connection: Connection,
   ending: Promise<CommandResult>,
+  watch?: Watch,
 ): Promise<{ end: CommandResult; durationMs: number }> => {
   const startedAt = performance.now()
-  const end = await ending.finally(warnBeforeTtl(handle))
+  const renewsBelowSeconds = watch?.ttlSeconds === undefined ? undefined : watch.ttlSeconds / 2
+  const end = await ending.finally(warnBeforeTtl(handle, renewsBelowSeconds))
   const durationMs = Math.round(performance.now() - startedAt)
   if (!end.failure && end.endedBy !== 'abort') await warnOfStoppedServices(handle.holder, connection)
   return { end, durationMs }
@@ -79,7 +81,7 @@ export const supervise = async (
     void leaseEnd.report('running', `lease ${lease.id} ended while the command was running: ${(ended.reason as BoxError).why}`)
   })
   const ending = options.supervise?.(command) ?? command.result
-  const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending)
+  const { end, durationMs } = await awaitCommand(handle, connection, attachments?.follow(command, ending) ?? ending, options.watch)
   if (hasCode(end.failure, 'lease_ended')) await leaseEnd.report('ended', end.problem)
   else if (end.problem !== null) holder.reporter.notice(end.problem)
   // With nothing to save, the round trip of the release overlaps the calls below.
