@@ -137,7 +137,7 @@ export const retryText = ({ id, cleanup: { error, retryAt } }: LeaseView): strin
 export const personText = ({ id, cleanup: { state, retryAt, removalID } }: LeaseView): string => {
   if (state === 'gave-up') return `Its retries are exhausted; fix the cause, then run "leasehold stop ${id}"`
   if (retryAt === null) return `It needs manual review and will not be retried: see "leasehold admin removals show ${removalID ?? ''}"`
-  return `Retries will fail until you fix that at the provider; then run "leasehold stop ${id}"`
+  return `Retries will fail until you resolve that; "leasehold explain ${id}" has the details. Then run "leasehold stop ${id}"`
 }
 
 export const describeLease = (cli: Cli, lease: LeaseView, details: LeaseDetails = {}): string => {

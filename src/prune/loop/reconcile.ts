@@ -212,6 +212,7 @@ const apply = async (
       passed,
       startedAt: now,
       slots: place.slots,
+      volumeLocks: place.volumeLocks,
       time: context.loop.time,
       hurry: entry.hurry.signal,
     }),

@@ -4,6 +4,7 @@ import type { RecordsContext } from '../records/write.ts'
 import type { Snapshots } from './snapshots.ts'
 import type { Slots } from './slots.ts'
 import type { SwarmView } from './service.ts'
+import type { VolumeLocks } from './volume-locks.ts'
 
 export interface SwarmPlace {
   name: string
@@ -12,6 +13,7 @@ export interface SwarmPlace {
   snapshots: Snapshots
   /** Limits how many releases are applied there concurrently. */
   slots: Slots
+  volumeLocks: VolumeLocks
 }
 
 export type FoundSwarm =

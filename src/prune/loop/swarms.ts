@@ -17,6 +17,7 @@ import type { LoopContext } from './context.ts'
 import { createSnapshots } from './snapshots.ts'
 import { recordOwned, reportReplaced } from './owned.ts'
 import { createSlots } from './slots.ts'
+import { createVolumeLocks } from './volume-locks.ts'
 import type { SwarmPlace, FoundSwarm, Swarms } from './swarm-place.ts'
 
 const answerMs = 30_000
@@ -134,7 +135,7 @@ export const createSwarms = (context: LoopContext, options: SwarmsOptions): Swar
     // One Swarm at a time, or one that was only renamed could stay reported. The report comes first, so that a failed one is retried.
     const turn = naming.then(async () => {
       await reportReplaced(context, clusterIds().set(name, clusterId))
-      one.place = { name, swarm, clusterId, snapshots, slots: createSlots(writesAtOnce) }
+      one.place = { name, swarm, clusterId, snapshots, slots: createSlots(writesAtOnce), volumeLocks: createVolumeLocks() }
     })
     naming = turn.catch(() => {})
     await turn

@@ -3,6 +3,7 @@
  * earlier reconciliation wrote are checked too, so that neither a crash nor a retry opens the barrier.
  */
 import type { SyncPolicy } from '../../model/prune/app-set.ts'
+import type { JsonMap } from '../../model/prune/document.ts'
 import type { RolloutHistory } from '../../model/prune/rollout/types.ts'
 import { applyRelease, type ApplyInput, type ReleaseOutcome } from '../apply/release.ts'
 import { settle } from '../apply/settle.ts'
@@ -10,6 +11,7 @@ import type { RecordsContext } from '../records/write.ts'
 import type { PlannedPart } from './plan.ts'
 import { rolloutRelease } from './rollout.ts'
 import type { Slots } from './slots.ts'
+import type { VolumeLocks } from './volume-locks.ts'
 
 export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVolumes'>, Required<Pick<ApplyInput, 'writerScope'>> {
   application: string
@@ -25,6 +27,7 @@ export interface WavesInput extends Pick<ApplyInput, 'drift' | 'logins' | 'oldVo
   /** In ms of the store's clock. */
   startedAt: number
   slots: Slots
+  volumeLocks: VolumeLocks
   time: { monotonic(): number; pause(ms: number, signal: AbortSignal): Promise<void> }
   /** Interrupts a wait when newer work supersedes it. Writes in progress finish. */
   hurry: AbortSignal
@@ -72,7 +75,7 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
   for (const part of wave) {
     if (!needsWrite(part, drift)) continue
     const release = part.entry.name
-    const outcome = await input.slots.run(context.signal, () =>
+    const apply = (): Promise<ReleaseOutcome> =>
       applyRelease(context, {
         application,
         commit,
@@ -84,8 +87,9 @@ const applyWave = async (context: RecordsContext, input: WavesInput, wave: reado
         oldVolumes: input.oldVolumes,
         writerScope: input.writerScope,
         approved: exactly ? part.planned.hash : null,
-      }),
-    )
+      })
+    const services = part.objects.services as unknown as JsonMap[]
+    const outcome = await input.volumeLocks.run(services, context.signal, () => input.slots.run(context.signal, apply))
     if (outcome.kind === 'deployed' || outcome.kind === 'unchanged') {
       const back = outcome.rolledBack.length === 0 ? '' : `, rolled back by Swarm and not retried: ${outcome.rolledBack.join(', ')}`
       const trimmed = outcome.kind === 'deployed' && outcome.warning !== null ? `, history not trimmed: ${outcome.warning}` : ''

@@ -11,6 +11,7 @@ import type { NamedSpec } from '../../providers/swarm/index.ts'
 import { appendEvents } from '../../store/events.ts'
 import { savePruneRemoval } from '../../store/prune/removals.ts'
 import { observeServices } from '../apply/observe.ts'
+import { writesToVolumes } from '../loop/volume-locks.ts'
 import type { ReleaseRecords } from '../records/read.ts'
 import { moveHead } from '../records/release.ts'
 import { confirmSwarm } from '../records/write.ts'
@@ -21,7 +22,14 @@ import { findNeighbours } from './neighbours.ts'
 import { secondWriters } from './second-writers.ts'
 import { noteVolumeNodes } from './volume-stage.ts'
 
-const servicesOf = async (work: Journal) => {
+interface ListedServices {
+  readMs: number
+  users: Awaited<ReturnType<typeof observeServices>>
+  /** Those of the removal. */
+  services: LiveObject[]
+}
+
+const servicesOf = async (work: Journal): Promise<ListedServices> => {
   const readMs = work.sweep.loop.time.monotonic()
   const users = await observeServices(work.context.swarm, work.context.signal)
   if (!users.services.ok) throw new Error(`the services could not be listed: ${users.services.why}`)
@@ -99,14 +107,13 @@ export const scaleDown = async (work: Work): Promise<number | null> => {
   return until
 }
 
-/**
- * Scales the remaining services back up, except those that would be a second writer on a volume. Holds and freezes do not block this.
- * @returns why services stay at zero; empty if none does
- * @throws as `scaleDown`
- */
-export const restore = async (work: Journal, records: ReleaseRecords | undefined, why: string): Promise<string[]> => {
+const scaleUp = async (
+  work: Journal,
+  { services, users }: ListedServices,
+  records: ReleaseRecords | undefined,
+  why: string,
+): Promise<string[]> => {
   const { removal, context } = work
-  const { services, users } = await servicesOf(work)
   // A different Swarm would list none of the services, and they would stay at zero.
   written(await confirmSwarm(context))
   const step = stepOf(work, { stage: 'withdrawn', removal: removal.id, why }, services, await context.now())
@@ -126,4 +133,16 @@ export const restore = async (work: Journal, records: ReleaseRecords | undefined
   if (blocked.size === 0 && isReversible(removal.state) && removal.body.markedHead && records?.head?.state.state === 'removing')
     written(await moveHead(context, records.head, { state: 'active' }))
   return [...blocked.values()].map((one) => one.why)
+}
+
+/**
+ * Scales the remaining services back up, except those that would be a second writer on a volume. Holds and freezes do not block this.
+ * @returns why services stay at zero; empty if none does
+ * @throws as `scaleDown`
+ */
+export const restore = async (work: Journal, records: ReleaseRecords | undefined, why: string): Promise<string[]> => {
+  const listed = await servicesOf(work)
+  const specs = listed.services.map(({ Spec }) => Spec)
+  if (!specs.some(writesToVolumes)) return scaleUp(work, listed, records, why)
+  return work.sweep.place.volumeLocks.run(specs, work.context.signal, async () => scaleUp(work, await servicesOf(work), records, why))
 }

@@ -43,8 +43,10 @@ export const volumesLeftBy = (
   ]
   const external = externalsOf(records, 'volume')
   const labelled = labelledVolumesOf(records)
+  const isPrunedByOther = (name: string): boolean =>
+    removals.some(({ endedAt, body }) => endedAt === null && body.uid !== records.uid && body.volumeNames.includes(name))
   const whyKept = (name: string): string | undefined => {
-    if (mode === 'keep') return 'volume pruning is disabled'
+    if (mode === 'keep') return isPrunedByOther(name) ? undefined : 'volume pruning is disabled'
     if (external.read && external.value.includes(name)) return 'the release used it as an external volume, so it may be shared'
     return labelled.get(name)
   }

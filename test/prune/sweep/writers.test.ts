@@ -122,6 +122,23 @@ describe('a new writer', { timeout: 120_000 }, () => {
     expect([w.replicas('store_db'), await w.error('other')]).toEqual([replicas, replicas ? null : mentions('pg_db of application shop')])
   })
 
+  it.each([
+    ['pg_data', 1],
+    ['own_data', 2],
+  ])('of two applications that sync at once is applied for one only, if the second mounts its volume: %s', async (name, writers) => {
+    const w = await deployed({}, { web: { image: 'web:1' } })
+    w.repo.commit({
+      'one.releases.yaml': releaseFile({ first: {} }),
+      'two.releases.yaml': releaseFile({ second: {} }),
+      'first.yml': stack({ db }, { name: 'pg_data' }),
+      'second.yml': stack({ db }, { name }),
+    })
+    const allow = { volumes: ['pg_data', 'own_data'] }
+    w.declare({ name: 'shop' }, { name: 'one', more: { allow } }, { name: 'two', more: { allow } })
+    await w.pass(2)
+    expect([w.service('first_db'), w.service('second_db')].filter(Boolean)).toHaveLength(writers)
+  })
+
   it('is refused if the other writer appears between the plan and the apply', async () => {
     const w = await deployed({}, { web: { image: 'web:1' } })
     w.repo.commit({ 'shop.releases.yaml': releaseFile({ pg: {}, store: { wave: 1 } }), 'store.yml': stack({ db }) })

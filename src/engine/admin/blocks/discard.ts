@@ -58,7 +58,10 @@ const resolveGroup = async (context: EngineContext, actor: Actor, key: string): 
   })
   const group = ref === undefined ? undefined : await findGroup(context, ref, attemptId)
   if (group && seesProject(actor, group.attempt.project)) return { group, nativeId: isResource ? id : null, disputedId }
-  throw new LeaseholdError('not_found', `"${key}" names no box or resource that still exists; "leasehold findings" lists what is kept`)
+  throw new LeaseholdError(
+    'not_found',
+    `"${key}" names nothing that Leasehold owns and that still exists; "leasehold findings" lists what is kept`,
+  )
 }
 
 const signView = (sign: Sign, discardable: boolean): SignView => ({

@@ -36,7 +36,7 @@ const otherText = (name: string, standing: Standing): string => {
 
 const remedyText = (name: string, standing: Standing): string => {
   const remove = `run "docker service rm ${name}"`
-  if (standing.kind === 'foreign') return `if it replaces ${name}, ${remove}`
+  if (standing.kind === 'foreign') return `if it replaces ${name}, drop that from its application and ${remove}`
   if (standing.kind === 'dropped-elsewhere') return remove
   return `set ${standing.missing.map((key) => `syncPolicy.${key}`).join(' and ')} to delete ${name} before the apply, or ${remove}`
 }
