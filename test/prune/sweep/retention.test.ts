@@ -41,6 +41,27 @@ const retained = async (pruning = {}, files = {}) => {
 }
 
 describe('a volume that outlives its release', { timeout: 120_000 }, () => {
+  it('is not called kept for another dropped release that mounted it', async () => {
+    const user = JSON.stringify({
+      services: { job: { image: 'backup:1', volumes: ['data:/data'] } },
+      volumes: { data: { name: 'db_data' } },
+    })
+    const w = await deployed({}, { 'other.releases.yaml': releaseFile({ user: {}, web: {} }), 'user.yml': user, 'web.yml': compose() })
+    w.declare({ name: 'db', policy }, { name: 'other', more: { allow: { volumes: ['db_data'] } } })
+    await w.pass(2)
+    w.repo.commit({ 'other.releases.yaml': releaseFile({ web: {} }) })
+    await w.pass(2)
+    const notes = async () => (await w.prune().service.explain('user')).flatMap((one) => one.notes)
+    expect((await notes()).join()).toContain('db_data is kept')
+    w.fake.take('service', 'user_job')
+    await w.drop()
+    await w.pass()
+    expect([await w.stages(), (await notes()).join()]).toEqual([
+      expect.arrayContaining(['db retaining']),
+      expect.not.stringContaining('kept'),
+    ])
+  })
+
   it('waits until the announced date, through a restart and without a failure, fetch or call to a node', async () => {
     const w = await retained()
     const until = (await w.store.now()) + 7 * day
