@@ -210,6 +210,15 @@ describe.each([
   const path = fc.array(fc.constantFrom('a', 'b', '-c d\n', 'é'.repeat(60)), { minLength: 1, maxLength: 3 }).map((names) => names.join('/'))
   const round = fc.array(fc.tuple(fc.constantFrom('write', ...Object.keys(edits)), path, path, fc.nat()), { minLength: 1, maxLength: 6 })
 
+  it.runIf(possible)('replaces more files than one xargs batch holds', async () => {
+    box = open()
+    for (const text of ['first', 'the second']) {
+      sh(here, `for n in $(seq 400); do echo ${text} > ${'long'.repeat(50)}$n; done`)
+      await sync()
+    }
+    expect(contents(there)).toEqual(contents(here))
+  })
+
   it.runIf(possible)('the box equals the work tree after each round of random edits, renames, deletions and changes of type', async () => {
     box = open()
     const property = fc.asyncProperty(fc.array(round, { minLength: 5, maxLength: 5 }), async (rounds) => {

@@ -90,7 +90,7 @@ it("shows each edit to a watcher of a file's first inode, also in another run's 
       home(`echo ${text} > a; for n in $(seq 60); do echo ${text} > src/$n; done`)
       await Promise.all([has('src/60', text), until(() => seen.includes(`${text}\n`), `the watcher sees ${text}`)])
     }
-    home('echo paused > a; mkdir .git/rebase-merge')
+    home('mkdir .git/rebase-merge; echo paused > a; for n in $(seq 400); do echo > src/$n; done')
     await runnerAt(folder, lease, box).run(':')
     await until(() => seen.includes('paused\n'), 'the watcher sees the sync')
     watcher.close()

@@ -20,12 +20,17 @@ keep_inodes() {
 } 2> /dev/null
 
 touch_inodes() {
-  xargs -0 -n 200 sh -c 'while [ $# -gt 1 ]; do touch -c "$0/${2%-*}"-*; shift 2; done' "$links" < "$stage/inodes"
+  # A pattern for each path of a large sync would take quadratic time, and such a sync restarts the watchers anyway.
+  if [ "$(wc -c < "$stage/inodes")" -gt 10000 ]; then
+    find "$links" -name '*-*' -type f -exec touch -c {} +
+  else
+    xargs -0 sh -c 'while [ $# -gt 1 ]; do touch -c "$0/${2%-*}"-*; shift 2; done' "$links" < "$stage/inodes"
+  fi
   set -- "$links"/*-*
   [ $# -gt 100 ] || return 0
   watches=$(cat /proc/[0-9]*/fdinfo/* | sed -n 's/^inotify .* ino:\([0-9a-f]*\) .*/ \1 /p')
-  # shellcheck disable=SC2012 # The names are hashes.
-  ls -i "$@" | while read -r inode link; do
-    case $watches in *" $(printf %x "$inode") "*) ;; *) printf '%s\0' "$link" ;; esac
+  # shellcheck disable=SC2010 # The names are hashes.
+  ls -i "$links" | grep -v ' run\.' | while read -r inode link; do
+    case $watches in *" $(printf %x "$inode") "*) ;; *) printf '%s\0' "$links/$link" ;; esac
   done | xargs -0 rm -f
 } 2> /dev/null

@@ -23,7 +23,8 @@ else
 fi
 # These read names on stdin. Each batch of `listing` and `signatures` begins with the working folder, which shows that stat works.
 signatures() { eval "xargs -0 $stat ." 2> /dev/null; }
-existing() { eval "xargs -0 $stat" 2> /dev/null; }
+# Some builds of BusyBox's xargs read parts of a regular file twice, so this list goes through a pipe.
+existing() { cat | eval "xargs -0 $stat" 2> /dev/null; }
 children() {
   xargs -0 sh -c 'for folder; do [ -h "$folder" ] || [ ! -d "$folder" ] || printf "%s\0" "$folder"; done' sh |
     xargs -0 sh -c '[ $# = 0 ] || find "$@" -mindepth 1 -maxdepth 1 -exec '"$stat"' {} +' sh

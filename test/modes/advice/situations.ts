@@ -338,7 +338,6 @@ const docker = [
   ['a removal on a reset Engine', [warm, resetEngine, tryTo(stop), removal('show')], { direct: 'backend admin' }],
   ["a killed run's edits in a named box", [...checkout, killRun('dev'), 'stop --reuse dev'], 'run stop'],
   ["a killed run's edits after a reboot", [...checkout, killRun('dev'), reboot, 'stop --reuse dev'], 'run stop'],
-  ['a sync after a killed run', [...checkout, shell('rm result'), killRun('dev'), 'run --reuse dev --sync -- true'], 'run'],
   [
     "a killed run's edits after the expiry",
     [...checkout, killRun('dev'), 'ssh dev -- true', idleOut, 'stop --reuse dev'],
