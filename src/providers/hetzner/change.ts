@@ -13,7 +13,7 @@ export const manualRemoval = ({ kind, nativeId }: ResourceIdentity): string => `
 
 const matches = (project: Project, kind: Kind, item: Item, { location, facts: { attempt } }: ResourceIdentity): boolean => {
   const { resource } = describe(project, kind, item, location)
-  return resource.facts['attempt'] === attempt && resource.location === location
+  return attempt !== undefined && resource.facts['attempt'] === attempt && resource.location === location
 }
 
 const accepted = ({ id }: Action): RemoveOutcome => ({ kind: 'accepted', requestId: `${id}`, operation: `${id}` })
