@@ -51,7 +51,8 @@ eachStore('the backstop of a machine whose deletion fails', (open) => {
   ])('is postponed for days by %s, and a finding opens at once', async (_what, arrange, code, config) => {
     const { one, lease } = await expired(arrange, { config })
     expect(await findings(one)).toContain(code)
-    expect(await resultOf(one, lease.id)).toMatch(code === 'kept' ? /^Will not be deleted until/ : /^May be deleted by the retry at/)
+    const forecast = code === 'removal-needs-person' ? /^May be deleted by the retry at/ : /^Will not be deleted until/
+    expect(await resultOf(one, lease.id)).toMatch(forecast)
     for (let step = 0; step < 4; step++) {
       await one.advance(20 * 3600)
       await one.engine.runDue('all')
