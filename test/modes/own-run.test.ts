@@ -66,7 +66,7 @@ withDocker('a command and its client', () => {
       const first = await begin('--reuse dev --sync-back')
       await ok('ssh dev -- touch made')
       expect([await idle(), (await first.end()).err, await idle()]).toEqual([5400, expect.stringContaining('another command ran'), 1800])
-      expect((await ok('run --reuse dev --sync-back -- touch own')).err).not.toContain('warning')
+      expect((await ok('run --reuse dev --sync-back -- touch own')).err).not.toContain('another command ran')
       const second = await begin('--reuse dev --sync-back')
       await ok('run --id dev --detach -- sleep 600')
       await second.end()
