@@ -2,7 +2,7 @@
 import { statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { sha256 } from '../../lib/sha256.ts'
-import { ignoredBy } from '../tree/ignore.ts'
+import { excludedBy } from '../tree/ignore.ts'
 import { fields, type GitFile, packFiles, packNewObjects, readIfExists } from './git-packs.ts'
 import type { Git } from './git.ts'
 import type { WorkTree } from './work-tree.ts'
@@ -73,8 +73,7 @@ const sentPaths: ChoosePaths = ({ files }, paths) => Promise.resolve(paths.filte
 
 /** A full diff, a merge and a rebase also read the files that the work tree lacks. */
 const unexcludedPaths: ChoosePaths = async ({ excludes, environment, absent }, paths) => {
-  const excludeFile = new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]])
-  const withheld = new Set([...absent.sparse, ...(await ignoredBy(excludeFile, environment, paths))])
+  const withheld = new Set([...absent.sparse, ...(await excludedBy(excludes, environment, paths))])
   return paths.filter((path) => !withheld.has(path))
 }
 

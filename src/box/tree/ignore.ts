@@ -47,7 +47,7 @@ export const ignoredIn = async (root: string, environment: Environment, paths: r
 }
 
 /** Those of the paths that these ignore files match. @param files the content of each `.gitignore`, by its path */
-export const ignoredBy = async (
+const ignoredBy = async (
   files: ReadonlyMap<string, string>,
   environment: Environment,
   paths: readonly string[],
@@ -66,6 +66,10 @@ export const ignoredBy = async (
     rmSync(scratch, { recursive: true, force: true })
   }
 }
+
+/** Those of the paths that the patterns of `--exclude` match. */
+export const excludedBy = (excludes: readonly string[], environment: Environment, paths: readonly string[]): Promise<string[]> =>
+  ignoredBy(new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]]), environment, paths)
 
 /** Like `ignoredBy`, but as in git, an ignore file does not apply inside a nested repository or submodule of the checkout. */
 export const ignoredInBox = async (

@@ -16,7 +16,7 @@ import { hashContent } from '../transfer/archive.ts'
 import { isInGitFolder } from '../transfer/confine.ts'
 import type { LocalFile, WorkTree } from '../transfer/work-tree.ts'
 import { isOwnPath, parseStat } from './box-list.ts'
-import { ignoredBy, ignoredIn, ignoredInBox } from './ignore.ts'
+import { excludedBy, ignoredIn, ignoredInBox } from './ignore.ts'
 import type { SyncSession } from './session.ts'
 
 const batchBytes = 16e6
@@ -171,7 +171,6 @@ export const listTree = async (
   }
   const knownFolders = new Set([...foldersOf(known.keys())].filter((path) => !isInGitFolder(path)))
   const spared = new Set([...absent.sparse, ...absent.submodules])
-  const excludeFile = new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]])
   // Caches such as .pytest_cache bring their own ignore file, and scaffolders extend the project's.
   const boxIgnoreFiles = new Map<string, string>()
   for (let next = ['', ...knownFolders]; next.length > 0;) {
@@ -192,7 +191,7 @@ export const listTree = async (
     const names = unknown.map(([path, signature]) => (isFolder(signature) ? `${path}/` : path))
     const matches = await Promise.all([
       ignoredIn(root, environment, names),
-      ignoredBy(excludeFile, environment, names),
+      excludedBy(excludes, environment, names),
       ignoredInBox(root, boxIgnoreFiles, environment, names),
     ])
     for (const name of matches.flat()) result.ignored.add(name.replace(/\/$/, ''))

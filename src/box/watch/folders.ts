@@ -7,7 +7,7 @@ import { join, posix } from 'node:path'
 import { isWithin } from '../transfer/paths.ts'
 import type { WorkTree } from '../transfer/work-tree.ts'
 import { isOwnPath } from '../tree/box-list.ts'
-import { ignoredBy, ignoredIn } from '../tree/ignore.ts'
+import { excludedBy, ignoredIn } from '../tree/ignore.ts'
 
 export interface FolderEvents {
   /** @param path a file or folder that may have changed; empty for the whole tree */
@@ -28,7 +28,6 @@ const isGone = ({ code }: NodeJS.ErrnoException): boolean => code === 'ENOENT' |
 
 export const watchFolders = ({ root, environment, excludes }: WorkTree, { onChange, onProblem }: FolderEvents): FolderWatch => {
   const watchers = new Map<string, FSWatcher>()
-  const excludeFile = new Map(excludes.length === 0 ? [] : [['.gitignore', excludes.join('\n')]])
   const isWanted = (path: string): boolean => posix.basename(path) !== '.git' && !isOwnPath(path)
   const attempt = <T>(work: () => T): T | undefined => {
     try {
@@ -57,7 +56,7 @@ export const watchFolders = ({ root, environment, excludes }: WorkTree, { onChan
       .filter(isWanted)
   const withoutIgnored = async (folders: string[]): Promise<string[]> => {
     const names = folders.filter((folder) => folder !== '').map((folder) => `${folder}/`)
-    const matches = await Promise.all([ignoredIn(root, environment, names), ignoredBy(excludeFile, environment, names)])
+    const matches = await Promise.all([ignoredIn(root, environment, names), excludedBy(excludes, environment, names)])
     const ignored = new Set(matches.flat())
     return folders.filter((folder) => !ignored.has(`${folder}/`))
   }
