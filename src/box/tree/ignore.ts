@@ -47,11 +47,7 @@ export const ignoredIn = async (root: string, environment: Environment, paths: r
 }
 
 /** Those of the paths that these ignore files match. @param files the content of each `.gitignore`, by its path */
-const ignoredBy = async (
-  files: ReadonlyMap<string, string>,
-  environment: Environment,
-  paths: readonly string[],
-): Promise<string[]> => {
+const ignoredBy = async (files: ReadonlyMap<string, string>, environment: Environment, paths: readonly string[]): Promise<string[]> => {
   if (files.size === 0 || paths.length === 0) return []
   const scratch = mkdtempSync(join(tmpdir(), 'leasehold-ignore-'))
   try {
